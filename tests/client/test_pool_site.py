@@ -1,15 +1,17 @@
 """Programs that a pool keeps serving, at an address of this machine."""
 
 import asyncio
+import contextlib
 import signal
 import urllib.error
 import urllib.request
+from collections import Counter
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from started_nodes import started
+from started_nodes import Started, started
 
-from wetware import Node
+from wetware import Node, Serve
 from wetware.errors import LocalError, RemoteError
 
 pytestmark = PYTHON_GUESTS
@@ -77,3 +79,36 @@ async def test_a_program_that_cannot_start(tmp_path):
         with pytest.raises(RemoteError, match=r"(?s)exited with code 1.*ModuleNotFoundError.*'nothing'"):
             await node.pool().serve(plugin(tmp_path / "plugin", "import nothing"))
         assert node.ps() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fresh", [False, True])
+async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
+    """Two nodes are restarted in turn, each time at a new address, under requests that never stop."""
+    words, answers, over = ["--serve", "127.0.0.1:*"], [], asyncio.Event()
+    async with (
+        started(tmp_path, "n=0", "n=1", words=words) as (nodes, client),
+        await client.pool().serve(
+            plugin(tmp_path / "plugin"), copies=2, at=Serve("127.0.0.1:0", fresh=fresh)
+        ) as site,
+        contextlib.AsyncExitStack() as stack,
+    ):
+
+        async def ask():
+            while not over.is_set():
+                answers.append(await get(site))
+
+        asking = [asyncio.create_task(ask()) for _ in range(3)]
+        for number in (0, 1) * 4:
+            nodes[number].process.send_signal(signal.SIGTERM)
+            assert await nodes[number].process.wait() == 0
+            nodes[number] = await Started.start(tmp_path, "--meta", f"n={number}", *words)
+            stack.push_async_callback(nodes[number].end)
+            await asyncio.sleep(3)  # as whoever restarts a cluster waits for each node
+            seen = len(answers)
+            while len(answers) < seen + 20:
+                assert not [task.result() for task in asking if task.done()]
+                await asyncio.sleep(0.05)
+        over.set()
+        await asyncio.gather(*asking)
+    assert set(answers) == {(200, "/x")}, Counter(answers)

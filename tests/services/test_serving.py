@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import socket
 import ssl
 from pathlib import Path
 
@@ -364,6 +365,22 @@ async def test_a_drain(node):
         await draining
     assert str(await process.monitor()) == "exited with code 0"
     assert b"shut down" in await process.stdout.read()
+
+
+@pytest.mark.parametrize("fresh", [False, True])
+async def test_a_request_on_its_way(node, fresh, monkeypatch):
+    """Clients have connected, and the site has not heard of it, when it is to end."""
+    monkeypatch.setattr("wetware.services.serve.site.LINGER", 60)
+    site = (await served(node, Serve("127.0.0.1:0", fresh=fresh, processes=1))).site
+    sockets = [socket.create_connection(site.place) for _ in range(2)]
+    draining = asyncio.ensure_future(site.drain(60))
+    for sock in sockets:
+        reader, writer = await asyncio.open_connection(sock=sock)
+        await asyncio.sleep(0.05)
+        writer.write(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+        assert (await reader.read()).startswith(b"HTTP/1.1 200")
+        writer.close()
+    await draining
 
 
 # --- TLS ---

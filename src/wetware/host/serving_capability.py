@@ -141,12 +141,15 @@ class SiteFacade(Site_Server):
         await self._site.drain(min(max(seconds, 0.0), 3600.0))
 
     async def connect(self, *, context: Any) -> Any:
-        host, port = self._site.place
+        site = self._site
+        if site.draining:
+            raise BrokenError("the site takes no connection: it is ending")
+        host, port = site.place
         try:
             streams = await asyncio.open_connection(host, port)
         except OSError as error:
             raise BrokenError(f"the site takes no connection: {error.strerror or error}") from None
-        return {"connection": TcpConnection(streams, Scope(None), set())}
+        return {"connection": TcpConnection(streams, Scope(None), site.relayed)}
 
 
 def own_site(capability: Any) -> SiteFacade:

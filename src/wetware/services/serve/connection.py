@@ -406,11 +406,11 @@ class HttpConnection:
         else:
             self.transport.close()
 
-    def drain(self) -> None:
-        """Answer the requests that have begun, take no more, and close."""
+    def drain(self, *, idle: bool) -> None:
+        """Answer the requests that have begun, take no more, and close; `idle`: also where none has begun."""
         if self._socket is not None:
             self._socket.leave()
-        elif not self.asks:
+        elif idle and not self.asks:
             self.transport.close()
         elif self._active is not None and not self._active.answer.begun:
             self._active.answer.keep = False

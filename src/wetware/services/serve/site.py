@@ -7,7 +7,8 @@ Rules that hold here:
    has ever started, the site ends with the process's exit code.
 2. With `Serve.fresh`, a process answers one request and is ended.
 3. A clock ticks once a second; times are compared with it, and no request has a timer of its own.
-4. `drain` lets the requests under way be answered, for a while.
+4. `drain` lets the requests under way be answered, for a while. A client that has connected may have sent
+   one that has not come yet: its connection stays for `LINGER` seconds (test_a_request_on_its_way).
 """
 
 from __future__ import annotations
@@ -41,6 +42,7 @@ __all__ = ["Running", "Site", "url_of"]
 log: Final = logging.getLogger("wetware.services")
 
 TICK: Final = 1.0
+LINGER: Final = 1.0
 FIRST_WAIT: Final = 0.1
 LONGEST_WAIT: Final = 30.0
 BACKLOG: Final = 1024
@@ -83,6 +85,7 @@ class Site:
         draining: whether the site refuses new requests.
         connections: the clients' connections.
         workers: the workers, with their processes.
+        relayed: the connections that the node has made to the site for others, which may not have read all.
         over: set to the exit code for the program as a whole, once the site was drained or no process could
             start.
     """
@@ -106,6 +109,7 @@ class Site:
         self._dispatcher: Dispatcher[Worker, Asked] = Dispatcher(once=settings.fresh)
         self.workers: dict[Worker, Running] = {}
         self.connections: set[HttpConnection] = set()
+        self.relayed: set[Any] = set()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._servers: list[asyncio.Server] = []
         self._began = time.monotonic()
@@ -141,14 +145,16 @@ class Site:
         loop = asyncio.get_running_loop()
         for sock in self._sockets:
             server = await loop.create_server(
-                lambda: cast("asyncio.Protocol", HttpConnection(self)),
-                sock=sock,
-                ssl=self._tls,
-                ssl_handshake_timeout=None if self._tls is None else HEAD_SECONDS,
-                ssl_shutdown_timeout=None if self._tls is None else DROPPING_SECONDS,
-                backlog=BACKLOG,
+                self._connection, sock=sock, backlog=BACKLOG, **self._with_tls()
             )
             self._servers.append(server)
+
+    def _connection(self) -> asyncio.Protocol:
+        return cast("asyncio.Protocol", HttpConnection(self))
+
+    def _with_tls(self) -> dict[str, Any]:
+        times = {"ssl_handshake_timeout": HEAD_SECONDS, "ssl_shutdown_timeout": DROPPING_SECONDS}
+        return {} if self._tls is None else {"ssl": self._tls, **times}
 
     async def ready(self) -> bool:
         """Wait until a process has started; False if the site ends first."""
@@ -177,21 +183,48 @@ class Site:
         if self.draining:
             return
         self.draining = True
-        self._ending.set()
-        for server in self._servers:
-            server.close()
-        for connection in list(self.connections):
-            connection.drain()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(grace):
-                if self.connections:
-                    self._idle = asyncio.Event()
-                    await self._idle.wait()
+                await self._stop_listening()
+                await self._end_connections()
+                self._ending.set()
                 for worker in self.workers:
                     worker.stop()
                 if self._tasks:
                     await asyncio.wait(self._tasks)
         self._finish(0)
+
+    async def _stop_listening(self) -> None:
+        """Close the sockets, after taking the connections that wait there: the system would reset them."""
+        loop, waiting = asyncio.get_running_loop(), []
+        for sock in self._sockets:
+            if sock.fileno() >= 0:
+                loop.remove_reader(sock)
+        for _ in range(
+            3
+        ):  # turns in which asyncio sets up those that it has taken; a closed server drops them
+            await asyncio.sleep(0)
+        for sock in self._sockets:
+            with contextlib.suppress(OSError):  # there is no further one
+                while self._servers:
+                    waiting.append(sock.accept()[0])
+        for server in self._servers:
+            server.close()
+        begun = (loop.connect_accepted_socket(self._connection, sock, **self._with_tls()) for sock in waiting)
+        await asyncio.gather(*begun, return_exceptions=True)  # a handshake that fails is the client's matter
+
+    async def _end_connections(self) -> None:
+        """Wait until all connections have had their answers, and are closed (rule 4)."""
+        for linger in (LINGER, None):
+            for connection in list(self.connections):
+                connection.drain(idle=linger is None)
+            if self.connections:
+                self._idle = asyncio.Event()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(linger):
+                        await self._idle.wait()
+        while self.relayed:  # noqa: ASYNC110 - nobody tells; the node may end next, and cut their answers
+            await asyncio.sleep(0.01)
 
     def _finish(self, code: int) -> None:
         if not self.over.done():
@@ -201,6 +234,7 @@ class Site:
     async def close(self) -> None:
         """End all processes and connections at once."""
         self.draining = True
+        self._ending.set()
         self._ready.set()
         if self._timer is not None:
             self._timer.cancel()
@@ -227,7 +261,7 @@ class Site:
 
     async def _run(self) -> None:
         """Keep one process running, for as long as the site lives."""
-        while not self.draining:
+        while not self._ending.is_set():
             reason = await self._run_once()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
                 self._finish(1 if reason is None else reason.exit_status or 1)
