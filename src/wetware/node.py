@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, Unpack, cast
+from typing import TYPE_CHECKING, Final, Self, Unpack
 
 from wetware.base.records import record
 from wetware.errors import ClosedError, LocalError
@@ -16,8 +16,7 @@ from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers
 from wetware.host.process import Process
 from wetware.host.process_streams import Cleaner
-from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan
-from wetware.services.outbound.grants import NETWORK, with_network
+from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, plan_of
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import is_isolated
@@ -32,13 +31,15 @@ from wetware.wasm.program import Program
 from wetware.wasm.quick_write import QuickWrite
 from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import Directory as Dir
-from wetware.wasm.wasi.setup import granted
 
 if TYPE_CHECKING:
     from wetware.client.functions import Functions
     from wetware.client.jobs import Jobs
     from wetware.client.pool import Pool
+    from wetware.client.secrets import Secrets
     from wetware.client.services import Service
+    from wetware.client.work.access import NodeAccess
+    from wetware.client.work.names import Accounts
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import Guests
@@ -48,7 +49,6 @@ if TYPE_CHECKING:
     from wetware.sandbox.saved import Start
     from wetware.sandbox.session_states import SessionStates
     from wetware.sandbox.session_store import SessionStore
-    from wetware.schema.core_capnp import Session_Builder
     from wetware.services.blobs.client import Blobs
     from wetware.services.capstore.store import Store
     from wetware.services.store.client import Store as KeyValueStore
@@ -300,7 +300,7 @@ class Node:
             if spec.get("name") is None and not isinstance(program, bytes):
                 spec["name"] = Path(program).name or None
             program = await loader.load(program)
-        plan = self._plan(program, spec)
+        plan = plan_of(program, spec, loader.compiler.cache, self._connect)
         if spec.get("isolation", "shared") != "shared":
             plan["isolated"] = await self._isolated(program, spec["isolation"])
         # the turns are before the spawn: a task that is cancelled after it would lose its process
@@ -315,35 +315,6 @@ class Node:
             address = await reserve(serve if isinstance(serve, Serve) else Serve(serve), loader)
             return self.guests.sites.open(address, plan)
         return await runs.start_soon(plan)
-
-    def _plan(self, program: Program, spec: NodeSpawnSpec) -> SpawnPlan:
-        """The plan of a spawn, checked against the program and this node. Raises `LocalError`."""
-        plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program}
-        if dirs := granted(spec.get("dirs")):
-            plan["dirs"] = dirs
-            cache = self._running[3].compiler.cache
-            for directory in dirs:
-                if cache is not None and cache.overlaps(directory.host):
-                    raise LocalError(
-                        f"{directory.host} holds native code that this program trusts ({cache.directory}); "
-                        "grant another directory, or move the cache with WW_CACHE"
-                    )
-        capabilities = plan["capabilities"] = with_network(
-            spec.get("capabilities"), spec.get("http"), spec.get("tcp")
-        )
-        channel = spec.get("channel", "auto")
-        if not spec.get("raw") and channel != "none" and (program.can_talk or channel != "auto"):
-            trace, given = spec.get("trace"), plan.copy()
-            # with `plan` itself, both would stay until the next collection, with the files of the program
-            plan["connect"] = lambda process: self._connect(process, given, trace)
-        elif capabilities or spec.get("executor") or spec.get("cap_store"):
-            through_sockets = not (spec.get("executor") or spec.get("cap_store"))
-            if not (through_sockets and program.has_sockets and capabilities.keys() <= NETWORK):
-                raise LocalError(
-                    "this program has no way to use capabilities: "
-                    + ("it imports no reading and writing" if channel == "auto" else "it is given no session")
-                )
-        return plan
 
     async def _isolated(self, program: Program, isolation: str) -> WorkerCode | None:
         """The program's code for workers, if `isolation` asks for a worker; else None."""
@@ -464,39 +435,46 @@ class Node:
 
         return Store(self.guests.store.service.handle())
 
-    async def do_work(self, session: Callable[[str], Session_Builder], me: Callable[[], Heartbeat]) -> None:
+    async def do_work(self, accounts: Accounts, me: Callable[[], Heartbeat]) -> None:
         """Do the work of this node's cluster until cancelled: see `host/cluster.py`."""
         store = self.guests.store
         while not store.exists:  # noqa: ASYNC110 - nobody tells, and to look for jobs in it would found one
             await asyncio.sleep(LOOK_FOR_STORE)
         from wetware.client.work.all_kinds import do_work
 
-        await do_work(store.service, session, me, self.guests.revocations, self.sessions)
+        await do_work(store.service, accounts, me, self.guests.revocations, self.sessions)
 
-    async def jobs(self, name: str) -> Jobs:
-        """A queue of jobs that this node's cluster does, by its name.
-
-        Raises `LocalError` where the node is in no cluster.
-        """
-        from wetware.client.jobs import Jobs
+    @property
+    def _work(self) -> NodeAccess:
         from wetware.client.work.access import NodeAccess
 
-        return Jobs(NodeAccess(self.guests.store.service, self.blobs), name)
+        return NodeAccess(self.guests.store.service, self.blobs)
+
+    async def jobs(self, name: str) -> Jobs:
+        """A queue of jobs that this node's cluster does, by its name. Raises `LocalError` outside of one."""
+        from wetware.client.jobs import Jobs
+
+        return Jobs(self._work, name)
 
     @property
     def functions(self) -> Functions:
         """The functions that wait, and go on on this node's cluster. Raises as `jobs`."""
         from wetware.client.functions import Functions
-        from wetware.client.work.access import NodeAccess
 
-        return Functions(NodeAccess(self.guests.store.service, self.blobs))
+        return Functions(self._work)
 
     async def service(self, name: str) -> Service:
         """A service that this node's cluster keeps running, by its name. Raises as `jobs`."""
         from wetware.client.services import Service
-        from wetware.client.work.access import NodeAccess
 
-        return Service(NodeAccess(self.guests.store.service, self.blobs), name)
+        return Service(self._work, name)
+
+    @property
+    def secrets(self) -> Secrets:
+        """The secrets that this node's cluster keeps for the node's own work. Raises as `jobs`."""
+        from wetware.client.secrets import Secrets
+
+        return Secrets.at(self.guests.store.secrets.of(self._work.account))
 
     @property
     def blobs(self) -> Blobs:

@@ -58,6 +58,16 @@ def test_queues_and_their_jobs(fleet):
     fleet.ww("work", "rm", "sums", "--all", code=0)
     assert ask(fleet, "ls")["queues"] == {}
 
+    saved_on_windows = "wörd\r\n".encode("utf-16")
+    fleet.ww("secret", "set", "mail", stdin=saved_on_windows, code=0)
+    assert b"is empty" in fleet.ww("secret", "set", "other", stdin=b"\n", code=2).stderr
+    assert json.loads(fleet.ww("secret", "ls", "--json", code=0).stdout)["secrets"] == ["mail"]
+    program = fleet.folder / "tell.py"
+    program.write_text("import os\nraise SystemExit(ascii(os.environ['TOKEN']))\n")
+    failed = fleet.ww("service", "run", "teller", "--secret", "TOKEN=mail", str(program), code=1)
+    assert rb"'w\xf6rd'" in failed.stderr
+    assert b"other" in fleet.ww("secret", "rm", "mail", "other", code=127).stderr
+
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
@@ -67,14 +77,14 @@ def test_no_job_is_lost_with_a_node(fleet):
     nodes = [fleet.start("--data", place) for place in places]
     fleet.meet(nodes)
     source = "import time\ntime.sleep(0.2)\nitem * 2"
-    python(fleet, FILL.format(source=source, tries=9, items={str(number): number for number in range(600)}))
+    python(fleet, FILL.format(source=source, tries=9, items={str(number): number for number in range(2000)}))
     for at, place in enumerate(places):
         time.sleep(8)
         nodes[at].kill()
         time.sleep(3)
         nodes[at] = fleet.start("--data", place)
     found = dict(line.split() for line in python(fleet, READ, cap=900))
-    assert found == {str(number): str(2 * number) for number in range(600)}
+    assert found == {str(number): str(2 * number) for number in range(2000)}
 
 
 @pytest.mark.slow

@@ -62,6 +62,7 @@ COMMANDS = {
     "kv": ("wetware.cli.kv", "kv", "Keep keys and values in the cluster."),
     "service": ("wetware.cli.service", "service", "Keep programs running, whichever nodes are there."),
     "work": ("wetware.cli.work", "work", "Look after jobs that the cluster does."),
+    "secret": ("wetware.cli.secret", "secret", "Keep secrets for jobs and services."),
     "blob": ("wetware.cli.blob", "blob", "Send files and directories to nodes, and get them."),
     "session": ("wetware.cli.session", "session", "List, fork and move saved sessions of snippets."),
     "approve": ("wetware.cli.approve", "approve", "Answer the questions that programs ask you."),

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["network_given", "network_options"]
+__all__ = ["headers_by_host", "network_given", "network_options"]
 
 F = TypeVar("F", bound="Callable[..., Any]")
 
@@ -79,15 +79,24 @@ def network_given(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
         raise click.UsageError(str(problem)) from None
 
 
-def _secrets(given: Sequence[str]) -> dict[str, dict[str, str]]:
-    """Read `HEADER=VARIABLE@HOST`, repeated. The value stands in no command line: others can read those."""
-    secrets: dict[str, dict[str, str]] = {}
+def headers_by_host(given: Sequence[str], called: str) -> dict[str, dict[str, str]]:
+    """Read `HEADER=NAME@HOST`, repeated; `called` is the word of `--help` for NAME."""
+    hosts: dict[str, dict[str, str]] = {}
     for text in given:
         header, equals, rest = text.partition("=")
-        variable, at, host = rest.partition("@")
-        if not (header and equals and variable and at and host):
-            raise click.UsageError(f"{text!r} is not HEADER=VARIABLE@HOST")
-        if variable not in os.environ:
-            raise click.UsageError(f"{variable} is not set here, and is to be the value of {header}")
-        secrets.setdefault(host, {})[header] = os.environ[variable]
+        name, at, host = rest.partition("@")
+        if not (header and equals and name and at and host):
+            raise click.UsageError(f"{text!r} is not HEADER={called}@HOST")
+        hosts.setdefault(host, {})[header] = name
+    return hosts
+
+
+def _secrets(given: Sequence[str]) -> dict[str, dict[str, str]]:
+    """Read `HEADER=VARIABLE@HOST`, repeated. The value stands in no command line: others can read those."""
+    secrets = headers_by_host(given, "VARIABLE")
+    for headers in secrets.values():
+        for header, variable in headers.items():
+            if variable not in os.environ:
+                raise click.UsageError(f"{variable} is not set here, and is to be the value of {header}")
+            headers[header] = os.environ[variable]
     return secrets

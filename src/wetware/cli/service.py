@@ -15,6 +15,7 @@ from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
+from wetware.cli.network import headers_by_host
 from wetware.cli.nodes import COMMON, SHORTEST, where_option
 from wetware.cli.options import (
     GRANT,
@@ -103,6 +104,19 @@ _GIVEN = (
         help="Give a directory that each node has as a volume. Repeatable.",
     ),
     click.option("--network", is_flag=True, help="Give the HTTP and connections that its node grants you."),
+    click.option(
+        "--secret",
+        "secrets",
+        metavar="VARIABLE=NAME",
+        multiple=True,
+        help="Set an environment variable to the value of a secret (`ww secret`). Repeatable.",
+    ),
+    click.option(
+        "--http-secret",
+        metavar="HEADER=NAME@HOST",
+        multiple=True,
+        help="With --network: send HOST a header that no copy sees, with the value of a secret. Repeatable.",
+    ),
     serving_options,
     click.option("--isolated", is_flag=True, help="Run each copy in an operating-system process of its own."),
     limit_options,
@@ -218,6 +232,12 @@ async def _program(client: ClusterClient, file: str, given: dict[str, Any]) -> d
         "network": given.pop("network"),
         "isolation": "process" if given.pop("isolated") else "shared",
     }
+    if secrets := given.pop("secrets"):
+        if not all("=" in text for text in secrets):
+            raise click.UsageError("--secret takes VARIABLE=NAME, such as MAIL_TOKEN=mail")
+        spec["secrets"] = dict(text.split("=", 1) for text in secrets)
+    if headers := given.pop("http_secret"):
+        spec["secret_headers"] = headers_by_host(headers, "NAME")
     if (serve := serving_given(given)) is not None:
         spec["serve"] = serve
     return {**spec, "limits": limits_of(given)}

@@ -32,7 +32,7 @@ from wetware.base.backoff import ExponentialBackoff
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE, cut_frozen
-from wetware.client.node_search import NodeSearch
+from wetware.client.node_search import MOST_MEMBERS, NodeSearch
 from wetware.cluster.environment import DEFAULT_TIMEOUT, usual_namespace, usual_peers, usual_timeout
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from wetware.client.pool import Pool
     from wetware.client.reconnecting import NamedProcess
     from wetware.client.remote import RemoteNode
+    from wetware.client.secrets import Secrets
     from wetware.client.services import Service, ServiceState
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
@@ -65,8 +66,13 @@ DIRECTLY: Final = 1.0
 """Seconds in which another node is to be reached directly."""
 ANOTHER: Final = 3.0
 """Seconds in which another node than a silent one is to be reached."""
-LOOK: Final = 30.0
-"""Seconds between two looks at the members."""
+LOOK: Final = 1.0
+LEARNED: Final = 5
+"""Seconds between two looks at the members, for every so many of them.
+
+In a rolling restart each node may come back at another address: a client that knew only the old ones would
+find none when its own node stops.
+"""
 MOST_LOSSES: Final = 8
 """Nodes that are lost one soon after the other before a question is given up."""
 _OPTIONS: Final = Options(keep_alive=KEEP_ALIVE, patience=15.0 - KEEP_ALIVE)
@@ -199,6 +205,15 @@ class ClusterClient:
 
         return Functions(ClientAccess(self))
 
+    @property
+    def secrets(self) -> Secrets:
+        """The secrets of this account, which its jobs, services and functions are given by name."""
+        from wetware.client.secrets import Secrets
+        from wetware.schema.secrets_capnp import Secrets as SecretsClient
+        from wetware.services.work.secrets import SECRETS
+
+        return Secrets(lambda ask: self.repeat(lambda node: ask(node.capability(SECRETS, SecretsClient))))
+
     async def service(self, name: str) -> Service:
         """A service of this account by its name, which may not be there yet. Raises as `jobs`."""
         from wetware.client.services import Service
@@ -286,10 +301,11 @@ class ClusterClient:
         """Learn of members until the connection is lost; then find another node."""
         connection = self.connection
         while not connection.is_closed:
+            members = MOST_MEMBERS
             with contextlib.suppress(WetwareError):  # it may have granted no view
-                await self._nodes({})
+                members = len(await self._nodes({}))
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LOOK):
+                async with asyncio.timeout(LOOK * max(members / LEARNED, 1)):
                     await connection.closed()
         with contextlib.suppress(WetwareError):  # whoever asks next has it looked for again, and is told
             await self._connected()

@@ -25,10 +25,11 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.client.jobs import MOST, JobResult, Jobs
-from wetware.client.work.kept_spec import blobs_in, kept_spec
+from wetware.client.work.guest_objects import FunctionsObject
+from wetware.client.work.kept_spec import NamedSpec, blobs_in, kept_spec
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox.function_source import last_function, source_of
@@ -46,14 +47,16 @@ from wetware.services.work.core.functions import (
     Given,
     State,
 )
+from wetware.services.work.core.records import has_later_names
 from wetware.services.work.results import unpack
+from wetware.spawn.host_objects import exported
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
+    from wetware.capnp.runtime import Server
     from wetware.client.work.access import Access
     from wetware.process.reasons import ExitReason
-    from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.store.core.transaction import Item
     from wetware.wasm.limits import Limits
 
@@ -66,31 +69,24 @@ CALLED: Final = ("ask", "expect", "sleep")
 LONGEST_NAME: Final = 100
 
 
-class FunctionSpec(TypedDict, total=False):
+class FunctionSpec(NamedSpec, total=False):
     """The inputs, rights and limits of a function.
 
     Attributes:
-        capabilities: the functions and objects that it may call: for each variable, a name in the capability
-            store of the cluster, such as `cluster/shop`.
         values: variables, by name.
         files: files in its memory, by name.
         packages: the packages that it may import.
         imports: modules that are imported already.
         limits: the limits of its process.
         env: all environment variables.
-        dirs: directories by their paths: the name of a volume, or the CID of a blob.
-        network: whether it may send requests and connect where its node grants that to this account.
     """
 
-    capabilities: Mapping[str, str]
     values: Mapping[str, object]
     files: Mapping[str, bytes | str]
     packages: Sequence[str]
     imports: Sequence[str]
     limits: Limits | Mapping[str, Any]
     env: Mapping[str, str]
-    dirs: Mapping[str, str | BlobCid]
-    network: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,6 +131,11 @@ class Functions:
         self._access = access
         self._queue = _Results(access, FUNCTIONS)
 
+    @property
+    def capability(self) -> Server:
+        """The object that a program gets where this is among its `capabilities`: see `FunctionsObject`."""
+        return exported(FunctionsObject(self))
+
     async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: question(work.narrowed(f"{FUNCTIONS}/")))
 
@@ -161,18 +162,17 @@ class Functions:
         called = last_function(function) if isinstance(function, str) else function.__name__
         name = name or f"{called}-{secrets.token_hex(4)}"
         _check_name(name)
-        given: dict[str, Any] = {**spec}
-        objects = dict(given.pop("capabilities", None) or {})
-        for variable, stored in objects.items():
-            if not isinstance(stored, str):
-                raise LocalError(
-                    f"{variable!r} may be gone when the function calls it, after days: offer it with "
-                    f"`cap_store.set('cluster/{variable}', wetware.exported(...))`, and give that name"
-                )
-        kept = kept_spec(given, FunctionSpec, "start")
-        variables = [*objects, *(kept.get("values") or ()), *CALLED]
+        if "secrets" in spec:
+            raise LocalError(
+                "the memory of a function is saved, and would have its `secrets` unencrypted: give "
+                "`secret_headers`, which it never sees, or have it call an object that holds them"
+            )
+        kept = kept_spec(spec, FunctionSpec, "start")
+        variables = [*(kept.get("capabilities") or ()), *(kept.get("values") or ()), *CALLED]
         source = function if isinstance(function, str) else source_of(function, variables)
-        if objects:
+        if objects := kept.pop(
+            "capabilities", None
+        ):  # last: the same start has the same bytes in all versions
             kept["capabilities"] = objects
         content = Given(source, called, list(arguments), kept).content()
         if len(content) > MOST:
@@ -184,7 +184,8 @@ class Functions:
                 allowed=MOST,
             )
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION, GIVEN, ENDED)}
-        put = {f"{FUNCTION}{name}": Function(started=time.time()).content(), f"{GIVEN}{name}": content}
+        task = Function(started=time.time(), named=has_later_names(kept))
+        put = {f"{FUNCTION}{name}": task.content(), f"{GIVEN}{name}": content}
         outcome = await self._ask(partial(Store.commit, expect=absent, put=put, blobs=blobs_in(kept)))
         # the same call may have been answered by a node that was lost then
         if not outcome and not any(item.value == content for item in outcome.found):

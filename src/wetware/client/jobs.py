@@ -26,11 +26,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, NamedTuple, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, NamedTuple, TypeVar, Unpack
 
 from wetware.base import plain_data
 from wetware.base.units import parse_duration
-from wetware.client.work.kept_spec import blobs_in, kept_spec
+from wetware.client.work.guest_objects import QueueObject
+from wetware.client.work.kept_spec import NamedSpec, blobs_in, kept_spec, seconds_of
 from wetware.client.work.names import content_of
 from wetware.errors import LimitError, LocalError
 from wetware.sandbox.function_source import ITEM, call_of
@@ -40,14 +41,16 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.store.client import Store
 from wetware.services.store.core.transaction import MAX_KEYS, CompactedError
 from wetware.services.work.core.copies import SERVICE
-from wetware.services.work.core.records import DONE, JOB, OLD, PROGRAM, USE, Job, Use
+from wetware.services.work.core.records import DONE, JOB, OLD, PROGRAM, USE, Job, Use, has_later_names
 from wetware.services.work.core.records import ITEM as ITEM_BLOB
 from wetware.services.work.core.timetable import EVERY, Times, begin
 from wetware.services.work.results import unpack
+from wetware.spawn.host_objects import exported
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+    from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Sequence
 
+    from wetware.capnp.runtime import Server
     from wetware.client.work.access import Access
     from wetware.process.reasons import ExitReason
     from wetware.services.store.core.transaction import Item
@@ -67,7 +70,7 @@ _AT_ONCE: Final = MAX_KEYS // 4
 """Jobs of one transaction, which names two keys of each to compare and writes one, or deletes four."""
 
 
-class JobSpec(TypedDict, total=False):
+class JobSpec(NamedSpec, total=False):
     """The inputs, rights and limits of each job: those of `RunSpec` for which nobody has to be there.
 
     Attributes:
@@ -78,8 +81,7 @@ class JobSpec(TypedDict, total=False):
         imports: modules that are imported already.
         limits: the limits of each job.
         env: all environment variables.
-        dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.
-        network: whether a job may send requests and connect where its node grants that to this account.
+        secrets: further environment variables, each with the name of the secret that has its value.
         isolation: "process" for an operating-system process of its own.
     """
 
@@ -90,8 +92,7 @@ class JobSpec(TypedDict, total=False):
     imports: Sequence[str]
     limits: Limits | Mapping[str, Any]
     env: Mapping[str, str]
-    dirs: Mapping[str, str | BlobCid]
-    network: bool
+    secrets: Mapping[str, str]
     isolation: Literal["shared", "process"]
 
 
@@ -144,6 +145,11 @@ class Jobs:
         self.name = name
         self._access = access
 
+    @property
+    def capability(self) -> Server:
+        """The object that a program gets where this is among its `capabilities`: see `QueueObject`."""
+        return exported(QueueObject(self))
+
     async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: question(work.narrowed(f"{self.name}/")))
 
@@ -187,7 +193,7 @@ class Jobs:
             raise LocalError(f"a queue does at least one job at a time, not {at_once}")
         suffix, source = "", program if isinstance(program, str) else b""
         if inspect.isfunction(program):
-            source = call_of(program, ITEM, list(spec.get("values") or ()))
+            source = call_of(program, ITEM, [*(spec.get("values") or ()), *(spec.get("capabilities") or ())])
         elif isinstance(program, Path) or _names_file(program):
             path = Path(str(program))
             suffix, source = path.suffix, await asyncio.to_thread(_read, path)
@@ -201,6 +207,7 @@ class Jobs:
             at_once or 0,
             0.0 if rate is None else rate_of(rate),
             0.0 if keep is None else seconds_of(keep),
+            named=has_later_names(kept, "capabilities"),
         )
         content = use.content()
         _check_size("the program of a queue", content, MOST_PROGRAM)
@@ -262,7 +269,7 @@ class Jobs:
             contents = {key: content for key, content in contents.items() if key not in known}
         return len(contents)
 
-    async def results(self, after: int = 0, *, follow: bool = False) -> AsyncIterator[JobResult]:
+    async def results(self, after: int = 0, *, follow: bool = False) -> AsyncGenerator[JobResult, None]:
         """The results, oldest first: those that are there, and then each one as it comes.
 
         Args:
@@ -386,17 +393,6 @@ class Jobs:
     async def _delete(self, keys: list[str]) -> None:
         for first in range(0, len(keys), _AT_ONCE):
             await self._ask(partial(_delete, keys[first : first + _AT_ONCE]))
-
-
-def seconds_of(given: float | str) -> float:
-    """A time as people write it, in seconds. Raises `LocalError`."""
-    try:
-        seconds = parse_duration(given) if isinstance(given, str) else float(given)
-    except ValueError as error:
-        raise LocalError(str(error)) from None
-    if not 0 <= seconds < math.inf:
-        raise LocalError(f"{given!r} is no time to wait for: give seconds, or a text such as '5m'")
-    return seconds
 
 
 def rate_of(given: float | str) -> float:

@@ -21,23 +21,25 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.client.core.placement import Condition
 from wetware.client.work.access import named
-from wetware.client.work.kept_spec import blobs_in, kept_spec
+from wetware.client.work.guest_objects import ServiceObject
+from wetware.client.work.kept_spec import NamedSpec, blobs_in, kept_spec
 from wetware.errors import LocalError, RemoteError
 from wetware.services.serve.settings import Serve
 from wetware.services.store.client import Store
 from wetware.services.work.core.copies import COPY, SERVICE, VERSION, Copy, Version
 from wetware.services.work.core.copies import Service as Wished
-from wetware.services.work.core.records import PROGRAM, USE
+from wetware.services.work.core.records import PROGRAM, USE, has_later_names
+from wetware.spawn.host_objects import exported
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
+    from wetware.capnp.runtime import Server
     from wetware.client.work.access import Access
-    from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.wasm.limits import Limits
 
 __all__ = ["CopyState", "Service", "ServiceSpec", "ServiceState", "services"]
@@ -52,24 +54,22 @@ TIMES: Final = 3
 """Ends in a row after which a copy counts as one that does not stay."""
 
 
-class ServiceSpec(TypedDict, total=False):
+class ServiceSpec(NamedSpec, total=False):
     """The inputs, rights and limits of each copy: those of `SpawnSpec` for which nobody has to be there.
 
     Attributes:
         args: the arguments after the program's name.
         env: all environment variables, besides `WW_SERVICE`, `WW_COPY` and `WW_FENCE`.
-        dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.
+        secrets: further environment variables, each with the name of the secret that has its value.
         limits: the limits of each copy.
-        network: whether a copy may send requests and connect where its node grants that to this account.
         serve: the address on its node, `HOST:PORT`, at which a copy answers HTTP requests; or a `Serve`.
         isolation: "process" for an operating-system process of its own.
     """
 
     args: Sequence[str]
     env: Mapping[str, str]
-    dirs: Mapping[str, str | BlobCid]
+    secrets: Mapping[str, str]
     limits: Limits | Mapping[str, Any]
-    network: bool
     serve: str | Serve
     isolation: Literal["shared", "process"]
 
@@ -162,6 +162,11 @@ class Service:
             raise LocalError(f"{name!r} is no name of a service: it has characters, and no slash")
         self.name = name
         self._access = access
+
+    @property
+    def capability(self) -> Server:
+        """The object that a program gets where this is among its `capabilities`: see `ServiceObject`."""
+        return exported(ServiceObject(self))
 
     async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: question(work.narrowed(f"{self.name}/")))
@@ -344,7 +349,7 @@ class Service:
             kept["serve"] = asdict(serve)
         source = await program_bytes(program)
         name = "program" if isinstance(program, bytes) else Path(program).name
-        version = Version(b"", "", name, list(where), kept)
+        version = Version(b"", "", name, list(where), kept, named=has_later_names(kept, "capabilities"))
         if len(source) <= INLINE:
             return replace(version, source=source), blobs_in(kept)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))

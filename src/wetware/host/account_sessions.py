@@ -6,8 +6,9 @@ The capabilities that its policy grants, and null for the others.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from wetware.errors import RemoteError
 from wetware.host.cluster_peers import PEERING
 from wetware.host.leashed_grants import LeashedGrants
 from wetware.host.peering import PeeringServer
@@ -86,6 +87,17 @@ class AccountSessions:
             for item, (name, make) in zip(extra, named.items(), strict=True):
                 item.name, item.client = name, held(name, make(account))
         return builder
+
+    def prepared(self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]) -> Any:
+        """One extra of an account's session, which `prepare` is given before it is put on its leash.
+
+        Raises `RemoteError` where it is not granted.
+        """
+        if name not in grant or name not in self._extras:
+            raise RemoteError(f"this node has granted no {name!r} to this account")
+        made = self._extras[name](account)
+        prepare(made)
+        return self._leashes.held(account, grant, name, made)
 
     def peering(self, account: PeerId) -> PeeringServer:
         """The `Peering` for a node that has logged in.

@@ -52,6 +52,7 @@ from wetware.host.cluster_peers import PEERING, ClusterPeers
 from wetware.host.cluster_questions import ClusterQuestions
 from wetware.host.serving_capability import Addresses
 from wetware.host.terminal import Terminal
+from wetware.host.work_accounts import WorkAccounts
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.channels.server import CHANNELS
 from wetware.services.outbound.grants import AccountNetwork
@@ -62,8 +63,9 @@ from wetware.services.questions.server import QUESTIONS
 from wetware.services.store.client import Store
 from wetware.services.store.core.group import COPY_KEY
 from wetware.services.volumes import reserved
-from wetware.services.work.core.records import JOBS, WORK
+from wetware.services.work.core.records import JOBS
 from wetware.services.work.function_questions import FunctionQuestions
+from wetware.services.work.secrets import SECRETS
 from wetware.spawn.spec import SERVE, VOLUME
 
 if TYPE_CHECKING:
@@ -83,7 +85,6 @@ if TYPE_CHECKING:
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
     from wetware.cluster.net.secure_connection import Secured
     from wetware.host.guest_sessions import Guests
-    from wetware.schema.core_capnp import Session_Builder
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
 
 __all__ = ["DEFAULT_NAMESPACE", "Cluster"]
@@ -105,7 +106,7 @@ class Host(Protocol):
     async def drain(self) -> None:
         """End all processes, and start none any more."""
 
-    async def do_work(self, session: Callable[[str], Session_Builder], me: Callable[[], Heartbeat]) -> None:
+    async def do_work(self, accounts: WorkAccounts, me: Callable[[], Heartbeat]) -> None:
         """Do the work of the cluster, with the sessions of its accounts, until cancelled."""
 
 
@@ -198,7 +199,8 @@ class Cluster:
             CHANNELS: lambda account: node.guests.channels.maker(account),  # noqa: PLW0108 - once it runs
             RELAY: lambda account: RelayServer(self._running.relays, account),
             QUESTIONS: self._questions.everywhere,
-            JOBS: lambda account: node.guests.store.service.own(f"{WORK}{account}/", account),
+            JOBS: lambda account: self._accounts.records(account),  # noqa: PLW0108 - it is made below
+            SECRETS: lambda account: node.guests.store.secrets.of(account),  # noqa: PLW0108 - once it runs
             **self._network.makers(),
         }
         self._sessions = AccountSessions(
@@ -209,6 +211,7 @@ class Cluster:
             self.extras,
             self._questions.here,
         )
+        self._accounts = WorkAccounts(self.policy, self._sessions, lambda: node.guests.store)
         self._endpoint = Endpoint(wanted, None if advertise is None else _own_address(advertise))
         self.times_superseded = 0
         self._load: float | None = None
@@ -286,7 +289,12 @@ class Cluster:
             await store.join(
                 cluster_peers, lambda: membership.core.table, self.server, self.ns, self._restate
             )
-            working = asyncio.create_task(self.node.do_work(self._session, self._heartbeat), name="work")
+            store.secrets.use_ring(self._keys.given)
+            sealing = asyncio.create_task(
+                store.secrets.follow_rotations(lambda: store.exists), name="secrets"
+            )
+            stack.push_async_callback(_ended, sealing)
+            working = asyncio.create_task(self.node.do_work(self._accounts, self._heartbeat), name="work")
             stack.push_async_callback(_ended, working)
             self._exits = stack.pop_all()
         return self
@@ -330,6 +338,7 @@ class Cluster:
             raise LocalError("this node was started without a cluster key: start it anew to use one")
         self._keys.given = ring
         self._use_keys()
+        self.node.guests.store.secrets.use_ring(ring)
 
     def _clear(self) -> None:
         self._parts = None
@@ -375,11 +384,6 @@ class Cluster:
         stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
         copy = self.node.guests.store.copy
         return stated if copy is None else [*stated, f"{COPY_KEY}={copy}"]
-
-    def _session(self, account: str) -> Session_Builder:
-        """What an account would be given here now. Raises `LoginDeniedError`."""
-        peer = PeerId.parse(account)
-        return self._sessions.make(peer, self.policy.decide(peer))
 
     def _heartbeat(self) -> Heartbeat:
         """What this node has published of itself last."""

@@ -35,6 +35,7 @@ from wetware.services.store.core.group import ETCD, Copy, where
 from wetware.services.store.etcd import EtcdEngine, EtcdPlace
 from wetware.services.store.remote import RemoteEngine
 from wetware.services.store.server import StoreService
+from wetware.services.work.secrets import KeptSecrets
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -78,6 +79,7 @@ class ClusterStore:
         service: gives handles of the store to accounts.
         blobs: the blobs that the store names.
         sessions: the saved sessions that several nodes keep.
+        secrets: the secrets of accounts.
         named: returns what this node keeps under a name of the whole cluster (`cluster_names.py`).
     """
 
@@ -85,6 +87,7 @@ class ClusterStore:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
         self.blobs = NamedBlobs(blobs, self)
         self.sessions = SessionCopies(blobs)
+        self.secrets = KeptSecrets(self.service, blobs)
         self.service.keep = self.blobs.reference
         self.named: Callable[[int], Client] = _not_named
         self._etcd = EtcdPlace.parse(etcd) if etcd else None

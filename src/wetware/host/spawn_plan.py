@@ -7,10 +7,13 @@ process from it: several where a program serves. A plan has every argument of `S
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Literal, Required
+from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
+from wetware.errors import LocalError
 from wetware.host.process import Process
+from wetware.services.outbound.grants import NETWORK, with_network
 from wetware.spawn.spec import SpawnSpec
+from wetware.wasm.wasi.setup import granted
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
@@ -21,10 +24,11 @@ if TYPE_CHECKING:
     from wetware.services.serve.settings import Serve
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
+    from wetware.wasm.loading.compiled_cache import CompiledCache
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel
 
-__all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan"]
+__all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "plan_of"]
 
 
 class ProcessSpec(SpawnSpec, total=False):
@@ -105,3 +109,44 @@ class SpawnPlan(ProcessSpec, total=False):
     requests: Channel
     application: str
     usage: Usage | None
+
+
+def plan_of(
+    program: Program,
+    spec: NodeSpawnSpec,
+    cache: CompiledCache | None,
+    connect: Callable[[Process, SpawnPlan, Callable[[str], None] | None], None],
+) -> SpawnPlan:
+    """The plan of a call of `Node.spawn`. Raises `LocalError` for what the program cannot be given.
+
+    Args:
+        program: the program.
+        spec: the arguments.
+        cache: the node's compiled programs, which no process may reach.
+        connect: gives a process its session; it is called with the plan and `trace`.
+    """
+    plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program}
+    if dirs := granted(spec.get("dirs")):
+        plan["dirs"] = dirs
+        for directory in dirs:
+            if cache is not None and cache.overlaps(directory.host):
+                raise LocalError(
+                    f"{directory.host} holds native code that this program trusts ({cache.directory}); "
+                    "grant another directory, or move the cache with WW_CACHE"
+                )
+    capabilities = plan["capabilities"] = with_network(
+        spec.get("capabilities"), spec.get("http"), spec.get("tcp")
+    )
+    channel = spec.get("channel", "auto")
+    if not spec.get("raw") and channel != "none" and (program.can_talk or channel != "auto"):
+        trace, given = spec.get("trace"), plan.copy()
+        # with `plan` itself, both would stay until the next collection, with the files of the program
+        plan["connect"] = lambda process: connect(process, given, trace)
+    elif capabilities or spec.get("executor") or spec.get("cap_store"):
+        through_sockets = not (spec.get("executor") or spec.get("cap_store"))
+        if not (through_sockets and program.has_sockets and capabilities.keys() <= NETWORK):
+            raise LocalError(
+                "this program has no way to use capabilities: "
+                + ("it imports no reading and writing" if channel == "auto" else "it is given no session")
+            )
+    return plan

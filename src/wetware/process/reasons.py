@@ -52,7 +52,8 @@ DEADLINE: Final = "deadline"
 _UNITS: Final[dict[str, Callable[[float], str]]] = {
     **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle"), format_duration),
     **dict.fromkeys(
-        ("memory", "total-memory", "node-memory", "output", "send-bytes", "message-bytes"), format_size
+        ("memory", "total-memory", "node-memory", "output", "send-bytes", "message-bytes", "results"),
+        format_size,
     ),
 }
 """The formats of limits whose values are no counts."""

@@ -4,7 +4,7 @@ import pytest
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.services.work.core.records import JOB, PROGRAM, USE, Job, Place, Use
+from wetware.services.work.core.records import JOB, PROGRAM, USE, Job, Place, Use, has_later_names
 
 STORED_USE = {"form": 1, "source": "item", "suffix": "", "spec": {"limits": {"memory": 9}}, "tries": 2}
 STORED_JOB = {"form": 1, "item": ["a", 1], "begun": 1, "holder": 7, "due": 0.0}
@@ -24,6 +24,13 @@ def test_what_the_first_version_reads():
         PROGRAM,
         PROGRAM,
     )
+
+
+def test_names_that_earlier_nodes_do_not_look_up():
+    assert not has_later_names({"network": True, "dirs": {}, "capabilities": {}})
+    assert has_later_names({"secrets": {}})
+    assert has_later_names({"capabilities": {}}, "capabilities")
+    assert Use("item", named=True).kind == PROGRAM
 
 
 def test_places():

@@ -49,10 +49,10 @@ class NodeAccess:
     """The ways of a node's own account. Raises `LocalError` where the node is in no cluster."""
 
     def __init__(self, service: StoreService[Any], blobs: Blobs) -> None:
-        account = service.home.partition("/")[0]
-        if not account:
+        self.account = service.home.partition("/")[0]
+        if not self.account:
             raise LocalError("work is done by a cluster: open one with `Cluster(node)`")
-        self._work = Store(service.own(f"{WORK}{account}/"))
+        self._work = Store(service.own(f"{WORK}{self.account}/"))
         self._blobs = blobs
 
     async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:

@@ -6,11 +6,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.client.core.placement import Candidate
-from wetware.client.remote import RemoteNode
 from wetware.client.work.chore_runner import ExpiryRunner, ScheduleRunner
 from wetware.client.work.copy_runner import CopyRunner
 from wetware.client.work.function_runner import FunctionRunner
 from wetware.client.work.job_runner import JobRunner
+from wetware.client.work.names import Accounts, AccountSession
 from wetware.client.work.worker import Worker
 from wetware.errors import RemoteError
 from wetware.services.store.client import Store
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.cluster.keys.identity import PeerId
     from wetware.sandbox.session_store import SessionStore
-    from wetware.schema.core_capnp import Session_Builder
     from wetware.services.store.server import StoreService
 
 __all__ = ["do_work"]
@@ -30,7 +29,7 @@ __all__ = ["do_work"]
 
 async def do_work(
     service: StoreService[Any],
-    session: Callable[[str], Session_Builder],
+    accounts: Accounts,
     me: Callable[[], Heartbeat],
     revocations: set[Callable[[PeerId, str], None]],
     sessions: SessionStore,
@@ -39,7 +38,7 @@ async def do_work(
 
     Args:
         service: the node's store.
-        session: gives what an account is granted on the node.
+        accounts: the rights of accounts on the node.
         me: gives what the node has published of itself last.
         revocations: the functions that the node calls when an account is revoked: nothing more is begun for
             it.
@@ -50,10 +49,10 @@ async def do_work(
     def revoke(account: PeerId, why: str) -> None:
         revoked[str(account)] = why
 
-    def session_of(account: str) -> RemoteNode:
+    def session_of(account: str) -> AccountSession:
         if account in revoked:
             raise RemoteError(revoked[account])
-        return RemoteNode(session(account))
+        return AccountSession(accounts, account)
 
     def candidate() -> Candidate:
         beat = me()
@@ -68,6 +67,6 @@ async def do_work(
     ]
     revocations.add(revoke)
     try:
-        await Worker(Store(service.own("")), str(me().peer), kinds).run()
+        await Worker(Store(service.own("")), str(me().peer), kinds, accounts.quota).run()
     finally:
         revocations.discard(revoke)

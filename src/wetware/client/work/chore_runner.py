@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import logging
 import time
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from wetware.client.work.task_runner import TaskRunner
+from wetware.errors import LimitError
 from wetware.services.work.core.records import DONE, JOB, OLD, Task
 from wetware.services.work.core.schedule import Bounds
 from wetware.services.work.core.timetable import EVERY, Times
@@ -20,6 +22,8 @@ __all__ = ["ExpiryRunner", "ScheduleRunner"]
 T = TypeVar("T", bound=Task)
 
 ROOM = 32
+
+_log = logging.getLogger("wetware.jobs")
 
 
 class _ChoreRunner(TaskRunner[T]):
@@ -50,7 +54,13 @@ class ScheduleRunner(_ChoreRunner[Times]):
     def claim(self, place: Place, task: Times) -> tuple[dict[str, bytes], list[str]]:
         told, job, then = task.take(time.time())
         added = place._replace(kind=JOB, key=f"{place.key} {told}")
-        return {str(place): then.content(), str(added): job.content()}, []
+        put = {str(added): job.content()}
+        try:
+            self.worker.quota.admit(place.account, put)
+        except LimitError as error:
+            _log.warning("the schedule %s adds no job for %s: %s", place.key, told, error)
+            put = {}
+        return {str(place): then.content(), **put}, []
 
 
 class ExpiryRunner(_ChoreRunner[Task]):

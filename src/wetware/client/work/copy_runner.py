@@ -47,7 +47,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.client.core.placement import Candidate
-    from wetware.client.remote import RemoteNode, RemoteProcess
+    from wetware.client.remote import RemoteProcess
+    from wetware.client.work.names import AccountSession
     from wetware.client.work.worker import Worker
     from wetware.services.work.core.records import Place
     from wetware.services.work.core.schedule import Choice
@@ -87,7 +88,7 @@ class CopyRunner(TaskRunner[Copy]):
     record: ClassVar[type[Copy]] = Copy
 
     def __init__(
-        self, worker: Worker, session: Callable[[str], RemoteNode], me: Callable[[], Candidate]
+        self, worker: Worker, session: Callable[[str], AccountSession], me: Callable[[], Candidate]
     ) -> None:
         super().__init__(worker, ROOM)
         self._session = session

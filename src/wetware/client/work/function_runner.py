@@ -31,7 +31,7 @@ from wetware.services.work.core.schedule import Bounds
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.client.remote import RemoteNode
+    from wetware.client.work.names import AccountSession
     from wetware.client.work.worker import Worker
     from wetware.sandbox.session_store import SessionStore
     from wetware.services.work.core.schedule import Choice
@@ -68,7 +68,7 @@ class FunctionRunner(TaskRunner[Function]):
     def __init__(
         self,
         worker: Worker,
-        session: Callable[[str], RemoteNode],
+        session: Callable[[str], AccountSession],
         sessions: SessionStore,
         room: int | None = None,
     ) -> None:

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.client.work.account_node import AccountNode
-from wetware.client.work.named_objects import NamedObject
 from wetware.client.work.names import resolved
 from wetware.process.reasons import NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import FOR_BEGINNING, Interpreter
@@ -101,13 +100,7 @@ class Turn:
         start = self._state.cid or None
         left_out = FOR_BEGINNING if start else ()
         given = {name: what for name, what in self._given.spec.items() if name not in left_out}
-        names = given.pop("capabilities", {})
-        spec: Any = await resolved(node, given)
-        objects = {
-            name: NamedObject(node.cap_store, stored, partial(number_of, place, task.turn, stored))
-            for name, stored in names.items()
-        }
-        spec["capabilities"] = {**(spec.get("capabilities") or {}), **objects}
+        spec: Any = await resolved(node, given, partial(number_of, place, task.turn))
         async with Session(AccountNode(node, runner.sessions), FOREVER, spec, start) as python:
             first = not start
             while True:

@@ -51,8 +51,9 @@ from wetware.services.work.results import large_part, pack
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from wetware.client.remote import RemoteNode
+    from wetware.client.work.names import AccountSession
     from wetware.client.work.worker import Worker
+    from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
     from wetware.services.work.core.schedule import Choice
 
@@ -75,7 +76,9 @@ class JobRunner(TaskRunner[Job]):
     kind: ClassVar[str] = JOB
     record: ClassVar[type[Job]] = Job
 
-    def __init__(self, worker: Worker, session: Callable[[str], RemoteNode], room: int | None = None) -> None:
+    def __init__(
+        self, worker: Worker, session: Callable[[str], AccountSession], room: int | None = None
+    ) -> None:
         super().__init__(worker, room or 2 * (os.cpu_count() or 1))
         self._session = session
         self._uses: dict[str, dict[str, Use]] = {}
@@ -116,6 +119,9 @@ class JobRunner(TaskRunner[Job]):
             return
         item = BlobCid.parse(task.large) if task.large else task.item
         large = ""
+        if (full := self.worker.quota.exceeded(place.account)) is not None:
+            await self._fail(place, version, task, full)
+            return
         try:
             node = self._session(place.account)
             given = item
@@ -132,8 +138,7 @@ class JobRunner(TaskRunner[Job]):
             await self._write(place, version, replace(task, begun=task.begun - 1, holder=0, due=due))
             return
         except WetwareError as error:
-            content = pack(Trapped(str(error)), item, begun=task.begun)
-            await self._end(place, version, content, blobs=[task.large] if task.large else [])
+            await self._fail(place, version, task, Trapped(str(error)))
             return
         if isinstance(result.reason, Shutdown | NodeLost):
             return
@@ -158,10 +163,16 @@ class JobRunner(TaskRunner[Job]):
         await self._end(place, version, content, blobs=[each for each in (large, task.large) if each])
 
     async def give_up(self, choice: Choice, task: Job) -> None:
+        lost = NodeLost(f"that held lease {choice.holder}")
+        await self._fail(choice.place, choice.version, task, lost, free=choice.holder)
+
+    async def _fail(
+        self, place: Place, version: int, task: Job, reason: ExitReason, *, free: int = 0
+    ) -> None:
+        """End a job that has no output and no value."""
         item = BlobCid.parse(task.large) if task.large else task.item
-        lost = pack(NodeLost(f"that held lease {choice.holder}"), item, begun=task.begun)
-        blobs = [task.large] if task.large else []
-        await self._end(choice.place, choice.version, lost, free=choice.holder, blobs=blobs)
+        content = pack(reason, item, begun=task.begun)
+        await self._end(place, version, content, free=free, blobs=[task.large] if task.large else [])
 
     async def _end(
         self, place: Place, version: int, result: bytes, *, blobs: Sequence[str], free: int = 0
@@ -193,7 +204,7 @@ class JobRunner(TaskRunner[Job]):
         await self.worker.write({str(place): version}, {str(place): job.content()})
 
 
-async def _run(node: RemoteNode, use: Use, item: Any) -> Result:
+async def _run(node: AccountSession, use: Use, item: Any) -> Result:
     """Run the program of a queue for one job. Errors as `RemoteNode.run`."""
     spec = await resolved(node, use.spec)
     if isinstance(use.source, str):

@@ -29,6 +29,7 @@ from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.services.store.client import item_of
 from wetware.services.store.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError
 from wetware.services.work.answers import remove_all
+from wetware.services.work.core.quota import WorkQuota
 from wetware.services.work.core.records import HOLDERS, TURN, WORK, Place, Turn
 
 if TYPE_CHECKING:
@@ -65,13 +66,22 @@ class Worker:
         store: the part of the cluster's store that has the records of work.
         name: the name of this node.
         kinds: what is done with each kind of task.
+        quota: counts the records of accounts; by default, none has a limit.
 
     Attributes:
+        quota: the same.
         mine: the number of this node's lease; 0 before there is one.
         cut_off: set while others may have the tasks of this node, since it does not reach the store.
     """
 
-    def __init__(self, store: Store, name: str, kinds: Sequence[Callable[[Worker], TaskRunner[Any]]]) -> None:
+    def __init__(
+        self,
+        store: Store,
+        name: str,
+        kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
+        quota: WorkQuota | None = None,
+    ) -> None:
+        self.quota = quota or WorkQuota()
         self.mine = 0
         self.cut_off = asyncio.Event()
         self._store = store
@@ -141,6 +151,7 @@ class Worker:
         while True:
             try:
                 since = await self._store.revision()
+                self.quota.forget()
                 for runner in self._runners:
                     runner.forget()
                 # the holders first: a task is free where its holder is not known
@@ -172,6 +183,7 @@ class Worker:
                 (runner.schedule.lost if value is None else runner.schedule.lives)(number)
             return
         if (place := Place.of(key)) is not None:
+            self.quota.take(place, value)
             for runner in self._runners:
                 runner.take(place, value, version)
 

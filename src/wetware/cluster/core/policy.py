@@ -54,7 +54,7 @@ GRANTS: Final = frozenset(
     {
         *("view", "exec", "capStore", "capStore:read", "capStore:write", "capStore:node", "capStore:cluster"),
         *("channels", "peering", "pubsub", "relay", "volume:", "http", "tcp", "serve"),
-        *("blobs", "blobs:read", "store", "store:", "jobs", "questions"),
+        *("blobs", "blobs:read", "store", "store:", "jobs", "secrets", "questions"),
     }
 )
 """The names that `ww start` can grant; one that ends in a colon is a prefix."""
@@ -83,6 +83,7 @@ class AccountLimits:
         blobs: bytes of the blobs that the account has pinned here; None for no limit but that of the store.
         store: bytes of the keys and values that the account has written to the cluster's store, by the
             prefix of the keys; empty: no limit but that of the store.
+        jobs: bytes of the records of the account's jobs, services and functions; None: as many as `store`.
     """
 
     processes: int | None = 1000
@@ -94,10 +95,11 @@ class AccountLimits:
     output: int | None = None
     blobs: int | None = None
     store: Mapping[str, int] = field(default_factory=dict)
+    jobs: int | None = None
 
 
 _SECONDS: Final = {"deadline", "cpu"}
-_BYTES: Final = {"memory", "output", "blobs", "store"}
+_BYTES: Final = {"memory", "output", "blobs", "store", "jobs"}
 
 
 @dataclass(frozen=True, slots=True)

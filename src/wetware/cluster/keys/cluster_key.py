@@ -30,7 +30,7 @@ from wetware.errors import LocalError, RemoteError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["NONCE_BYTES", "OVERHEAD", "ClusterKey", "KeyRing", "SealError"]
+__all__ = ["KEY_BYTES", "NONCE_BYTES", "OVERHEAD", "ClusterKey", "KeyRing", "SealError"]
 
 KEY_BYTES: Final = 32
 NONCE_BYTES: Final = 24

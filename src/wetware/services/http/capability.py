@@ -157,7 +157,7 @@ class Http(RequesterServer):
         LocalError: an argument is invalid.
     """
 
-    __slots__ = ("_made", "_making")
+    __slots__ = ("_made", "_making", "granted")
 
     def __init__(
         self,
@@ -174,7 +174,7 @@ class Http(RequesterServer):
     ) -> None:
         if min(request_bytes, response_bytes) < 0 or connections < 1 or not 0 < seconds < math.inf:
             raise LocalError("sizes are 0 or more bytes, seconds and connections more than 0")
-        granted = AllowList(tuple(Destination.parse(host, PORTS.values()) for host in hosts))
+        self.granted = granted = AllowList(tuple(Destination.parse(host, PORTS.values()) for host in hosts))
         added = Secrets(secrets or {})
         added.check(granted)
         allowance = Allowance(requests, "requests")
@@ -211,6 +211,13 @@ class _Lent(RequesterServer):
         had = lender._permission  # noqa: SLF001 - of this file
         super().__init__(lender._sender, Permission(had.scope.narrowed(()), had.methods, had.secrets))  # noqa: SLF001
         self._lender = lender
+
+    def add(self, secrets: Mapping[str, Mapping[str, str]]) -> None:
+        """Send further secret headers, for this holder alone. Raises `LocalError` as `Http` does."""
+        had = self._permission
+        added = Secrets(secrets, had.secrets)
+        added.check(self._lender.granted)
+        self._permission = Permission(had.scope, had.methods, added)
 
     def released(self) -> None:
         """Close the grant's idle connections: this holder has gone. Other holders open them anew."""

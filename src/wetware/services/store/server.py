@@ -44,6 +44,8 @@ if TYPE_CHECKING:
     from wetware.services.store.core.transaction import Committed, Event, Item
     from wetware.services.store.engine import Engine
 
+    Admit = Callable[[Mapping[str, bytes], Iterable[str]], None]
+
 __all__ = ["STORE", "StoreHandle", "StoreService"]
 
 K = TypeVar("K")
@@ -73,15 +75,16 @@ _OF_ACCOUNT: Final = {_LEASES: 4096, _WATCHES: 1024}
 class _Holder:
     """An account that holds handles: its quota, its leases, and the reason if it was revoked.
 
-    `limits` are the most bytes of its keys, by the prefix with which these begin.
+    `limits` are the most bytes of its keys, by the prefix with which these begin. `admit` is as for `own`.
     """
 
-    __slots__ = ("__weakref__", "account", "leases", "limits", "quota", "revoked")
+    __slots__ = ("__weakref__", "account", "admit", "leases", "limits", "quota", "revoked")
 
     def __init__(self, account: object, quota: Quota, limits: Mapping[str, int]) -> None:
         self.account = account
         self.quota = quota
         self.limits = limits
+        self.admit: Admit | None = None
         self.leases: weakref.WeakSet[_LeaseHandle] = weakref.WeakSet()
         self.revoked = ""
 
@@ -153,9 +156,14 @@ class StoreService(Generic[K]):
         rules = [_rule(part) for part in parts]
         return StoreHandle(self, self.handle(account, grant.limits.store).holder, rules=tuple(rules))
 
-    def own(self, prefix: str, account: K | None = None) -> StoreHandle:
-        """A handle for records of wetware's own below a prefix, which no other handle reaches."""
-        return StoreHandle(self, self.handle(account).holder, RESERVED + prefix, whole=True)
+    def own(self, prefix: str, account: K | None = None, admit: Admit | None = None) -> StoreHandle:
+        """A handle for records of wetware's own below a prefix, which no other handle reaches.
+
+        `admit` is called with the puts and the deletes of each transaction, and refuses it by raising.
+        """
+        holder = self.handle(account).holder
+        holder.admit = admit
+        return StoreHandle(self, holder, RESERVED + prefix, whole=True)
 
     def revoke(self, account: K, why: str) -> None:
         """End the leases of an account, and refuse all calls of its handles."""
@@ -328,6 +336,12 @@ class StoreHandle(Store_Server):
         if wanted.expected:
             self._engine(wanted.expected)
         engine = self._engine((*wanted.puts, *wanted.deletes), write=True)
+        if (admit := self.holder.admit) is not None:
+            start = len(RESERVED)
+            admit(
+                {key[start:]: value for key, value in wanted.puts.items()},
+                (k[start:] for k in wanted.deletes),
+            )
         named: dict[str, bytes] = {}
         if blobs:
             if self._service.keep is None:

@@ -92,14 +92,16 @@ class Secrets:
     Args:
         by_host: the names and values of headers, for each entry in the syntax of an allow-list. An entry
             without a port is for 443, and for 80 where the grant names the address.
+        first: headers of the same grant that were there before; these never replace one of them.
 
     Raises:
         LocalError: a header cannot be sent.
     """
 
-    __slots__ = ("_entries",)
+    __slots__ = ("_entries", "_first")
 
-    def __init__(self, by_host: Mapping[str, Mapping[str, str]]) -> None:
+    def __init__(self, by_host: Mapping[str, Mapping[str, str]], first: Secrets | None = None) -> None:
+        self._first = first
         self._entries = [
             (Destination.parse(host, PORTS.values()), tuple(headers.items()))
             for host, headers in by_host.items()
@@ -118,7 +120,11 @@ class Secrets:
         )
         if headers and readable:
             raise NotPermittedError(f"{url.authority} is sent a secret header: ask for it by https")
-        return headers
+        if self._first is None:
+            return headers
+        first = self._first.of(url, route)
+        taken = {name.lower() for name, _ in first}
+        return (*first, *(pair for pair in headers if pair[0].lower() not in taken))
 
     def check(self, granted: AllowList) -> None:
         """Raise `LocalError` for a header that would never be sent."""

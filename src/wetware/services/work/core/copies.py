@@ -71,6 +71,7 @@ class Version(Record):
         name: the name of the program's file.
         where: the conditions for a node (see `placement.Condition`).
         spec: the arguments of each start, as `RemoteNode.spawn` takes them.
+        named: see `has_later_names`.
     """
 
     source: bytes = b""
@@ -78,6 +79,7 @@ class Version(Record):
     name: str = ""
     where: list[str] = field(default_factory=list)
     spec: Mapping[str, Any] = field(default_factory=dict)
+    named: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -56,6 +56,7 @@ class Function(Task):
         lines: the lines at which it waits.
         stays: what keeps it in a process, though it waits; empty where it needs none.
         started: the time of the start, in seconds since 1970.
+        named: see `has_later_names`.
     """
 
     turn: int = 0
@@ -63,6 +64,7 @@ class Function(Task):
     lines: Sequence[str] = field(default_factory=list)
     stays: Sequence[str] = field(default_factory=list)
     started: float = 0.0
+    named: bool = False
 
     def told(self, told: Mapping[str, Any], now: float) -> Function:
         """The record after what the function has said of its waits (`guest/functions.py`)."""

@@ -27,6 +27,7 @@ The named tests are in `tests/services/work/test_work_records.py`.
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from wetware.base import plain_data
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 __all__ = ["DONE", "FORM", "HOLDERS", "ITEM", "JOB", "JOBS", "OLD", "PROGRAM", "TURN", "USE", "WORK"]
-__all__ += ["Job", "Place", "Record", "Task", "Turn", "Use"]
+__all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "has_later_names"]
 
 JOBS: Final = "jobs"
 """The name of an account's part of these records in sessions and policies."""
@@ -60,8 +61,8 @@ class Record:
 
     def content(self) -> bytes:
         """The record as bytes."""
-        told = {each.name: getattr(self, each.name) for each in fields(self)}
-        said = {name: value for name, value in told.items() if value != _defaults(type(self))[name]}
+        defaults = _defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
+        said = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
         return plain_data.encode({"form": FORM, **said}, large_numbers=True)
 
     @classmethod
@@ -71,23 +72,39 @@ class Record:
             found = plain_data.decode(content)
         except (ValueError, RecursionError) as error:
             raise LocalError(f"a record of work is damaged: {error}") from None
-        defaults = _defaults(cls)
-        if not isinstance(found, dict) or found.pop("form", None) != FORM or not found.keys() <= {*defaults}:
+        allowed = _types(cls)  # type: ignore[arg-type]  # as above
+        if not isinstance(found, dict) or found.pop("form", None) != FORM or found.keys() - allowed.keys():
             raise LocalError("a record of work is of a form that this version does not know")
-        for each in fields(cls):
-            kind = type(defaults[each.name])
-            allowed = each.metadata.get("types") or _MAY_BE.get(kind, (kind,))
-            if not isinstance(found.get(each.name, defaults[each.name]), allowed):
-                given = type(found[each.name]).__name__
-                raise LocalError(f"a record of work is damaged: its {each.name} is a {given}")
+        for name, value in found.items():
+            if not isinstance(value, allowed[name]):
+                raise LocalError(f"a record of work is damaged: its {name} is a {type(value).__name__}")
         return cls(**found)
 
 
-def _defaults(kind: type[Record]) -> dict[str, Any]:
+@cache
+def _defaults(kind: type) -> dict[str, Any]:
     return {
         each.name: each.default_factory() if callable(each.default_factory) else each.default
         for each in fields(kind)
     }
+
+
+@cache
+def _types(kind: type) -> dict[str, tuple[type, ...]]:
+    """The types that each field may have."""
+    usual = {name: type(default) for name, default in _defaults(kind).items()}
+    return {
+        each.name: each.metadata.get("types") or _MAY_BE.get(usual[each.name], (usual[each.name],))
+        for each in fields(kind)
+    }
+
+
+def has_later_names(spec: Mapping[str, Any], *more: str) -> bool:
+    """Whether the arguments of a start have names that commit `3536b533` does not look up, or one of `more`.
+
+    The record says so in its field `named`, and nodes of that commit leave it to others (rule 1).
+    """
+    return not spec.keys().isdisjoint(("secrets", "secret_headers", "patience", *more))
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +153,7 @@ class Use(Record):
         at_once: the most jobs that run at a time in the whole cluster; 0 for no bound.
         rate: the most jobs that are begun in a second; 0 for no bound.
         keep: the seconds for which a result is kept; 0 for ever.
+        named: see `has_later_names`.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -145,11 +163,12 @@ class Use(Record):
     at_once: int = 0
     rate: float = 0.0
     keep: float = 0.0
+    named: bool = False
 
     @property
     def kind(self) -> str:
         """The key that the record lies under: nodes that would pass over a part of it must not find it."""
-        return PROGRAM if self.at_once or self.rate or self.keep else USE
+        return PROGRAM if self.at_once or self.rate or self.keep or self.named else USE
 
 
 @dataclass(frozen=True, slots=True)

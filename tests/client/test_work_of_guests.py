@@ -1,0 +1,85 @@
+"""Work and the programs in sandboxes: these look after it, and it calls objects by their names."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Cluster, Node, exported
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+pytestmark = PYTHON_GUESTS
+
+QUEUE = """
+assert await jobs.add({"good": 1, "bad": 0}) == 2
+last, found = 0, {}
+while done := await jobs.next_result(last):
+    last, found[done["key"]] = done["version"], done["value"]
+states = [(state["key"], state["state"], state["reason"]) for state in await jobs.states()]
+logs = (await jobs.result("bad"))["stderr"].splitlines()[-1]
+again = await jobs.retry()
+await jobs.remove("good", "bad")
+found, states, logs, again, await jobs.states()
+"""
+FUNCTION = """
+import asyncio
+while not (asks := (await functions.states())[0]["asks"]):
+    await asyncio.sleep(0.05)
+await functions.answer(*asks, 21)
+await web.scale(2)
+(await functions.wait("f"))["value"], (await web.state())["wished"]
+"""
+
+
+@pytest.fixture
+async def node(tmp_path):
+    where = {"ns": "guests", "runtime": RuntimeDirectory(tmp_path / "run")}
+    async with asyncio.timeout(120), Node(data=tmp_path / "data") as node, Cluster(node, **where):
+        yield node
+
+
+async def test_a_program_looks_after_work(node):
+    jobs = await node.jobs("q")
+    await jobs.use("1 // item")
+    result = await node.run(QUEUE, capabilities={"jobs": jobs})
+    assert result.value == [
+        {"good": 1, "bad": None},
+        [["bad", "failed", "exited with code 1"], ["good", "done", "exited with code 0"]],
+        "ZeroDivisionError: division by zero",
+        1,
+        [],
+    ], result.stderr
+
+    await node.functions.start("async def f(): return 2 * await expect('half')", name="f")
+    web = await node.service("web")
+    await web.run("examples/spin.wat", copies=0, where=["never=1"])
+    result = await node.run(FUNCTION, capabilities={"functions": node.functions, "web": web})
+    assert result.value == [42, 2], result.stderr
+
+
+async def test_what_a_program_cannot_do(node):
+    given = {"jobs": await node.jobs("q"), "functions": node.functions, "web": await node.service("web")}
+    for call in ("jobs.use('1', network=True)", "functions.start('def f(): pass')", "web.update(b'')"):
+        assert (
+            "AttributeError: there is no method"
+            in (await node.run(f"await {call}", capabilities=given)).stderr
+        )
+    missing = await node.run("await web.scale(1)", capabilities=given)
+    assert "ValueError: there is no service 'web'" in missing.stderr
+
+
+async def test_a_job_waits_until_its_object_is_offered(node):
+    async def order(item):
+        return await price(item)  # noqa: F821 - it is given
+
+    jobs = await node.jobs("q")
+    await jobs.use(order, capabilities={"price": "cluster/price"}, patience=0)
+    await jobs.add(["milk"])
+    (impatient,) = [done async for done in jobs.results()]
+    assert "nobody offers 'cluster/price'" in impatient.stderr
+    await jobs.use(order, capabilities={"price": "cluster/price"}, patience=None)
+    await jobs.add(["tea"])
+    while not node.ps():  # noqa: ASYNC110 - nobody tells
+        await asyncio.sleep(0.01)
+    await node.cap_store.set("cluster/price", exported(lambda item: f"{item}: 3"))
+    assert [done.value async for done in jobs.results(impatient.version)] == ["tea: 3"]
