@@ -46,8 +46,10 @@ async def test_a_full_disk(place, monkeypatch):
     assert {"first", "last", *written} <= set(found)
 
 
-async def test_a_slow_disk(place, caplog):
+async def test_a_slow_disk(place, caplog, monkeypatch):
     await place.store.put("first", "x")
+    monkeypatch.setattr("wetware.raft.node.writer.SLOW", 0.01)
     place.disk.watch = lambda operation, _: time.sleep(0.05 * (operation == "sync"))
     assert [await place.store.put(str(number), "x") for number in range(3)] == [2, 3, 4]
     assert (await place.store.get("first")).version == 1
+    assert caplog.text.count("the disk is slow") == 1

@@ -16,7 +16,7 @@ from simulated_store import SimulatedStore
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.client import jobs as jobs_module
 from wetware.client.jobs import Jobs
-from wetware.client.work import chore_runner, worker
+from wetware.client.work import chore_runner, clock_watch, worker
 from wetware.client.work.access import NodeAccess
 from wetware.client.work.chore_runner import ScheduleRunner
 from wetware.client.work.worker import Worker
@@ -97,3 +97,31 @@ def test_each_time_has_one_job(seed, monkeypatch):
         assert abs(without_nodes - PAUSE) <= 2 * period
         assert times[0] <= START + period + 1
         assert times[-1] >= START + TROUBLE + PAUSE + CALM - 2 * period
+
+
+def test_a_clock_that_jumps_by_a_year(monkeypatch, caplog):
+    """The schedule is not moved to next year, and goes on when the clock is right again."""
+
+    async def times():
+        loop, wrong = asyncio.get_running_loop(), [0.0]
+        began = loop.time()
+        clock = SimpleNamespace(time=lambda: START + loop.time() - began + wrong[0])
+        for module in (chore_runner, worker, jobs_module):
+            monkeypatch.setattr(module, "time", clock)
+        monkeypatch.setattr(clock_watch, "_offset", lambda: wrong[0])
+        store = SimulatedStore(random.Random(0), trouble=0)
+        service = StoreService(lambda: store)
+        service.home = "ada/1"
+        await Jobs(NodeAccess(service, None), "q").schedule("beat", every=20)
+        node = asyncio.create_task(Worker(Store(service.own("")), "node", [ScheduleRunner]).run())
+        for wrong[0] in (0.0, 365 * 86400.0, 0.0):
+            await asyncio.sleep(45)
+        node.cancel()
+        await asyncio.wait([node])
+        added = [key.split()[-1] for key in store.written if f"/{JOB}" in key]
+        return [dt.datetime.fromisoformat(at).timestamp() - START for at in added]
+
+    assert virtual_time.run(times()) == [20, 40, 80, 100, 120]
+    assert "jumped ahead" in caplog.messages[0]
+    assert "begins no work" in caplog.messages[0]
+    assert "jumped back" in caplog.messages[1]

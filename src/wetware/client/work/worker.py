@@ -12,8 +12,9 @@ Rules that hold here:
    then others may have its tasks. Jobs go on, since their results are compared.
 4. Which tasks are begun is decided in `services/work/core/schedule.py`; what is done with those of one kind,
    by its `TaskRunner`.
+5. A node whose clock has jumped too far begins nothing (test_a_clock_that_jumps_by_a_year).
 
-The named tests are in `tests/cli/test_cli_work.py` and `tests/services/work/test_work_simulation.py`.
+The named tests are in `tests/cli/test_cli_work.py` and `tests/services/work/`.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ import random
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.client.work.clock_watch import ClockWatch
 from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.services.store.client import item_of
 from wetware.services.store.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError
@@ -85,6 +87,8 @@ class Worker:
         self.mine = 0
         self.cut_off = asyncio.Event()
         self._store = store
+        self._clock = ClockWatch()
+        self._paused = False  # whether tasks were left alone, since the clock is wrong
         self._name = name
         self._held = contextlib.AsyncExitStack()
         self._leasing = asyncio.Lock()
@@ -133,6 +137,9 @@ class Worker:
         reached = loop.time()
         while True:
             asked = loop.time()
+            if self._clock.is_right() and self._paused:
+                self._paused = False
+                self._wake()
             with contextlib.suppress(BrokenError, ClosedError, TimeoutError):
                 async with asyncio.timeout_at(max(reached, asked - LOOK) + SECONDS):
                     if self.mine and await self._store.get(f"{HOLDERS}{self.mine}") is None:
@@ -193,6 +200,8 @@ class Worker:
         while True:
             runner.news.clear()
             room = min(runner.room_left, AT_ONCE)
+            if not self._clock.is_right():
+                room, self._paused = 0, True
             runner.schedule.me = self.mine
             if room > 0 and (choices := runner.schedule.next(time.time(), room, self._random.randrange)):
                 runner.claiming.update(choice.place for choice in choices)

@@ -4,12 +4,15 @@ Rules that hold here:
 
 1. One write at a time.
 2. A store that does no I/O is written to at once, and where there are no threads, so is any other.
+3. A write that takes longer than `SLOW` is logged, also while it has not ended; once in `QUIET` seconds.
 
 Tests: `tests/raft/test_node_writer.py`.
 """
 
 from __future__ import annotations
 
+import logging
+import math
 import sys
 import time
 from typing import TYPE_CHECKING, Final
@@ -26,6 +29,12 @@ if TYPE_CHECKING:
 __all__ = ["Writer"]
 
 _THREADS: Final = sys.platform not in {"wasi", "emscripten"}
+SLOW: Final = 1.0
+"""Seconds for a small write; a large one has a second more for each `_BYTES_A_SECOND`."""
+_BYTES_A_SECOND: Final = 10 << 20
+QUIET: Final = 60.0
+
+log: Final = logging.getLogger("wetware.raft")
 
 
 class Writer:
@@ -54,6 +63,8 @@ class Writer:
         self._latency = WriteLatency()
         self._thread: LogThread | None = None
         self.busy = False
+        self._overdue: asyncio.TimerHandle | None = None
+        self._told = -math.inf
         if _THREADS and not in_memory:
             from wetware.raft.node.log_thread import LogThread  # there are no threads in guests
 
@@ -71,18 +82,37 @@ class Writer:
         if self._latency.here(job.size):
             began = time.perf_counter()
             job.run()
-            self._latency.took(time.perf_counter() - began)
+            seconds = time.perf_counter() - began
+            self._latency.took(seconds)
+            if seconds > SLOW:
+                self._tell_slow(SLOW)
             return True
         self.busy = True
+        if job.size < math.inf:
+            seconds = SLOW + job.size // _BYTES_A_SECOND
+            self._overdue = self._loop.call_later(seconds, self._tell_slow, seconds)
         self._thread.submit(job)
         return False
 
+    def _tell_slow(self, seconds: float) -> None:
+        if (now := self._loop.time()) - self._told >= QUIET:
+            self._told = now
+            log.warning(
+                "the disk is slow: a write to the Raft log takes more than %g s. Nothing is lost, but "
+                "changes wait for it: look what else uses the disk, or move the data to a faster one",
+                seconds,
+            )
+
     def _thread_has_written(self, job: WriteJob, seconds: float, error: Exception | None) -> None:
         self._latency.took(seconds)
+        if self._overdue is not None:
+            self._overdue.cancel()
         self.busy = False
         self._done(job, error)
 
     def close(self) -> None:
         """Wait for the thread's last write."""
+        if self._overdue is not None:
+            self._overdue.cancel()
         if self._thread is not None:
             self._thread.close()
