@@ -27,7 +27,9 @@ openpyxl.load_workbook("a.xlsx").active["A1"].value == 7""",
     "pytest": """
 import pytest
 open("test_a.py", "w").write("def test_a(tmp_path): assert (tmp_path / 'a').write_text('b') == 1")
-pytest.main(["-q"]) == 0""",
+open("test_b.py", "w").write("def test_b(capfd): print(1); assert capfd.readouterr().out.strip() == '1'")
+open("test_c.py", "w").write("def test_c(): assert False")
+pytest.main(["-q", "test_a.py", "test_b.py"]) == 0 and pytest.main(["-q", "test_c.py"]) == 1""",
     "pytz": """
 import datetime, pytz
 pytz.timezone("Asia/Tokyo").utcoffset(datetime.datetime(2024, 1, 1)).seconds == 9 * 3600""",

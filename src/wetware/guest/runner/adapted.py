@@ -57,7 +57,20 @@ def _show_altair(module: ModuleType) -> None:
     module.TopLevelMixin.show = display.show
 
 
+def _capture_in_python(module: ModuleType) -> None:
+    """Pytest captures output by `os.dup2`, which WASI does not have; no child process could write there."""
+    vars(module).update(FDCapture=module.SysCapture, FDCaptureBinary=module.SysCaptureBinary)
+
+
+def _without_fault_handler(module: ModuleType) -> None:
+    """Pytest duplicates standard error for the tracebacks of signals, of which a program gets none."""
+    for hook in ("configure", "unconfigure", "enter_pdb", "exception_interact"):
+        vars(module).pop(f"pytest_{hook}", None)
+
+
 ADAPTED: Final = {
+    "_pytest.capture": _capture_in_python,
+    "_pytest.faulthandler": _without_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_at_once,
     "plotly.io._renderers": _show_plotly,

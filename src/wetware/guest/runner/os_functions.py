@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import os
+import stat
 from typing import Any, Final
 
 __all__ = ["install"]
@@ -13,6 +15,8 @@ ITSELF: Final = "./."
 
 def _duplicate(fd: int, /) -> int:
     """`os.dup` of a file; the new descriptor begins at the same place, and then has a place of its own."""
+    if not stat.S_ISREG(os.fstat(fd).st_mode):
+        raise OSError(errno.ENOTSUP, "a guest duplicates the descriptors of files, and no others")
     place = os.lseek(fd, 0, os.SEEK_CUR)
     new = os.open(ITSELF, os.O_RDWR, dir_fd=fd)
     os.lseek(new, place, os.SEEK_SET)
@@ -24,8 +28,19 @@ def _user() -> int:
     return 0
 
 
+_mask = 0o022
+
+
+def _umask(mask: int, /) -> int:
+    """`os.umask`, which changes nothing: files of a program have no permissions."""
+    global _mask
+    before, _mask = _mask, mask & 0o777
+    return before
+
+
 def install() -> None:
     """Add the functions to `os`."""
     system: Any = os
     system.dup = _duplicate
     system.getuid = _user
+    system.umask = _umask

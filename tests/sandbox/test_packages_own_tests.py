@@ -1,0 +1,133 @@
+"""The tests of numpy and pandas, from their wheels, in the sandbox: all pass but those that are listed."""
+
+import asyncio
+import json
+import subprocess
+import sys
+import tomllib
+import zipfile
+from fnmatch import fnmatch
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from wetware import Dir, Limits
+from wetware.wasm.python import data_package
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(7200)]
+
+
+class Suite(NamedTuple):
+    """The tests of a package: its wheel, the files that are run, those that are not, and how many pass."""
+
+    requirement: str
+    platform: str
+    files: tuple[str, ...]
+    others: tuple[str, ...]
+    passes: int
+
+
+SUITES = {
+    # not the parts that compile programs or check types
+    "numpy": Suite(
+        "numpy==2.6.0rc1",
+        "pyemscripten_2026_0_wasm32",
+        ("*",),
+        ("f2py/*", "_pyinstaller/*", "typing/*", "tests/test_configtool*"),
+        40_000,
+    ),
+    # the parts that lie closest to its native modules; all of them would take hours
+    "pandas": Suite(
+        "pandas==3.1.2",
+        "manylinux_2_28_x86_64",
+        (
+            *("tests/libs/*", "tests/tslibs/*", "tests/reshape/*", "tests/io/parser/common/*"),
+            *("tests/frame/methods/*", "tests/groupby/test_groupby.py", "tests/groupby/test_libgroupby.py"),
+            *("tests/window/test_rolling.py", "tests/window/test_ewm.py", "tests/test_algos.py"),
+            "tests/io/json/test_ujson.py",
+        ),
+        (),
+        13_000,
+    ),
+}
+EXPECTED = tomllib.loads((Path(__file__).parent / "expected_failures.toml").read_text())
+AT_ONCE = 2
+RUN = """
+import importlib, pytest
+
+for module in {"numpy": ["", "._core", ".linalg"], "pandas": [""]}[package]:  # whose tests import one another
+    importlib.import_module(package + module).__path__.append("/" + (package + module).replace(".", "/"))
+
+class Results:
+    passed, failed = 0, {}
+
+    def pytest_runtest_logreport(self, report):
+        self.passed += report.passed and report.when == "call"
+        self.pytest_collectreport(report)
+
+    def pytest_collectreport(self, report):
+        if report.failed:
+            self.failed[report.nodeid] = str(report.longrepr)[-400:]
+
+results = Results()
+options = "-q -p no:cacheprovider --import-mode=importlib -o addopts= -W ignore --tb=line".split()
+options += [f"--rootdir=/{package}", "-m", "not slow and not network and not db"]
+pytest.main([*(f"/{package}/{path}" for path in paths), *options], plugins=[results])
+results.passed, results.failed
+"""
+
+
+def fetch_tests(package, folder):
+    """The folder of a package with nothing but its tests."""
+    pip = [sys.executable, "-m", "pip", "-q", "download", "--no-deps", "--pre", "--only-binary", ":all:"]
+    pip += ["--platform", SUITES[package].platform, "--python-version", "3.14"]
+    subprocess.run([*pip, "-d", folder, SUITES[package].requirement], check=True)
+    with zipfile.ZipFile(next(folder.glob("*.whl"))) as wheel:
+        wheel.extractall(
+            folder, [name for name in wheel.namelist() if "/tests/" in name or "conftest" in name]
+        )
+    return folder / package
+
+
+def is_expected(package, test, text):
+    return any(
+        any(fnmatch(test.replace("[", "("), each) for each in entry.get("tests", ["*"]))
+        and entry.get("says", "") in text
+        for entry in EXPECTED[package]
+    )
+
+
+@pytest.mark.parametrize("package", SUITES)
+async def test_own_tests(node, package, tmp_path):
+    """Some files at a time, in a process of their own."""
+    if package == "pandas" and data_package.folder() is None:
+        pytest.skip("wetware-data is not installed: python3 make.py data")
+    suite, turns = SUITES[package], asyncio.Semaphore(AT_ONCE)
+    folder = await asyncio.to_thread(fetch_tests, package, tmp_path)
+
+    async def run(paths):
+        async with turns:
+            result = await node.run(
+                RUN,
+                packages=[suite.requirement, "pytest", "hypothesis"],
+                values={"package": package, "paths": paths},
+                dirs=[Dir(str(folder), f"/{package}")],
+                limits=Limits(memory="3GiB", deadline="1h", output="64MiB"),
+            )
+        assert result.ok, (paths, result.reason, result.stderr[-2000:])
+        return result.value
+
+    paths = [
+        path
+        for path in sorted(str(file.relative_to(folder)) for file in folder.rglob("test_*.py"))
+        if any(fnmatch(path, each) for each in suite.files)
+        and not any(fnmatch(path, each) for each in suite.others)
+    ]
+    found = await asyncio.gather(*(run(paths[first : first + 6]) for first in range(0, len(paths), 6)))
+    failed = {test: text for _, failures in found for test, text in failures.items()}
+    passed = sum(passed for passed, _ in found)
+    (tmp_path / "failed.json").write_text(json.dumps({"passed": passed, "failed": failed}, indent=1))
+    unexpected = sorted(test for test, text in failed.items() if not is_expected(package, test, text))
+    assert not unexpected, f"{tmp_path / 'failed.json'} says how they fail"
+    assert passed > suite.passes
