@@ -61,7 +61,8 @@ class Times(Task):
         """The last time that is not after `now`, from the one that is due on."""
         if self.every:
             return self.due + math.floor((now - self.due) / self.every) * self.every
-        return max(next(self._line(now + 1, reverse=True)).timestamp(), self.due)
+        earlier = (time.timestamp() for time in self._line(now + 1, reverse=True))
+        return max(next(time for time in earlier if time <= now), self.due)  # a later one would come twice
 
     def _line(self, now: float, *, reverse: bool = False) -> CronSim:
         from cronsim import CronSim
