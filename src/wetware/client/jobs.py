@@ -66,6 +66,9 @@ INLINE: Final = 256 * 1024
 """The most bytes of an item that the store itself keeps; a larger one is a blob."""
 MOST: Final = 16 * 1024 * 1024
 """The most bytes of what a job is given."""
+_MANY: Final = 32
+_GATHER: Final = 0.02
+"""Seconds in which changes gather while so many jobs are left: an answer for each would slow the node."""
 _AT_ONCE: Final = MAX_KEYS // 4
 """Jobs of one transaction, which names two keys of each to compare and writes one, or deletes four."""
 
@@ -297,6 +300,8 @@ class Jobs:
                             yield await self._whole(key, version, value)
                         elif key.startswith(self._tasks):
                             (jobs.discard if value is None else jobs.add)(key)
+                    if len(jobs) > _MANY and len(events) < _MANY:
+                        await asyncio.sleep(_GATHER)
 
     async def _whole(self, key: str, version: int, content: bytes) -> JobResult:
         """A result, with its value and what it has shown."""

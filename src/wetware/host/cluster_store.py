@@ -32,6 +32,7 @@ from wetware.schema.store_capnp import Member_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.session_copies import SessionCopies
 from wetware.services.store.core.group import ETCD, Copy, where
+from wetware.services.store.engine import AskedTransaction
 from wetware.services.store.etcd import EtcdEngine, EtcdPlace
 from wetware.services.store.remote import RemoteEngine
 from wetware.services.store.server import StoreService
@@ -197,16 +198,20 @@ class ClusterStore:
     async def _reach(self) -> Engine:
         """The engine that answers; the nodes are looked at every `_LOOK` seconds, and not at each call."""
         now = asyncio.get_running_loop().time()
-        if self._found is not None:
-            engine, until = self._found
-            if now < until and (
-                (engine is self.own.engine and not self.own.failure)
-                or (self._remote and engine is self._remote[1])
-            ):
-                return engine
-        engine = await self._look()
-        self._found = engine, now + _LOOK
+        engine = self._known(now)
+        if engine is None:
+            engine = await self._look()
+            self._found = engine, now + _LOOK
         return engine
+
+    def _known(self, now: float) -> Engine | None:
+        """The engine that was found last; None where it has to be looked for again."""
+        if self._found is None or now >= self._found[1]:
+            return None
+        engine, own = self._found[0], self.own.engine
+        if own is not None and engine is own:
+            return engine if own.node.failure is None else None
+        return engine if self._remote and engine is self._remote[1] else None
 
     async def _look(self) -> Engine:
         neighbours = self._neighbours
@@ -348,6 +353,9 @@ class ClusterStore:
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
+        own, known = self.own.engine, self._known(asyncio.get_running_loop().time())
+        if own is not None and known is own and own.is_led and isinstance(transaction, AskedTransaction):
+            return own.tell(transaction)  # nothing is waited for here, so nothing can be given up
         return await self._change(lambda engine: engine.commit(transaction))
 
     async def grant(self, lease: Lease) -> int:

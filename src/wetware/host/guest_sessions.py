@@ -237,7 +237,7 @@ class Guests:
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(ASKING, None)
         plan["capabilities"] = capabilities
-        given = plan.copy()  # as in `Node._plan`
+        given = plan.copy()  # as in `plan_of`
         plan["connect"] = lambda process: self.attach(process, self.session(process, given))
         if SERVE not in capabilities:
             process = self.executor.start(plan)

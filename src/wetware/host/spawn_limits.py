@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import fields
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError
 from wetware.process.reasons import amount
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Limits as WireLimits
 
 __all__ = ["limits_of", "most_of"]
+
+_NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
 
 def most_of(account: AccountLimits) -> Limits:
@@ -41,8 +43,15 @@ def limits_of(asked: WireLimits, allowed: Limits, *, tell: bool = False) -> Limi
     """
     if asked._is_blank():  # noqa: SLF001 - most ask for nothing, and nine fields need not be read for that
         return _unasked(allowed)
-    for name in (limit.name for limit in fields(Limits)) if tell else ():
-        wanted, most = getattr(asked, name), getattr(allowed, name)
+    return _within(tuple([getattr(asked, name) for name in _NAMES]), allowed, tell=tell)
+
+
+@lru_cache(maxsize=64)
+def _within(values: tuple[Any, ...], allowed: Limits, *, tell: bool) -> Limits:
+    """As `limits_of`, of the values of `_NAMES`: the runs of one program ask for the same again and again."""
+    asked = dict(zip(_NAMES, values, strict=True))
+    for name in _NAMES if tell else ():
+        wanted, most = asked[name], getattr(allowed, name)
         if most is not None and wanted > most:
             from wetware.cluster.core.policy import AccountLimits
 
@@ -56,14 +65,14 @@ def limits_of(asked: WireLimits, allowed: Limits, *, tell: bool = False) -> Limi
             )
 
     def finite(name: str) -> int:
-        return int(min(getattr(asked, name) or getattr(DEFAULT, name), getattr(allowed, name)))
+        return int(min(asked[name] or getattr(DEFAULT, name), getattr(allowed, name)))
 
     def total(name: str) -> Any:
         """A limit on a whole subtree; None where none is asked for: the spawner's then covers the child."""
-        return optional(name) if getattr(asked, name) else None
+        return optional(name) if asked[name] else None
 
     def optional(name: str) -> Any:
-        wanted, most = getattr(asked, name) or None, getattr(allowed, name)
+        wanted, most = asked[name] or None, getattr(allowed, name)
         if wanted is None or most is None:
             return most if wanted is None else wanted
         return min(wanted, most)

@@ -12,6 +12,7 @@ Rules that hold here:
 from __future__ import annotations
 
 from dataclasses import fields, is_dataclass
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from wetware.errors import LocalError
@@ -129,6 +130,11 @@ def _limits(limits: Limits | Limits_Fields | None) -> Limits_Fields:
     """The limits that differ from the defaults; the node lowers those above the spawner's."""
     if limits is None or not is_dataclass(limits):
         return limits or {}
+    return _differing(limits)
+
+
+@lru_cache(maxsize=64)
+def _differing(limits: Limits) -> Limits_Fields:
     default, asked = type(limits)(), {}
     for name in (limit.name for limit in fields(limits)):
         value = getattr(limits, name)

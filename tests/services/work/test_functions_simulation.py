@@ -22,6 +22,7 @@ from wetware.process.reasons import Exited
 from wetware.sandbox.result import Result
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.store.client import Store
+from wetware.services.store.own_records import OwnRecords
 from wetware.services.store.server import StoreService
 from wetware.services.work.core.functions import ENDED, number_of
 from wetware.services.work.core.records import Place
@@ -125,7 +126,7 @@ async def history(seed, monkeypatch):
         def runner(worker):
             return FunctionRunner(worker, lambda _account: SimpleNamespace(), None, room=4)
 
-        worker = Worker(Store(service.own("")), f"node {number}", [runner])
+        worker = Worker(OwnRecords(service), f"node {number}", [runner])
         worker._random = chance
         return asyncio.create_task(worker.run())
 

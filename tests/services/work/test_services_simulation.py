@@ -19,7 +19,7 @@ from wetware.client.work.copy_runner import CopyRunner
 from wetware.client.work.worker import SECONDS, Worker
 from wetware.errors import BrokenError
 from wetware.process.reasons import Exited, Killed
-from wetware.services.store.client import Store
+from wetware.services.store.own_records import OwnRecords
 from wetware.services.store.server import StoreService
 
 NODES, COPIES = 4, 5
@@ -74,7 +74,7 @@ class Node:
     def start(self):
         service = StoreService(lambda: self.store)
         kinds = [partial(CopyRunner, session=lambda _account: self, me=lambda: Candidate("node"))]
-        worker = Worker(Store(service.own("")), "node", kinds)
+        worker = Worker(OwnRecords(service), "node", kinds)
         worker._random = self._chance
         self._working = asyncio.create_task(worker.run())
 

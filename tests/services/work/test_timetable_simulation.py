@@ -20,7 +20,7 @@ from wetware.client.work import chore_runner, clock_watch, worker
 from wetware.client.work.access import NodeAccess
 from wetware.client.work.chore_runner import ScheduleRunner
 from wetware.client.work.worker import Worker
-from wetware.services.store.client import Store
+from wetware.services.store.own_records import OwnRecords
 from wetware.services.store.server import StoreService
 from wetware.services.work.core.records import JOB
 
@@ -44,9 +44,7 @@ async def history(seed, monkeypatch):
 
     async def node(number):
         ahead.set(chance.uniform(-3, 3))
-        working = Worker(
-            Store(StoreService(lambda: ways[number]).own("")), f"node {number}", [ScheduleRunner]
-        )
+        working = Worker(OwnRecords(StoreService(lambda: ways[number])), f"node {number}", [ScheduleRunner])
         working._random = chance
         await working.run()
 
@@ -113,7 +111,7 @@ def test_a_clock_that_jumps_by_a_year(monkeypatch, caplog):
         service = StoreService(lambda: store)
         service.home = "ada/1"
         await Jobs(NodeAccess(service, None), "q").schedule("beat", every=20)
-        node = asyncio.create_task(Worker(Store(service.own("")), "node", [ScheduleRunner]).run())
+        node = asyncio.create_task(Worker(OwnRecords(service), "node", [ScheduleRunner]).run())
         for wrong[0] in (0.0, 365 * 86400.0, 0.0):
             await asyncio.sleep(45)
         node.cancel()

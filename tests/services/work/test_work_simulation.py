@@ -20,7 +20,7 @@ from wetware.client.work.worker import Worker
 from wetware.errors import BrokenError, LimitError
 from wetware.process.reasons import Exited
 from wetware.sandbox.result import Result
-from wetware.services.store.client import Store
+from wetware.services.store.own_records import OwnRecords
 from wetware.services.store.server import StoreService
 from wetware.services.work.core.records import DONE
 
@@ -49,7 +49,7 @@ async def history(seed, monkeypatch):
 
     def node(number):
         kinds = [partial(JobRunner, session=lambda _account: None, room=4)]
-        worker = Worker(Store(service.own("")), f"node {number}", kinds)
+        worker = Worker(OwnRecords(service), f"node {number}", kinds)
         worker._random = chance
         return asyncio.create_task(worker.run())
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.client.core.placement import Candidate
 from wetware.client.work.chore_runner import ExpiryRunner, ScheduleRunner
@@ -13,7 +14,7 @@ from wetware.client.work.job_runner import JobRunner
 from wetware.client.work.names import Accounts, AccountSession
 from wetware.client.work.worker import Worker
 from wetware.errors import RemoteError
-from wetware.services.store.client import Store
+from wetware.services.store.own_records import OwnRecords
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,6 +26,9 @@ if TYPE_CHECKING:
     from wetware.services.store.server import StoreService
 
 __all__ = ["do_work"]
+
+REUSED: Final = 1.0
+"""Seconds in which the jobs of an account share a session: to make one takes as long as a small job."""
 
 
 async def do_work(
@@ -54,12 +58,20 @@ async def do_work(
             raise RemoteError(revoked[account])
         return AccountSession(accounts, account)
 
+    recent: dict[str, AccountSession] = {}
+
+    def recent_session_of(account: str) -> AccountSession:
+        if account in revoked or account not in recent:
+            recent[account] = session_of(account)
+            asyncio.get_running_loop().call_later(REUSED, recent.pop, account, None)
+        return recent[account]
+
     def candidate() -> Candidate:
         beat = me()
         return Candidate(str(beat.peer), beat.host, beat.server, tuple(beat.meta))
 
     kinds: list[Callable[[Worker], TaskRunner[Any]]] = [
-        partial(JobRunner, session=session_of),
+        partial(JobRunner, session=recent_session_of),
         partial(CopyRunner, session=session_of, me=candidate),
         ScheduleRunner,
         ExpiryRunner,
@@ -67,6 +79,6 @@ async def do_work(
     ]
     revocations.add(revoke)
     try:
-        await Worker(Store(service.own("")), str(me().peer), kinds, accounts.quota).run()
+        await Worker(OwnRecords(service), str(me().peer), kinds, accounts.quota).run()
     finally:
         revocations.discard(revoke)

@@ -30,9 +30,6 @@ class _ChoreRunner(TaskRunner[T]):
     def __init__(self, worker: Worker) -> None:
         super().__init__(worker, ROOM)
 
-    def told(self, place: Place, value: bytes | None, version: int) -> None:
-        """These tasks need no other records."""
-
     def told_of_task(self, place: Place, task: T | None, version: int) -> None:
         if task is not None and not self.schedule.knows(place.queue):
             self.schedule.use(place.queue, Bounds())

@@ -85,6 +85,7 @@ class CopyRunner(TaskRunner[Copy]):
     """
 
     kind: ClassVar[str] = COPY
+    follows: ClassVar[tuple[str, ...]] = (SERVICE, VERSION)
     record: ClassVar[type[Copy]] = Copy
 
     def __init__(
@@ -113,8 +114,6 @@ class CopyRunner(TaskRunner[Copy]):
         changed.set()
 
     def told(self, place: Place, value: bytes | None, version: int) -> None:
-        if place.kind not in (SERVICE, VERSION):
-            return
         known = self._known[place.queue]
         if place.kind == SERVICE:
             known.service = None if value is None else Service.read(value)

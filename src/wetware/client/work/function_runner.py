@@ -63,6 +63,7 @@ class FunctionRunner(TaskRunner[Function]):
     """
 
     kind: ClassVar[str] = FUNCTION
+    follows: ClassVar[tuple[str, ...]] = (ENDED, ANSWER)
     record: ClassVar[type[Function]] = Function
 
     def __init__(
@@ -99,7 +100,6 @@ class FunctionRunner(TaskRunner[Function]):
             self._ended.pop(place, None)
             if value is not None:
                 self._ended[place] = Ended.read(value).at
-        if place.kind != ANSWER:
             return
         name, _, number = place.key.rpartition("/")
         function = place._replace(kind=FUNCTION, key=name)

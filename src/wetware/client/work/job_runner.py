@@ -74,6 +74,7 @@ class JobRunner(TaskRunner[Job]):
     """
 
     kind: ClassVar[str] = JOB
+    follows: ClassVar[tuple[str, ...]] = (TURN, USE, PROGRAM)
     record: ClassVar[type[Job]] = Job
 
     def __init__(
@@ -96,7 +97,7 @@ class JobRunner(TaskRunner[Job]):
     def told(self, place: Place, value: bytes | None, version: int) -> None:
         if place.kind == TURN:
             self.schedule.turn(place.queue, 0.0 if value is None else Turn.read(value).until, version)
-        elif place.kind in (USE, PROGRAM):
+        else:
             uses = self._uses.setdefault(place.queue, {})
             uses.pop(place.kind, None)
             try:

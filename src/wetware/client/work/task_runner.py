@@ -33,6 +33,7 @@ class TaskRunner(ABC, Generic[T]):
 
     Attributes:
         kind: what their keys begin with.
+        follows: the other kinds of records that `told` is called with.
         record: the class of their records.
         schedule: chooses among them.
         claiming: those that are being claimed.
@@ -41,6 +42,7 @@ class TaskRunner(ABC, Generic[T]):
     """
 
     kind: ClassVar[str]
+    follows: ClassVar[tuple[str, ...]] = ()
     record: ClassVar[type[Task]]
 
     def __init__(self, worker: Worker, room: int) -> None:
@@ -80,9 +82,8 @@ class TaskRunner(ABC, Generic[T]):
     def _read(self, content: bytes) -> T:
         return cast("T", self.record.read(content))
 
-    @abstractmethod
     def told(self, place: Place, value: bytes | None, version: int) -> None:
-        """A record that is no task has changed; None: it was removed. Raises `LocalError`."""
+        """A record of a kind in `follows` has changed; None: it was removed. Raises `LocalError`."""
 
     def told_of_task(self, place: Place, task: T | None, version: int) -> None:
         """A task has changed; None: it has ended, or was removed."""

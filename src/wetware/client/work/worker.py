@@ -28,7 +28,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.client.work.clock_watch import ClockWatch
 from wetware.errors import BrokenError, ClosedError, WetwareError
-from wetware.services.store.client import item_of
 from wetware.services.store.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError
 from wetware.services.work.answers import remove_all
 from wetware.services.work.core.quota import WorkQuota
@@ -38,8 +37,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
     from wetware.client.work.task_runner import TaskRunner
-    from wetware.services.store.client import Store
     from wetware.services.store.core.transaction import Committed, Item
+    from wetware.services.store.own_records import OwnRecords
     from wetware.services.work.core.records import Task
     from wetware.services.work.core.schedule import Choice
 
@@ -78,7 +77,7 @@ class Worker:
 
     def __init__(
         self,
-        store: Store,
+        store: OwnRecords,
         name: str,
         kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
         quota: WorkQuota | None = None,
@@ -175,7 +174,6 @@ class Worker:
                     if value is None and key == f"{HOLDERS}{self.mine}":
                         raise _LostError("the store has taken this node for dead")
                     self._take(key, value, version)
-                    self._wake()
             except (BrokenError, ClosedError, CompactedError):
                 await asyncio.sleep(PAUSE)
 
@@ -188,11 +186,14 @@ class Worker:
             number = int(key.removeprefix(HOLDERS))
             for runner in self._runners:
                 (runner.schedule.lost if value is None else runner.schedule.lives)(number)
+            self._wake()
             return
         if (place := Place.of(key)) is not None:
             self.quota.take(place, value)
             for runner in self._runners:
-                runner.take(place, value, version)
+                if place.kind == runner.kind or place.kind in runner.follows:
+                    runner.take(place, value, version)
+                    runner.news.set()
 
     # --- what is done
     async def _work(self, runner: TaskRunner[Any]) -> None:
@@ -220,8 +221,11 @@ class Worker:
                         runner.schedule.give_back(choice, changed=choice not in free)
                 continue
             due = runner.schedule.wakes_at if room > 0 else None
+            if due is None:
+                await runner.news.wait()
+                continue
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(None if due is None else due - time.time()):
+                async with asyncio.timeout(due - time.time()):
                     await runner.news.wait()
 
     async def _claim(self, runner: TaskRunner[Any], choices: list[Choice]) -> int:
@@ -276,8 +280,7 @@ class Worker:
                 return [choice for choice in choices if versions.get(str(choice.place)) == choice.version]
 
     async def _items(self, choices: list[Choice]) -> list[Item]:
-        keys = [str(choice.place) for choice in choices]
-        return [item_of(found) for found in (await self._store.capability.get(keys=keys)).items]
+        return await self._store.get_all([str(choice.place) for choice in choices])
 
     async def read(self, key: str) -> Item | None:
         """A record, however long the store takes: the caller ends with the lease."""

@@ -233,12 +233,15 @@ class EmbeddedEngine:
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        entry = commit_entry(transaction)
         if isinstance(transaction, AskedTransaction):
-            transaction.answer.node = self.node
-            self.node.ask_put(transaction.answer, b"", entry)
-            return TOLD
-        return await self._put(entry)
+            return self.tell(transaction)
+        return await self._put(commit_entry(transaction))
+
+    def tell(self, transaction: AskedTransaction) -> Committed:
+        """Begin to commit a transaction, whose call is told the outcome; returns `TOLD`."""
+        transaction.answer.node = self.node
+        self.node.ask_put(transaction.answer, b"", commit_entry(transaction))
+        return TOLD
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`."""

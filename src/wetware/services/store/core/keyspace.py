@@ -20,7 +20,6 @@ from __future__ import annotations
 
 import struct
 from bisect import bisect_right
-from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # the package has no types
@@ -242,7 +241,8 @@ class Keyspace:
             )
         found: list[Event] = []
         size = 0
-        for key, value, version in islice(self._events, self._place(since), None):
+        for at in range(self._place(since), len(self._events)):  # `islice` would step over all before
+            key, value, version = self._events[at]
             if found and (len(found) >= PAGE or size > MAX_TRANSACTION) and version != found[-1].version:
                 return found, found[-1].version
             if key.startswith(prefix):
