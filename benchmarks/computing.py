@@ -9,6 +9,7 @@ where the native CPython has it, or the one that the environment variable ERYX_P
 """
 
 import asyncio
+import contextlib
 import os
 import runpy
 import shutil
@@ -27,7 +28,7 @@ SIZES = runpy.run_path(str(EVERYDAY))["SIZES"]
 LEAST = 2
 """The size of a run that does next to nothing, whose time is taken off."""
 LIMITS = wetware.Limits(memory="512MiB")
-GOALS = {"a run": "<= 3.3", "an isolated run": "<= 2.8"}
+GOALS = {"a run": "<= 3.3", "a run, ww start": "<= 3.3", "an isolated run": "<= 2.8"}
 NATIVE = f"""
 import sys
 sys.path.insert(0, {str(PROGRAMS)!r})
@@ -109,14 +110,20 @@ async def measure(report, names, python, rounds):
     others = peers(python)
     async with (
         wetware.Node() as node,
+        wetware.Node(command=True) as started,
+        contextlib.AsyncExitStack() as stack,
         node.interpreter(limits=LIMITS) as session,
-        node.interpreter(limits=LIMITS, isolation="process") as isolated,
     ):
+        await started.prepare()  # as a node that has run Python before
+        await node.run("", isolation="process")
+        await asyncio.gather(*node._running[3].worker_codes._later.values())  # likewise
+        isolated = await stack.enter_async_context(node.interpreter(limits=LIMITS, isolation="process"))
         await session.run(SOURCE)
         await isolated.run(SOURCE)
         ways = {
             "a run": fresh(node),
             "a session": staying(session),
+            "a run, ww start": fresh(started),
             "an isolated run": fresh(node, isolation="process"),
             "an isolated session": staying(isolated),
             **others,

@@ -373,6 +373,7 @@ class Node:
         await self.load(await program_with(packages, imports))
         if packages and not imports:
             await compile_modules(self, packages)
+        await self._running[3].interpreters.quickest()
 
     def interpreter(
         self,

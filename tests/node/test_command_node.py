@@ -8,8 +8,15 @@ import pytest
 
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
+from wetware.sandbox.replies import PROGRAM
 
 START = '(module (memory (export "memory") 1) (func $deep (call $deep)) (func (export "_start") %s))'
+COMPONENT = b"""(component
+  (core module $m (func (export "run") (result i32) (i32.const 0)))
+  (core instance $i (instantiate $m))
+  (func $run (result (result)) (canon lift (core func $i "run")))
+  (instance $cli (export "run" (func $run)))
+  (export "wasi:cli/run@0.2.0" (instance $cli)))"""
 SPIN = START % "(loop $l (br $l))"
 
 
@@ -60,6 +67,36 @@ async def test_its_code_is_kept_apart(tmp_path):
             assert await (await node.spawn((START % "").encode())).wait() == 0
             await asyncio.sleep(0)
     assert len(list((tmp_path / "cache").glob("*.cwasm"))) == 2
+
+
+async def test_an_isolated_component(tmp_path):
+    """Its worker takes the node's code."""
+    async with Node(command=True, cache_dir=tmp_path / "cache") as node:
+        assert await (await node.spawn(COMPONENT, isolation="process")).wait() == 0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+async def test_python_goes_on_without_checks(tmp_path, monkeypatch):
+    """Sessions of before go on, and are saved, beside those of the quicker interpreter."""
+    monkeypatch.setattr("wetware.wasm.python.interpreters.LATER", 3600)
+    where = {"command": True, "cache_dir": tmp_path / "cache", "blob_dir": tmp_path / "blobs"}
+    async with Node(**where) as node, node.interpreter() as before:
+        await before.run("x = 6")
+        assert not node.find(node.ps()[0].pid).fiber.program.engine.command
+        await node.prepare()
+        saved = await before.save()
+        assert (await before.run("x * 7")).value == 42
+        async with node.interpreter() as after:
+            assert (await after.run("while True: pass", timeout=0.1)).reason.which == "deadline"
+            assert node.find(node.ps()[-1].pid).fiber.program.engine.command
+    async with Node(**where) as node, node.interpreter(start=saved.cid) as resumed:
+        assert (await resumed.run("x")).value == 6
+        assert (await node.load(PROGRAM)).engine.command
+        assert (await node.run("6 * 7", isolation="process")).value == 42
+        assert "MemoryError" in (await node.run("bytes(1 << 30)")).stderr
+        deep = "x = []\nfor _ in range(10**6): x = [x]\nrepr(x)"
+        assert "RecursionError" in (await node.run(deep)).stderr
 
 
 LIMITED = """

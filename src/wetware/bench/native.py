@@ -64,6 +64,7 @@ async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None
     )
     programs = await asyncio.to_thread(build, [language.name for language in LANGUAGES], folder)
     async with Node() as library, Node(command=True) as started:
+        await started.prepare()  # as a node that has run Python before
         bars: dict[str, dict[str, list[tuple[float, float]]]] = {name: {} for name in _HERE}
         for program in programs:
             section.left_out += program.missing

@@ -119,7 +119,7 @@ def _speed() -> _Found:
         return "missing", "all nodes check each access to memory: there are too few addresses", todo
     return (
         "ok",
-        "ww start, ww run and isolated programs need no checks of memory; nodes inside programs make them",
+        "ww start and isolated programs need none, nor does ww run but for Python; nodes in programs do",
         "",
     )
 

@@ -286,7 +286,7 @@ class SessionStore:
         interpreter = [files.entries[path] for path in (layout.COMPONENT, layout.IMAGE)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
         await asyncio.to_thread(self._check, files.entries.values())
-        runner = await self._loader.sent_interpreter(name, *(file for _, file in interpreter))
+        runner = await self._loader.interpreters.sent(name, *(file for _, file in interpreter))
         program: Any = await self._loader.load_in(runner, files.content(layout.PROGRAM))
         state, limits = await asyncio.to_thread(_state_of, files, program)
         return SessionHere(state, limits, cid=cid)

@@ -2,7 +2,7 @@
 
 Rules that hold here:
 
-1. There are three configurations: `NODE`, for a node inside somebody's program, and for all interpreters of
+1. There are three configurations: `NODE`, for a node inside somebody's program, and for most interpreters of
    Python programs; `COMMAND`, for a node of our own commands (`ww run`, `ww start`); and `WORKER`, for a
    guest that has an OS process to itself (`isolation/`). Their texts are part of the key of every compiled
    module, so that native code never runs under another one. Rules 2 and 4 are those of `NODE`: in the others'
@@ -210,10 +210,17 @@ class Engine:
         capi.config_memory_creator(config, self.memories.address)
         self.address = capi.engine_new(config)
 
-    def with_memories(self, memories: Memories) -> Engine:
-        """Another engine of this configuration, with memories of its own, which ticks and closes with it."""
+    def with_memories(self, memories: Memories, *, command: bool = False) -> Engine:
+        """Another engine with memories of its own, which ticks and closes with this one.
+
+        It is a worker's where this one is; else of the configuration of nodes, or of that of commands.
+        """
         other = Engine(
-            interpreted=self.interpreted, worker=self.worker, memories=memories, threads=self.threads
+            interpreted=self.interpreted,
+            worker=self.worker,
+            command=command,
+            memories=memories,
+            threads=self.threads,
         )
         self._others += (other,)
         return other

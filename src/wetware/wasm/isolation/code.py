@@ -124,6 +124,7 @@ class WorkerCodes:
         from wetware.wasm.python.module_code import COMPILE
         from wetware.wasm.python.program import PythonProgram
 
+        command = program.engine.command
         if isinstance(program, PythonProgram):
             runner = program.runner
             codes: dict[Cid, Component | Module] = {runner.parts.code: runner.component}
@@ -131,15 +132,17 @@ class WorkerCodes:
             files = await self._compiled_for_workers(codes)
             worker = bool(files)
             if not files:
-                files = [await self._compiler.kept_native(cid, code) for cid, code in codes.items()]
+                files = [
+                    await self._compiler.kept_native(cid, code, program.engine) for cid, code in codes.items()
+                ]
                 self._compile_later(runner)
             file, *modules = files
             image = runner.parts.image
             parts = runner.cid.binary, runner.parts.memories, runner.parts.tables, runner.parts.landmarks
             names = tuple(runner.modules)
-            python = PythonRecipe(*parts, program.encoded, worker, names)
+            python = PythonRecipe(*parts, program.encoded, worker, names, command)
             if program.modules is not None:
-                compiling = PythonRecipe(*parts, [(MAIN.encode(), COMPILE)], worker, names)
+                compiling = PythonRecipe(*parts, [(MAIN.encode(), COMPILE)], worker, names, command)
                 with os.fdopen(os.dup(file.fileno()), "rb") as again:
                     program.modules.isolated = WorkerCode(again, lambda _memory: compiling, image, modules)
             made = WorkerCode(file, lambda _memory: python, image, modules)
@@ -147,8 +150,8 @@ class WorkerCodes:
                 module.close()
             return made
         if isinstance(program, ComponentProgram):
-            file = await self._compiler.kept_native(program.cid, program.component)
-            recipe = ComponentRecipe(program.info)
+            file = await self._compiler.kept_native(program.cid, program.component, program.engine)
+            recipe = ComponentRecipe(program.info, command)
             return WorkerCode(file, lambda _memory: recipe)
         raise LocalError("programs of this kind do not run in processes of their own")
 

@@ -48,23 +48,24 @@ class Engines:
             inline=True,
             instead={} if interpreted else {"fd_write": QuickWrite(inline=True, moves=False)},
         )
-        self._components: tuple[Engine, ComponentLinkage] | None = None
+        self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
 
-    def interpreters(self, *, worker: bool) -> ComponentLinkage:
+    def interpreters(self, *, worker: bool, command: bool) -> ComponentLinkage:
         """The linkage of interpreters of Python programs, whose memories begin with an image.
 
-        With `worker`, it takes code that was compiled for workers, and else the node's.
+        With `worker`, it takes code that was compiled for workers, and else the node's, as `components` does.
         """
         from wetware.wasm.component.linkage import ComponentLinkage
         from wetware.wasm.image_memory import ImageMemories
 
         for_files, _ = self.components()
         engine = self.core if worker else for_files
-        return ComponentLinkage(engine.with_memories(ImageMemories()), for_files)
+        other = engine.with_memories(ImageMemories(), command=command and not worker)
+        return ComponentLinkage(other, for_files)
 
-    def components(self) -> tuple[Engine, ComponentLinkage]:
-        """The engine of components, and their linkage."""
-        if self._components is None:
+    def components(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
+        """The engine of components, and their linkage; `command`: for the code of a command's node."""
+        if command not in self._components:
             import wetware.wasm.isolation.rested
             import wetware.wasm.python.program
             import wetware.wasm.python.runner  # noqa: F401 - for workers forked after this
@@ -72,9 +73,9 @@ class Engines:
             from wetware.wasm.wasi2.file_nodes import TIME_ZONES
 
             TIME_ZONES.read()  # workers cannot read these files
-            engine = Engine(interpreted=self._interpreted, threads=False)
-            self._components = engine, ComponentLinkage(engine)
-        return self._components
+            engine = Engine(interpreted=self._interpreted, command=command, threads=False)
+            self._components[command] = engine, ComponentLinkage(engine)
+        return self._components[command]
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,16 +104,18 @@ class ComponentRecipe:
 
     Attributes:
         info: the declarations of the component.
+        command: whether code that is the node's has the configuration of commands.
     """
 
     info: ComponentInfo
+    command: bool
     files: ClassVar[int] = 1
 
     def make(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
         """As `CoreRecipe.make`."""
         from wetware.wasm.component.program import ComponentProgram
 
-        engine, linkage = engines.components()
+        engine, linkage = engines.components(command=self.command)
         component = engine.load_component(code)
         return ComponentProgram(engine, linkage, BytecodeCache(), component, cid, size, self.info)
 
@@ -128,6 +131,7 @@ class PythonRecipe:
         sources: the program's files, as the engine takes them.
         worker: whether the native code was compiled for workers.
         modules: the names of the core modules that the interpreter imports.
+        command: whether code that is the node's has the configuration of commands.
     """
 
     interpreter: bytes
@@ -137,6 +141,7 @@ class PythonRecipe:
     sources: Sequence[tuple[bytes, bytes]]
     worker: bool
     modules: tuple[str, ...]
+    command: bool
 
     @property
     def files(self) -> int:
@@ -153,7 +158,7 @@ class PythonRecipe:
         from wetware.wasm.python.program import PythonProgram
         from wetware.wasm.python.runner import Runner
 
-        linkage, name = engines.interpreters(worker=self.worker), Cid(self.interpreter)
+        linkage, name = engines.interpreters(worker=self.worker, command=self.command), Cid(self.interpreter)
         component = linkage.engine.load_component(code)
         parts = Parts(name, self.memories, self.tables, MemoryImage(image), self.landmarks)
         imported = {name: linkage.engine.load(path) for name, path in zip(self.modules, modules, strict=True)}

@@ -78,6 +78,7 @@ class Compiler:
         seconds: the longest that compiling a program from elsewhere may take; by default as `FOREIGN` says.
         memory_bytes: the most memory that compiling such a program may take; likewise.
         own_seconds: the longest that compiling any other program may take; by default as `OWN` says.
+        unhurried: whether no program waits for what is compiled.
     """
 
     def __init__(
@@ -88,18 +89,27 @@ class Compiler:
         seconds: float | None = None,
         memory_bytes: int | None = None,
         own_seconds: float | None = None,
+        unhurried: bool = False,
     ) -> None:
+        self._unhurried = unhurried
         self._own_seconds = own_seconds
         self._engine = engine
         self.cache = cache
         self._foreign = seconds, memory_bytes
         self._processes: CompileProcesses | None = None
 
-    def of(self, engine: Engine) -> Compiler:
+    def of(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
         """A compiler for interpreters of Python, which no deadline that is meant for programs stops."""
         seconds, memory_bytes = self._foreign
         longest = max(INTERPRETER, seconds or 0.0, self._own_seconds or 0.0)
-        return Compiler(engine, self.cache, seconds=seconds, memory_bytes=memory_bytes, own_seconds=longest)
+        return Compiler(
+            engine,
+            self.cache,
+            seconds=seconds,
+            memory_bytes=memory_bytes,
+            own_seconds=longest,
+            unhurried=unhurried,
+        )
 
     async def compile(self, cid: Cid, source: bytes, info: ModuleInfo) -> Module:
         """Native code of a module that was read already.
@@ -166,10 +176,10 @@ class Compiler:
         """Compile for workers and keep the code, while the processors have nothing else to do."""
         (await self._native(cid, source, _opened, None, core=core, worker=True, unhurried=True)).close()
 
-    async def kept_native(self, cid: Cid, code: Component | Module) -> IO[bytes]:
-        """The native code of a component or core module that this engine runs, as an open file."""
+    async def kept_native(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
+        """The native code of a component or core module that an engine of the node runs, as an open file."""
         if self.cache is not None:
-            key = self._key(cid, core=isinstance(code, Module))
+            key = self._key(cid, core=isinstance(code, Module), engine=engine)
             kept: IO[bytes] | None = await _in_thread(self.cache.load, key, _opened)
             if kept is not None:
                 return kept
@@ -191,8 +201,10 @@ class Compiler:
         """The part of the current compilation that is done, about; None where that is unknown."""
         return None if self._processes is None else self._processes.progress
 
-    def _key(self, cid: Cid, *, core: bool = False, worker: bool = False) -> str:
-        configured = configuration(worker=worker, command=self._engine.command)
+    def _key(
+        self, cid: Cid, *, core: bool = False, worker: bool = False, engine: Engine | None = None
+    ) -> str:
+        configured = configuration(worker=worker, command=(engine or self._engine).command)
         if core:
             configured += f" {GATHERING}" if worker else f" {GATHERING} {UNROLLING}"
         return entry_key(
@@ -226,7 +238,7 @@ class Compiler:
             return await _in_thread(self._compile_here, key, here)
         from wetware.wasm.loading.compiling import UNHURRIED
 
-        allowance = UNHURRIED if unhurried else None
+        allowance = UNHURRIED if unhurried or self._unhurried else None
         return await self._compile_in_child(
             key, source, load, allowance, worker=worker, code_bytes=code_bytes
         )

@@ -20,7 +20,6 @@ import stat
 import time
 from collections import OrderedDict
 from collections.abc import Callable
-from contextvars import copy_context
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -31,7 +30,7 @@ from wetware.wasm.engine import Engine, InvalidModuleError, Module, wat_to_wasm
 from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import Compiler, from_elsewhere
+from wetware.wasm.loading.compiler import Compiler
 from wetware.wasm.loading.module import (
     DEFAULT_MAX_MODULE_BYTES,
     ModuleInfo,
@@ -51,18 +50,16 @@ from wetware.wasm.python.bundle import MAIN, BundleError, bundle, is_bundle, unb
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.isolation.code import WorkerCode, WorkerCodes
+    from wetware.wasm.python.interpreters import Interpreters
     from wetware.wasm.python.module_code import ModuleCode, ModuleCompiler
     from wetware.wasm.python.preloading import Preloading, RunAlone
     from wetware.wasm.python.runner import Runner
-    from wetware.wasm.written_pages import HeldFile
 
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
 
 KEPT: Final = 256
 KEPT_BYTES: Final = 128 * 1024 * 1024
 """Programs, and bytes of them, that are kept compiled and in the bytecode cache when nothing runs them."""
-SENT: Final = 4
-"""Interpreters that came with states, and are kept ready for others."""
 SHORT: Final = 4096
 """Bytes up to which a program that was loaded is found without hashing it."""
 SLOW: Final = 0.5
@@ -124,8 +121,7 @@ class Loader:
         self._given_up: set[asyncio.Task[Program]] = set()
         self._component_linkage: ComponentLinkage | None = None
         self._worker_codes: WorkerCodes | None = None
-        self._runner: asyncio.Future[Runner] | None = None
-        self._interpreters: tuple[Compiler, ComponentLinkage] | None = None
+        self._interpreters: Interpreters | None = None
         self._module_code: set[ModuleCode] = set()
         self.start_module_compiler: Callable[[Program, float, WorkerCode | None], ModuleCompiler] | None = (
             None
@@ -135,12 +131,11 @@ class Loader:
         self.run_alone: RunAlone | None = None
         """Runs the process that imports modules ahead; None: programs import them themselves."""
         self._preloading: Preloading | None = None
-        self._sent: OrderedDict[str, Runner] = OrderedDict()
 
     @property
     def progress(self) -> float | None:
         """The part of the current compilation that is done, about; None where that is unknown."""
-        python = None if self._interpreters is None else self._interpreters[0].progress
+        python = None if self._interpreters is None else self._interpreters.progress
         return self.compiler.progress if python is None else python
 
     async def load(self, source: Source, *, on_slow: Callable[[], object] | None = None) -> Program:
@@ -300,18 +295,6 @@ class Loader:
             self._component_linkage = ComponentLinkage(self._engine)
         return self._component_linkage
 
-    async def sent_interpreter(self, name: str, component: HeldFile, image: HeldFile) -> Runner:
-        """The interpreter that came with a state, named after these files. Raises as `make_runner`."""
-        from wetware.wasm.python.sent_interpreter import make_runner
-
-        known = self._sent.get(name)
-        if known is None:
-            known = self._sent[name] = await make_runner(*self._for_python(), component, image)
-            if len(self._sent) > SENT:
-                self._sent.popitem(last=False)
-        self._sent.move_to_end(name)
-        return known
-
     def source_of(self, program: Program) -> bytes:
         """The bytes of a program that runs. Raises `LocalError` where they are kept no more."""
         source = self._bytecode.get(program.cid)
@@ -329,7 +312,7 @@ class Loader:
 
     async def _python(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
         from wetware.wasm.python.module_code import COMPILE, ModuleCode, code_key
-        from wetware.wasm.python.own_interpreter import libraries_in, obtain
+        from wetware.wasm.python.own_interpreter import libraries_in
         from wetware.wasm.python.preloading import IMPORTS, Preloading, names_in
         from wetware.wasm.python.program import PythonProgram
 
@@ -342,8 +325,7 @@ class Loader:
         files.update(dict.fromkeys(libraries, b""))  # empty: a process only sees that they are there
         if runner is None:
             try:
-                linked = obtain(*self._for_python(), libraries) if libraries else self._common_runner()
-                runner = await linked
+                runner = await self.interpreters.with_modules(libraries)
             except LocalError as error:
                 raise NotRunnableError([error]) from None
         else:
@@ -364,35 +346,21 @@ class Loader:
                 raise NotRunnableError([error]) from None
         return program
 
-    async def _common_runner(self) -> Runner:
-        """The interpreter of all programs without native modules."""
-        from wetware.wasm.python.runner import obtain
-
-        if self._runner is None:
-            # the interpreter is the node's own: the limits of a guest or peer, whose program may be the first
-            # that needs it, would stop its compilation
-            context = copy_context()
-            context.run(from_elsewhere.set, False)
-            making = obtain(*self._for_python())
-            self._runner = asyncio.get_running_loop().create_task(making, context=context)
-        try:
-            return await asyncio.shield(self._runner)
-        except asyncio.CancelledError:  # this caller is gone; the runner is made all the same
-            raise
-        except BaseException:
-            self._runner = None  # the next caller tries again
-            raise
-
-    def _for_python(self) -> tuple[Compiler, ComponentLinkage]:
-        """The compiler and the linkage of interpreters, whose memories begin with an image."""
-        from wetware.wasm.component.linkage import ComponentLinkage
-        from wetware.wasm.image_memory import ImageMemories
-
+    @property
+    def interpreters(self) -> Interpreters:
+        """The interpreters of Python programs."""
         if self._interpreters is None:
-            engine = self._engine.with_memories(ImageMemories())
-            compiler = self.compiler.of(engine)
-            self._interpreters = compiler, ComponentLinkage(engine, self._engine)
+            from wetware.wasm.python.interpreters import Interpreters
+
+            self._interpreters = Interpreters(self._engine, self.compiler, self._drop_those_of)
         return self._interpreters
+
+    def _drop_those_of(self, runner: Runner) -> None:
+        """Drop the programs of an interpreter that was replaced: they are made anew of their bytes."""
+        for cid, program in list(self._programs.items()):
+            if getattr(program, "runner", None) is runner:
+                self._kept_bytes -= self._programs.pop(cid).size
+                program.drop()
 
     def _program(self, cid: Cid, info: ModuleInfo, module: Module) -> Program:
         needs = what_it_needs(info)
@@ -433,8 +401,6 @@ class Loader:
     async def close(self) -> None:
         """Drop every program, and give up those that are being made."""
         under_way: list[asyncio.Future[Any]] = [*self._given_up, *(m.task for m in self._making.values())]
-        if self._runner is not None:
-            under_way.append(self._runner)
         for task in under_way:
             task.cancel()
         await asyncio.gather(*under_way, return_exceptions=True)
@@ -444,12 +410,10 @@ class Loader:
             await self._worker_codes.close()
         await self.compiler.close()
         if self._interpreters is not None:
-            await self._interpreters[0].close()
+            await self._interpreters.close()
         for program in self._programs.values():
             program.drop()
         self._programs.clear()
-        self._sent.clear()
-        self._runner = None
 
 
 async def program_bytes(source: Source) -> bytes:

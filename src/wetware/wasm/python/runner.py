@@ -65,6 +65,7 @@ __all__ = [
     "kept_sources",
     "make",
     "obtain",
+    "ready",
     "sources",
 ]
 
@@ -184,6 +185,15 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
         return runner
     path = packaged if packaged.is_file() else kept_path("runners", cid)
     return await make(compiler, linkage, cid, path, partial(_built, files))
+
+
+async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
+    """The runner, if nothing has to be built or compiled for it; else None."""
+    cid = await asyncio.to_thread(lambda: cid_of(sources()))
+    for path in (PACKAGED / f"{cid}.wasm", kept_path("runners", cid)):
+        if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
+            return runner
+    return None
 
 
 async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
