@@ -30,6 +30,7 @@ def test_names_of_accounts():
     assert [policy.is_called(who, "ada") for who in (ada, bob)] == [True, False]
     assert policy.is_called(bob, str(bob))
     assert Policy.allow_all().is_called(bob, "ada")
+    assert [Policy.allow_all().is_called(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
 def test_only_the_accounts_named():

@@ -205,11 +205,19 @@ class Policy:
     def is_called(self, account: PeerId, name: str) -> bool:
         """Whether a name is that of an account: the one that it has here, or its peer id.
 
-        Without entries for accounts, they are not told apart: each is called by every name.
+        Without entries for accounts, none has a name: each is called by every name that is no peer id.
         """
-        if self.rule == "allow" and not self.accounts and self.default.everything:
+        if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer(name):
             return True
         return self.names.get(name) == account or name == str(account)
+
+
+def _is_peer(name: str) -> bool:
+    try:
+        PeerId.parse(name)
+    except LocalError:
+        return False
+    return True
 
 
 def _table(where: str, value: Any) -> dict[str, Any]:
