@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from wetware.cluster.core.load import LOAD_KEY
 from wetware.cluster.core.messages import Joined, Left, Recovered, Superseded, Suspected, Updated
+from wetware.services.store.core.group import VOTER
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -87,4 +88,6 @@ def _of_itself(cluster: Cluster, peer: PeerId) -> tuple[str, tuple[str, ...]]:
     if record is None:
         return "", ()
     beat = record.beat
-    return beat.host, tuple(entry for entry in beat.meta if entry.partition("=")[0] != LOAD_KEY)
+    return beat.host, tuple(
+        entry for entry in beat.meta if entry.partition("=")[0] != LOAD_KEY and entry != VOTER
+    )

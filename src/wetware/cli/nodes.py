@@ -89,6 +89,13 @@ class NodeRow:
         return copy is not None and bool(copy.store) and not copy.empty
 
     @property
+    def votes(self) -> bool:
+        """Whether the node is one of those that decide on the store; earlier versions do not tell."""
+        from wetware.services.store.core.group import VOTER
+
+        return VOTER in self.own
+
+    @property
     def tail(self) -> str:
         """The part of the peer id in which nodes differ."""
         return self.peer.removeprefix(COMMON)

@@ -182,6 +182,7 @@ class Page:
                     "processes": len(found.get(row.peer, ())),
                     "share": sum(usage.share for usage in usages if usage.row is row),
                     "store": row.has_store,
+                    "votes": row.votes,
                     "why": why.get(row.peer, ""),
                 }
                 for row in cluster.rows

@@ -61,7 +61,7 @@ from wetware.services.pubsub.relay import RELAY, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
 from wetware.services.questions.server import QUESTIONS
 from wetware.services.store.client import Store
-from wetware.services.store.core.group import COPY_KEY
+from wetware.services.store.core.group import COPY_KEY, VOTER
 from wetware.services.volumes import reserved
 from wetware.services.work.core.records import JOBS
 from wetware.services.work.function_questions import FunctionQuestions
@@ -383,6 +383,8 @@ class Cluster:
         stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
         stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
         copy = self.node.guests.store.copy
+        if self.node.guests.store.own.votes:
+            stated.append(VOTER)
         return stated if copy is None else [*stated, f"{COPY_KEY}={copy}"]
 
     def _heartbeat(self) -> Heartbeat:

@@ -96,6 +96,11 @@ class StoreCopy:
         return Copy(self._identity.store, self._identity.member, self.engine.empty)
 
     @property
+    def votes(self) -> bool:
+        """Whether this node is one of those that decide, as far as it knows."""
+        return self.engine is not None and self.engine.node.id in self.engine.node.member.conf_state.voters
+
+    @property
     def replaced(self) -> tuple[str, ...]:
         """The stores that this node's store has replaced."""
         return () if self._identity is None else self._identity.replaced

@@ -119,7 +119,7 @@ function showNode(cells, node) {
   say(meta, node.meta.join(" "));
   say(processes, node.why ? "no answer" : String(node.processes), "number");
   say(cpu, node.why ? "" : percent(node.share), "number");
-  say(store, node.store ? "keeps a copy" : "");
+  say(store, node.votes ? "votes" : node.store ? "keeps a copy" : "");
   cells[0].parentElement.title = node.why || node.peer;
 }
 

@@ -29,13 +29,15 @@ from wetware.errors import BrokenError, LocalError
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["COPY_KEY", "ETCD", "LOST"]
+__all__ = ["COPY_KEY", "ETCD", "LOST", "VOTER"]
 __all__ += ["Change", "Copy", "TwoStoresError", "Where", "gives_way", "next_change", "where"]
 
 ETCD: Final = "etcd"
 """The value in place of a store's identity for a node whose store is in etcd."""
 COPY_KEY: Final = "ww.store"
 """The metadata key under which a node's heartbeat describes its copy."""
+VOTER: Final = "ww.voter=1"
+"""The metadata of a node that votes, for people: decisions go by the log."""
 VOTERS: Final = 3
 MORE_VOTERS: Final = 5
 MANY: Final = 7
