@@ -13,6 +13,10 @@ import wetware
 result = wetware.run("print(sum(map(int, input().split())))", stdin="1 2 3")
 print(result.stdout.strip(), result.reason)
 """
+NATIVE = """
+import wetware
+print(wetware.run("import msgspec; msgspec.json.encode([1, 2])", packages=["msgspec"]).value)
+"""
 
 
 @pytest.mark.slow
@@ -48,5 +52,6 @@ def test_a_wheel_brings_the_interpreter(tmp_path):
     run(python, "-m", "pip", "install", "--quiet", str(wheel))
     assert run(python, "-c", THREE_LINES) == "6 exited with code 0\n"
     assert not (cache / "runners").exists()
+    assert run(python, "-c", NATIVE) == "b'[1,2]'\n"  # linked to the interpreter as `wasm-opt` has left it
     said = run(str(tmp_path / "venv" / "bin" / "ww"), "--version")
     assert said.endswith(" (compiled)\n") == ("-py3-none-" not in wheel.name)

@@ -32,7 +32,6 @@ from wetware.schema.store_capnp import Member_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.session_copies import SessionCopies
 from wetware.services.store.core.group import ETCD, Copy, where
-from wetware.services.store.engine import AskedTransaction
 from wetware.services.store.etcd import EtcdEngine, EtcdPlace
 from wetware.services.store.remote import RemoteEngine
 from wetware.services.store.server import StoreService
@@ -48,6 +47,7 @@ if TYPE_CHECKING:
     from wetware.host.cluster_peers import ClusterPeers
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.store.core.transaction import Committed, Event, Item, Lease, Transaction
+    from wetware.services.store.embedded import EmbeddedEngine
     from wetware.services.store.engine import Engine
 
 __all__ = ["ClusterStore"]
@@ -89,6 +89,7 @@ class ClusterStore:
         self.blobs = NamedBlobs(blobs, self)
         self.sessions = SessionCopies(blobs)
         self.secrets = KeptSecrets(self.service, blobs)
+        self.service.at_hand = self._at_hand
         self.service.keep = self.blobs.reference
         self.named: Callable[[int], Client] = _not_named
         self._etcd = EtcdPlace.parse(etcd) if etcd else None
@@ -212,6 +213,12 @@ class ClusterStore:
         if own is not None and engine is own:
             return engine if own.node.failure is None else None
         return engine if self._remote and engine is self._remote[1] else None
+
+    def _at_hand(self) -> EmbeddedEngine | None:
+        """This node's own engine, if a write can go there at once; see `StoreService.at_hand`."""
+        own = self.own.engine
+        known = self._known(asyncio.get_running_loop().time())
+        return own if own is not None and known is own and own.is_led else None
 
     async def _look(self) -> Engine:
         neighbours = self._neighbours
@@ -353,9 +360,6 @@ class ClusterStore:
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        own, known = self.own.engine, self._known(asyncio.get_running_loop().time())
-        if own is not None and known is own and own.is_led and isinstance(transaction, AskedTransaction):
-            return own.tell(transaction)  # nothing is waited for here, so nothing can be given up
         return await self._change(lambda engine: engine.commit(transaction))
 
     async def grant(self, lease: Lease) -> int:

@@ -153,7 +153,7 @@ class Sessions:
             return Answer(Verdict.DONE if ok else Verdict.FAILED, number, sequence, result)
         if len(session.results) >= self._max_results:
             return Answer(Verdict.REFUSED, number, sequence)
-        return Execute(number, sequence, data[_COMMAND_HEAD.size :])
+        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEAD.size :]))  # half the time
 
     def record(self, execute: Execute, result: bytes, *, ok: bool = True) -> Answer:
         """Remember the outcome of a command; nothing else may be decided in between.
@@ -164,7 +164,8 @@ class Sessions:
             ok: whether the command was executed. A refusal must be the same on every replica.
         """
         self._table[execute.session].results[execute.sequence] = (ok, result)
-        return Answer(Verdict.DONE if ok else Verdict.FAILED, execute.session, execute.sequence, result)
+        verdict = Verdict.DONE if ok else Verdict.FAILED
+        return tuple.__new__(Answer, (verdict, execute.session, execute.sequence, result))  # half the time
 
     def snapshot(self) -> bytes:
         """The whole table, in its order of use; the same wherever the same entries were applied."""

@@ -46,7 +46,10 @@ def engine(request):
 
 @pytest.fixture
 def service(engine):
-    return StoreService(lambda: engine)
+    service = StoreService(lambda: engine)
+    if isinstance(engine, EmbeddedEngine):
+        service.at_hand = lambda: engine
+    return service
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ import pytest
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.policy import Grant
 from wetware.errors import BrokenError, LimitError, RemoteError
+from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.store import Store, server
-from wetware.services.store.engine import TOLD
 from wetware.services.store.server import StoreService
 
 
@@ -130,14 +130,16 @@ async def test_leases_of_an_account_are_bounded(service, monkeypatch):
 
 async def test_a_write_that_waits_is_told_of_a_lost_majority(monkeypatch):
     class Lost:
-        async def commit(self, transaction):
-            return TOLD
+        def begin(self, _transaction, context, told):
+            return DeferredAnswer(context, None, told)
 
         async def get(self, keys):
             raise BrokenError("the majority is lost")
 
     monkeypatch.setattr(server, "_SEE_AFTER", 0)
     engine = Lost()
-    store = Store(StoreService(lambda: engine).handle())
+    service = StoreService(lambda: engine)
+    service.at_hand = lambda: engine
+    store = Store(service.handle())
     with pytest.raises(BrokenError, match="majority is lost; whether"):
         await store.put("a", "1")

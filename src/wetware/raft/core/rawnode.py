@@ -249,7 +249,9 @@ class RawNode:
             RefusedError: a handover of leadership is under way, this node was removed, or it does not
             forward. OverloadedError: too much data is uncommitted. LocalError: no payload.
         """
-        return self._propose([Entry(data=payload) for payload in payloads])
+        return self._propose(
+            [tuple.__new__(Entry, (0, 0, EntryType.NORMAL, payload)) for payload in payloads]
+        )
 
     def propose_conf_change(self, change: ConfChange, *, v1: bool = False) -> Proposed | None:
         """Propose a membership change; at most one is under way at a time.

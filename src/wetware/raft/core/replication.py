@@ -71,7 +71,9 @@ def append(raft: RaftState, entries: Sequence[Entry]) -> None:
     raft.uncommitted_size = used + size
     log, term = raft.log, raft.term
     index = log.last_index + 1
-    log.append([Entry(term, index + i, entry.type, entry.data) for i, entry in enumerate(entries)])
+    log.append(
+        [tuple.__new__(Entry, (term, index + i, entry.type, entry.data)) for i, entry in enumerate(entries)]
+    )
     raft.send(Message(MessageType.APP_RESP, to=raft.id, index=log.last_index))
 
 

@@ -74,8 +74,9 @@ class Node(Receiving):
 
     def ask_put(self, token: Token, key: bytes, value: bytes) -> None:
         """As `put`; the token is told the answer, of which `result_of` gives the rest."""
-        item = Item(key, value)
-        self.request(lambda token, at: self.member.put(token, item, at), token)
+        self._check_running()
+        self.member.put(token, tuple.__new__(Item, (key, value)), self._loop.time() + self.options.timeout)
+        self._wake()
 
     async def open_session(self, *, timeout: float | None = None) -> int:
         """Open a session for a client; the id. For what it raises see `put`."""

@@ -11,17 +11,21 @@ Rules that hold here:
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Final
 
+from wetware.capnp.wire.builder import MessageBuilder, root_image
 from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.raft.core import NOBODY, EntryType, Snapshot
 from wetware.raft.node import CannotApplyError, RaftNode
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.raft.node.node import result_of
+from wetware.raft.sessions import Verdict
+from wetware.schema.store_capnp import Store
 from wetware.services.store.core.entries import (
     NewerEntryError,
     apply,
     commit_entry,
+    done_at,
     end_entry,
     grant_entry,
     outcome_of,
@@ -29,11 +33,11 @@ from wetware.services.store.core.entries import (
     snapshot_parts,
 )
 from wetware.services.store.core.keyspace import Keyspace
-from wetware.services.store.engine import TOLD, AskedTransaction
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 
+    from wetware.capnp.hooks import Context
     from wetware.errors import WetwareError
     from wetware.raft.node import Item as RaftItem
     from wetware.raft.node import Options
@@ -42,7 +46,13 @@ if TYPE_CHECKING:
     from wetware.schema.raft_capnp import Raft
     from wetware.services.store.core.transaction import Committed, Event, Item, Lease, Transaction
 
+    Told = Callable[[Answer], dict[str, Any]]
+
 __all__ = ["CommitAnswer", "EmbeddedEngine", "committed"]
+
+_DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
+_NOTHING_FOUND: Final = bytes(8)
+"""The message of `Store.CommitResults` before and behind its revision."""
 
 
 class _Machine:
@@ -116,16 +126,23 @@ class CommitAnswer(DeferredAnswer):
     """The answer to a call that commits a transaction. It gets the answer of Raft; see `committed`.
 
     Attributes:
-        node: the member that was asked; None before.
+        node: the member that was asked.
     """
 
     __slots__ = ("node",)
 
-    node: RaftNode | None
+    node: RaftNode
+
+    def set_result(self, value: Answer) -> None:
+        """Answer the call; for a transaction that was done, without a look at the schema."""
+        if value.verdict is Verdict.DONE and (revision := done_at(value.result)) is not None:
+            self._context.finish(MessageBuilder(_DONE + revision + _NOTHING_FOUND), None)
+        else:
+            super().set_result(value)
 
     def set_exception(self, error: WetwareError) -> None:
         """The request has failed; the caller is told why this member has, if it has."""
-        failure = None if self.node is None else self.node.failure
+        failure = self.node.failure
         if failure is not None and isinstance(error, OutcomeUnknownError):
             why = f"this node's copy of the store has failed: {failure.__cause__}"
             error = OutcomeUnknownError(f"{why}; whether the change has happened is not known")
@@ -233,15 +250,17 @@ class EmbeddedEngine:
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        if isinstance(transaction, AskedTransaction):
-            return self.tell(transaction)
         return await self._put(commit_entry(transaction))
 
-    def tell(self, transaction: AskedTransaction) -> Committed:
-        """Begin to commit a transaction, whose call is told the outcome; returns `TOLD`."""
-        transaction.answer.node = self.node
-        self.node.ask_put(transaction.answer, b"", commit_entry(transaction))
-        return TOLD
+    def begin(self, transaction: Transaction, context: Context, told: Told) -> CommitAnswer:
+        """Begin to commit a transaction; the call of `context` is answered with `told` of the outcome.
+
+        A task that waits for each outcome would cost more than all else that is done for a write.
+        """
+        answer = CommitAnswer(context, Store.CommitResults.Builder, told)
+        answer.node = self.node
+        self.node.ask_put(answer, b"", commit_entry(transaction))
+        return answer
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`."""

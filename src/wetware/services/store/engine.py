@@ -5,30 +5,14 @@ Both pass the same tests: `tests/services/store/test_engines.py`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
-
-from wetware.services.store.core.transaction import Committed, Transaction
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from wetware.services.store.core.transaction import Event, Item, Lease
-    from wetware.services.store.embedded import CommitAnswer
+    from wetware.services.store.core.transaction import Committed, Event, Item, Lease, Transaction
 
-__all__ = ["TOLD", "AskedTransaction", "Engine"]
-
-
-class AskedTransaction(Transaction):
-    """A transaction whose outcome the engine may tell to the call that asks, in place of returning it.
-
-    A task that waits for each outcome costs more than all else that an engine does for a write.
-    """
-
-    answer: CommitAnswer
-
-
-TOLD: Final = Committed(done=False, revision=-1)
-"""What `Engine.commit` returns where it tells the outcome of an `AskedTransaction`."""
+__all__ = ["Engine"]
 
 
 class Engine(Protocol):
@@ -45,7 +29,7 @@ class Engine(Protocol):
         """A page of the items whose keys begin with `prefix`; whether more follow; the store's revision."""
 
     async def commit(self, transaction: Transaction) -> Committed:
-        """Commit a transaction that has passed `Transaction.check`. For an `AskedTransaction` see `TOLD`.
+        """Commit a transaction that has passed `Transaction.check`.
 
         Raises:
             LimitError: the store is full.

@@ -27,10 +27,9 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
-from wetware.schema.store_capnp import Lease_Server, Store, Store_Server
+from wetware.schema.store_capnp import Lease_Server, Store_Server
 from wetware.services.store.core.transaction import PAGE, CompactedError, Lease
-from wetware.services.store.embedded import CommitAnswer, committed
-from wetware.services.store.engine import TOLD, AskedTransaction
+from wetware.services.store.embedded import committed
 from wetware.services.store.transaction_reader import read_transaction
 from wetware.services.store.usage import Usage
 
@@ -42,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.raft.sessions import Answer
     from wetware.schema.store_capnp import Transaction as TransactionMessage
     from wetware.services.store.core.transaction import Committed, Event, Item
+    from wetware.services.store.embedded import EmbeddedEngine
     from wetware.services.store.engine import Engine
 
     Admit = Callable[[Mapping[str, bytes], Iterable[str]], None]
@@ -98,6 +98,7 @@ class StoreService(Generic[K]):
 
     Attributes:
         home: the peer id and the start of this node, which its leases name; empty outside a cluster.
+        at_hand: returns the embedded engine that takes a write at once; None where `engine` has to be asked.
         keep: has nodes keep blobs that written values name; returns the writes that say so.
     """
 
@@ -107,6 +108,7 @@ class StoreService(Generic[K]):
         self.engine = engine
         self._recover = recover
         self.home = ""
+        self.at_hand: Callable[[], EmbeddedEngine | None] = lambda: None
         self.keep: Callable[[Iterable[str], Sequence[bytes]], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
         self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
@@ -242,7 +244,7 @@ class StoreHandle(Store_Server):
         holder: the account.
     """
 
-    __slots__ = ("_prefix", "_rules", "_service", "_whole", "holder")
+    __slots__ = ("_prefix", "_readable", "_rules", "_service", "_whole", "_writable", "holder")
 
     def __init__(
         self,
@@ -257,6 +259,8 @@ class StoreHandle(Store_Server):
         self.holder = holder
         self._prefix = prefix
         self._rules = rules
+        self._readable = tuple(rule.prefix for rule in rules)
+        self._writable = tuple(rule.prefix for rule in rules if rule.write)
         self._whole = whole
 
     def narrowed(self, prefix: str = "", *, write: bool = True) -> StoreHandle:
@@ -268,9 +272,9 @@ class StoreHandle(Store_Server):
         """The engine. Raises `RemoteError` if the handle may not read, or write, these keys or prefixes."""
         if self.holder.revoked:
             raise RemoteError(self.holder.revoked)
-        allowed = tuple(rule.prefix for rule in self._rules if rule.write or not write)
+        allowed = self._writable if write else self._readable
         for key in keys:
-            if not self._sees(key):
+            if key.startswith(_OURS) and not self._whole:
                 raise RemoteError(_REFUSED)
             if not key.startswith(allowed):
                 right = "write" if write else "read"
@@ -352,13 +356,10 @@ class StoreHandle(Store_Server):
         if limits := self.holder.limits:
             usage = self._service.usage(self.holder.account)
             return self._outcome(await usage.commit(wanted, limits, len(named)))
-        asked = AskedTransaction(*wanted)
-        asked.answer = CommitAnswer(context, Store.CommitResults.Builder, self._answer)
-        asked.answer.node = None
-        outcome = await engine.commit(asked)
-        if outcome is not TOLD:
-            return self._outcome(outcome)
-        self._service.told_later(asked.answer)
+        own = self._service.at_hand()
+        if own is None:
+            return self._outcome(await engine.commit(wanted))
+        self._service.told_later(own.begin(wanted, context, self._answer))
         return LATER
 
     def _answer(self, answer: Answer) -> dict[str, object]:

@@ -78,7 +78,7 @@ def decode_item(command: bytes) -> Item:
     if len(command) >= _LENGTH.size:
         end = _LENGTH.size + _LENGTH.unpack_from(command)[0]
         if end <= len(command):
-            return Item(command[_LENGTH.size : end], command[end:])
+            return tuple.__new__(Item, (command[_LENGTH.size : end], command[end:]))  # half the time
     raise ProtocolError("a command in the log is no item")
 
 
@@ -144,7 +144,11 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
             for _ in range(count):
                 entry_term, entry_index, entry_kind, size = _ENTRY.unpack_from(data, at)
                 at += _ENTRY.size
-                entries.append(Entry(entry_term, entry_index, _ENTRY_TYPES[entry_kind], data[at : at + size]))
+                entries.append(
+                    tuple.__new__(
+                        Entry, (entry_term, entry_index, _ENTRY_TYPES[entry_kind], data[at : at + size])
+                    )
+                )
                 at += size
             message_kind = _TYPES[kind]
             if sender == self_id == to and message_kind in FORWARDED:

@@ -33,6 +33,7 @@ __all__ = [
     "NewerEntryError",
     "apply",
     "commit_entry",
+    "done_at",
     "end_entry",
     "grant_entry",
     "outcome_of",
@@ -106,7 +107,7 @@ def _transaction(entry: bytes, at: int) -> Transaction:
         (size,) = _DELETE.unpack_from(entry, at)
         at += _DELETE.size + size
         deletes.append(entry[at - size : at].decode())
-    return Transaction(expected, puts, tuple(deletes), lease)
+    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease))  # half the time of the class
 
 
 def grant_entry(lease: Lease) -> bytes:
@@ -144,6 +145,11 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     except RemoteError as error:
         return _OUTCOME.pack(_REFUSED, keyspace.revision) + str(error).encode()
     return _OUTCOME.pack(_DONE, keyspace.revision)
+
+
+def done_at(answer: bytes) -> bytes | None:
+    """The revision of an entry that was done, as eight bytes; None for another outcome."""
+    return answer[1:] if answer[0] == _DONE else None
 
 
 def outcome_of(answer: bytes) -> Committed:

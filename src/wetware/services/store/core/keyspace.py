@@ -156,7 +156,7 @@ class Keyspace:
             self._event_bytes += len(value)
         self.size += growth
         self._delete(gone)
-        return Committed(done=True, revision=revision)
+        return tuple.__new__(Committed, (True, revision, ()))  # half the time of the class
 
     def grant(self, lease: Lease) -> int:
         """Grant a lease; returns its number (rule 3)."""

@@ -101,7 +101,7 @@ class Transaction(NamedTuple):
                 used=size,
                 allowed=MAX_TRANSACTION,
             )
-        if len({*self.puts, *self.deletes}) < len(self.puts) + len(self.deletes):
+        if self.deletes and len({*self.puts, *self.deletes}) < len(self.puts) + len(self.deletes):
             raise LocalError("a transaction writes each key once")
 
 
