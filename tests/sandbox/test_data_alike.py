@@ -22,6 +22,7 @@ BINARY = ("+", "-", "*", "<", ">=", "==", "!=")
 UNARY = ("np.abs({})", "np.sort({}, axis=-1)", "np.cumsum({}, axis=-1)", "np.flip({})", "(-(1 * {}))")
 UNARY += ("np.where({} > 0, 1.5, 2)", "np.clip({}, -2, 2)", "np.diff({}, prepend=0)", "np.floor({} * 0.7)")
 LAST = ("{}.sum()", "{}.max(axis=0)", "{}.argmin()", "np.unique({})", "{}.T", "{}.mean(axis=-1)", "{}.shape")
+LAST += ("np.linalg.inv(1.0 * ({0} + f * 0)[:1, :1])", "np.linalg.cholesky(1.0 * ({0} + f * 0)[:1, :1])")
 LAST += ("np.append({}, 1)", "np.argsort({}, axis=-1, kind='stable')", "{}.any()", "np.nonzero({})[0]", "{}")
 RUN = """
 import numpy as np

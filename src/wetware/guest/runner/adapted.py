@@ -6,6 +6,7 @@ import contextvars
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
+from wetware.guest.runner.linear_algebra import raise_failures
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,6 +74,7 @@ ADAPTED: Final = {
     "_pytest.faulthandler": _without_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_at_once,
+    "numpy.linalg._linalg": raise_failures,
     "plotly.io._renderers": _show_plotly,
     "rich.live": _work_when_joined("_RefreshThread"),
     "rich.progress": _work_when_joined("_TrackThread"),
