@@ -28,8 +28,8 @@ _INVALID: Final = 8
 def _checked(routine: Any, *arrays: Any, always: bool, **options: Any) -> Any:
     numpy: Any = sys.modules["numpy"]
     result = routine(*arrays, **options)
-    first = result[0] if isinstance(result, tuple) else result
-    missing = numpy.isnan(first)
+    last = result[-1] if isinstance(result, tuple) else result
+    missing = numpy.isnan(last)  # not the first: `lstsq` of no rows leaves that unwritten
     if missing.any() and numpy.geterr()["invalid"] == "call":
         whole_row = missing.all(axis=-1).any()  # single ones come of an overflow
         if whole_row and (always or all(numpy.isfinite(each).all() for each in arrays)):
