@@ -1,4 +1,4 @@
-# On a tag such as v0.2.0: builds and tests wheels for both machines and a source archive, and publishes them on PyPI once somebody approves
+# On a tag such as v0.2.0: builds and tests wheels for both machines, wetware-data and a source archive, and publishes them on PyPI once somebody approves
 # the environment `pypi` (a "trusted publisher" there; no token is stored).
 name: release
 
@@ -34,6 +34,20 @@ jobs:
           name: wheels-${{ matrix.runner }}
           path: wheelhouse/*.whl
 
+  data: # the package wetware-data: numpy, pandas, pydantic and regex for programs
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: python3 make.py data
+      - run: .venv/bin/python -c "import wetware; assert wetware.run('import pandas; len(pandas.Series([1]))', packages=['pandas']).value == 1"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: data-${{ matrix.runner }}
+          path: dist/wetware_data-*.whl
+
   archive:
     runs-on: ubuntu-24.04
     steps:
@@ -45,7 +59,7 @@ jobs:
           path: dist/*.tar.gz
 
   publish:
-    needs: [wheels, archive]
+    needs: [wheels, data, archive]
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     environment: pypi

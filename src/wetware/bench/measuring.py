@@ -1,4 +1,4 @@
-"""What all measurements share: taking turns, medians, processors, and what the machine is.
+"""The parts of all measurements: taking turns, medians, processors, and what the machine is.
 
 Rules that hold here:
 

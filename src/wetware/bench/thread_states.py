@@ -1,4 +1,4 @@
-"""What the threads of another program do, read from Linux' /proc: nothing in that program takes part.
+"""The states of another program's threads, read from Linux' /proc: nothing in that program takes part.
 
 Rules that hold here:
 

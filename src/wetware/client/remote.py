@@ -85,7 +85,7 @@ TIMEOUT = 15.0
 
 
 class RemoteSpawnSpec(SpawnSpec, total=False):
-    """What `RemoteNode.spawn` takes besides `SpawnSpec`; outputs are "null" by default.
+    """The arguments of `RemoteNode.spawn` besides `SpawnSpec`; outputs are "null" by default.
 
     Attributes:
         parent: a process of the same node whose end ends it too.
@@ -136,7 +136,7 @@ class RemoteNode:
 
     @property
     def name(self) -> str:
-        """What to call it in messages."""
+        """Its name in messages."""
         return self.peer or self.host or "the other node"
 
     @property
@@ -181,7 +181,7 @@ class RemoteNode:
     @overload
     def capability(self, name: str, kind: type[C]) -> C: ...
     def capability(self, name: str, kind: type[C] | None = None) -> Client | C:
-        """What the node has granted by a name, such as `http`: to be used, or handed to programs there.
+        """A capability that the node has granted, such as `http`: to be used, or handed to programs there.
 
         Args:
             name: as the node's policy has it.
@@ -460,7 +460,7 @@ class RemoteNode:
     async def introduce(
         self, process: RemoteProcess | ProcessClient | Process_Server, kind: type[C] | None = None
     ) -> Client | C:
-        """What the program of a process offers, for programs of this node.
+        """The capability that the program of a process offers, for programs of this node.
 
         It is reached from this node over the nodes' own connection: nothing goes by way of this program, and
         it is still good when this program has gone. It does not hold the process.

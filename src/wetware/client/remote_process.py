@@ -103,7 +103,7 @@ class RemoteProcess(ProcessHandle):
         return self.reason
 
     async def info(self) -> ProcessInfo:
-        """What can be told of it now."""
+        """A snapshot of the process."""
         info = info_of((await self.node.ask(self.capability.info())).info)
         if self._share is not None:
             self._share.told(info.usage)

@@ -83,7 +83,7 @@ def show(value: object, *_arguments: object, **_options: object) -> None:
 
 
 def taken(most: int) -> tuple[list[dict[str, str | bytes]], int]:
-    """What was shown since the last call, as far as it comes to so many bytes; and the size of all of it."""
+    """The values shown since the last call, up to so many bytes; and the size of all of them."""
     fitting, total = [], 0
     for forms in _shown:
         total += len(plain_data.encode(forms))

@@ -258,7 +258,7 @@ async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
 
 
 def result() -> Any:
-    """What the function has returned. Raises what it has raised."""
+    """The value that the function has returned. Raises what it has raised."""
     return _mine().task.result()
 
 

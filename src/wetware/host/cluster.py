@@ -388,7 +388,7 @@ class Cluster:
         return stated if copy is None else [*stated, f"{COPY_KEY}={copy}"]
 
     def _heartbeat(self) -> Heartbeat:
-        """What this node has published of itself last."""
+        """The last heartbeat of this node."""
         record = self.membership.core.table.get(self.me)
         assert record is not None, "this node's own record never ends while it runs"
         return record.beat

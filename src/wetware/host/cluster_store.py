@@ -376,7 +376,7 @@ class ClusterStore:
 
     # --- what other nodes are given, and give
     async def named_at(self, home: str, number: int) -> Client:
-        """What another node keeps under a name of the whole cluster.
+        """The capability that another node keeps under a name of the whole cluster.
 
         Args:
             home: the peer id and the start of that node.

@@ -52,7 +52,7 @@ class LeashedGrants:
         self._rules: dict[tuple[PeerId, str], Rules] = {}
 
     def held(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:
-        """What a session of an account gets of a capability: on its leash, where the policy names one.
+        """A capability as a session of an account gets it: on its leash, where the policy names one.
 
         Raises `LimitError` where too many accounts have one.
         """

@@ -144,7 +144,7 @@ class Process:
 
     @property
     def usage(self) -> Usage:
-        """What the process and all below it have used. Made at the first use, before anything is below it."""
+        """The usage of the process and all below it. Made at the first use, before anything is below it."""
         if self._usage is None:
             self._usage = Usage()
             self._usage.begun(self.fiber)

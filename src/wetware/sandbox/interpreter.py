@@ -58,7 +58,7 @@ __all__ = ["FOR_BEGINNING", "Interpreter", "expiry"]
 
 _OF_THE_START: Final = ("packages", "imports")
 FOR_BEGINNING: Final = ("values", "files", "packages", "imports", "env")
-"""What a session has already when it is forked."""
+"""The arguments whose effect a session has already when it is forked."""
 GRACE: Final = 1.0
 """The seconds within which an interrupted snippet has to end."""
 

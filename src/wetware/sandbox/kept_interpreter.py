@@ -145,7 +145,7 @@ def interpreter(
     keep: str | None,
     expires: float | str | None,
 ) -> Interpreter:
-    """What `Node.interpreter` gives. Raises `LocalError` for arguments that exclude each other."""
+    """The interpreter of `Node.interpreter`. Raises `LocalError` for arguments that exclude each other."""
     if keep is None:
         return Interpreter(node, idle, spec, start)
     if start is not None:

@@ -186,7 +186,7 @@ class Running:
 
 
 class _Told:
-    """What was told of one stream.
+    """The part of one stream that was told.
 
     Args:
         tell: called with the text.

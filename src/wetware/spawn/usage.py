@@ -1,4 +1,4 @@
-"""What programs have used, added up over processes.
+"""The usage of programs, added up over processes.
 
     usage = Usage()
     await node.run(source, usage=usage)
@@ -117,7 +117,7 @@ class Usage:
 
 
 class RemoteShare:
-    """What a process on another node, and all below it, have used: as far as that node has told.
+    """The usage of a process on another node, and of all below it, as far as that node has told.
 
     Args:
         usage: counts it.

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 __all__ = ["REVISION", "arguments_of", "new_request", "session_arguments"]
 
 REVISION: Final = 1
-"""What this version can do for clients and programs (`core.capnp:Session.local`)."""
+"""The revision of this version's service to clients and programs (`core.capnp:Session.local`)."""
 
 _OUTPUTS: Final = {
     "null": SpawnRequest.Output.NULL,

@@ -1,4 +1,4 @@
-"""What the engine says of a trap, as an exit reason."""
+"""The engine's message about a trap, as an exit reason."""
 
 from __future__ import annotations
 

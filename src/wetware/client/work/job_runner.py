@@ -109,7 +109,7 @@ class JobRunner(TaskRunner[Job]):
                 self.schedule.use(place.queue, bounds)
 
     def _use(self, queue: str) -> Use | None:
-        """What is run for the jobs of a queue. A client of the first version writes `USE` over all else."""
+        """The program of a queue. A client of the first version writes `USE` over all else."""
         uses = self._uses.get(queue, {})
         return uses.get(USE) or uses.get(PROGRAM)
 

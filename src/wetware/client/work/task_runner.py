@@ -1,4 +1,4 @@
-"""What a node does with the tasks of one kind: the part that all kinds have in common."""
+"""The runner of one kind of task on a node: the part that all kinds have in common."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ class TaskRunner(ABC, Generic[T]):
 
     # --- what is done
     def claim(self, place: Place, task: T) -> tuple[dict[str, bytes], list[str]]:
-        """What is written when this node claims a task, by its keys, and the keys that are deleted."""
+        """The records that are written when this node claims a task, and the keys that are deleted."""
         return {str(place): self.claimed(task).content()}, []
 
     def claimed(self, task: T) -> T:

@@ -76,7 +76,7 @@ class End:
 
 
 class HandshakeError(RemoteError):
-    """What was said before TLS does not come from a holder of the key."""
+    """The greeting before TLS does not come from a holder of the key."""
 
 
 def hello(ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: End, nonce: bytes) -> bytes:
@@ -94,7 +94,7 @@ def hello(ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: End, nonce:
 
 
 def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple[End, bytes]:
-    """Who hellos, and the challenge to answer.
+    """The node that greets, and the challenge to answer.
 
     Raises:
         HandshakeError: nobody who holds the key and heard this challenge.
@@ -111,7 +111,7 @@ def answer(ring: KeyRing, ns: str, challenge: bytes, me: End, peer: PeerId, nonc
 
 
 def open_answer(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: bytes) -> End:
-    """Who answers.
+    """The node that answers.
 
     Raises:
         HandshakeError: nobody who holds the key and heard this hello.

@@ -28,9 +28,9 @@ if TYPE_CHECKING:
 __all__ = ["Ask", "Asked", "Rules", "Who"]
 
 Who: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
-"""Who decides: an account by its name, True for the user who runs this program, or a function of the call."""
+"""The decider: an account by its name, True for the user who runs this program, or a function of the call."""
 Asked: TypeAlias = "Who | Collection[str] | Mapping[str, Who] | None"
-"""Who decides about which calls: about those that `most` does not permit; or about named ones."""
+"""The decider for calls that `most` does not permit; or the deciders for named ones."""
 
 
 @record(frozen=True, slots=True)

@@ -22,7 +22,7 @@ LONGEST: Final = 500
 
 
 class Shown:
-    """What is to be seen of one leash.
+    """The visible state of one leash.
 
     Args:
         name: what was handed over.

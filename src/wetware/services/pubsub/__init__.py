@@ -7,7 +7,7 @@ from typing import Any
 
 
 def __getattr__(name: str) -> Any:
-    """What `wetware.services.pubsub` held when it was a module is in `capabilities`."""
+    """The names that `wetware.services.pubsub` held as a module are in `capabilities`."""
     if name.startswith("__"):
         raise AttributeError(name)
     found = getattr(import_module("wetware.services.pubsub.capabilities"), name, None)

@@ -1,4 +1,4 @@
-"""What a node is told of the people who are asked about calls of a process, by whoever has spawned it.
+"""The spawner's notice to a node that people are asked about calls of a process.
 
 The leash is where the spawner is, and the limit of time is counted where the process runs.
 """
@@ -24,7 +24,7 @@ ASKING: Final = "ww.asking"
 
 
 def asking_of(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
-    """What goes along with the capabilities of a process elsewhere: nothing, where nobody is ever asked."""
+    """The extra capability of a process elsewhere; none where nobody is ever asked."""
     watches = deciding(capabilities)
     return {ASKING: _Asking(watches)} if watches else {}
 

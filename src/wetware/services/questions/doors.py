@@ -57,7 +57,7 @@ def new_door() -> Iterator[str]:
 
 
 class Door:
-    """What a program shows its user.
+    """The view of a program for its user.
 
     Attributes:
         questions: its questions to the user, a `Source`.

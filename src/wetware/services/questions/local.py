@@ -1,4 +1,4 @@
-"""What this program shows its user: its questions, and what it has handed over on leashes.
+"""The view of this program for its user: its questions, and what it has handed over on leashes.
 
     answer = await questions_here().ask("ada", "refund?", by="shop.py")
 
@@ -56,7 +56,7 @@ class _Here(Program_Server):
         return {"questions": QuestionsServer(AskedOf(self.open_questions, _is_own))}
 
     async def leashes(self, *, context: Any) -> Any:
-        """What the user can take back."""
+        """The leashes that the user can take back."""
         return {"leashes": LeashesServer(lambda: self.shown)}
 
     def _opened(self, question: Question) -> None:

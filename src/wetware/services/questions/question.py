@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 __all__ = ["CUT", "Question", "Source", "call_text"]
 
 CUT: Final = "…"
-"""What stands for a value that was left out."""
+"""The placeholder of a value that was left out."""
 
 
 @record(frozen=True, slots=True)

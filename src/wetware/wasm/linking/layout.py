@@ -39,7 +39,7 @@ _LISTED: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class Interpreter:
-    """What the interpreter offers to libraries.
+    """The interface of the interpreter for libraries.
 
     Attributes:
         module: its functions, by name.

@@ -39,7 +39,7 @@ _MODULE_SORT: Final = 0x11
 
 @dataclass(frozen=True, slots=True)
 class Units:
-    """What is compiled.
+    """The units that are compiled.
 
     Attributes:
         component: the component, which imports the larger core modules.

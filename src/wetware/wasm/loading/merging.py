@@ -58,7 +58,7 @@ class Item(NamedTuple):
 
 @dataclass(slots=True)
 class Shared:
-    """What modules need that are linked to the merged one later (`wasm/linking/`).
+    """The addresses for modules that are linked to the merged one later (`wasm/linking/`).
 
     With it, the merged module exports its memory, its table, and each function that a part exports.
 

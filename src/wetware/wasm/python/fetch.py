@@ -276,7 +276,7 @@ def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequenc
 
 
 def _advice(names: Sequence[str]) -> str:
-    """What to do about packages with native code for machines only."""
+    """The advice about packages with native code for machines only."""
     if set(names) <= data_package.PACKAGES and data_package.folder() is None:
         return (
             "install wetware-data, which has it for programs (python3 make.py data in a checkout of wetware)"

@@ -331,7 +331,7 @@ async def _alone(kept: Path | None) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def kept_sources(cid: Cid) -> AsyncIterator[Units | None]:
-    """What a runner is compiled of, as kept on this machine, for one process at a time; None without it."""
+    """The units of a runner, as kept on this machine, for one process at a time; None without it."""
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
     async with _alone(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)

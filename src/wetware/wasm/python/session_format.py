@@ -76,7 +76,7 @@ class InvalidSessionError(LocalError):
 
 @dataclass(frozen=True, slots=True)
 class Description:
-    """What a saved session consists of, besides the content of its files.
+    """The description of a saved session, besides the content of its files.
 
     Attributes:
         name: the name of its program (argument 0).

@@ -49,7 +49,7 @@ BYTES = 1 << 30
 """The most bytes of all keys and values."""
 
 ROW: Final = struct.Struct("<QQQ")
-"""What stands before the value of an item: its version, `created` and lease.
+"""The head before the value of an item: its version, `created` and lease.
 
 An item is one object of bytes: an `Item` with its numbers would take 160 bytes more, and the time of the
 garbage collector.

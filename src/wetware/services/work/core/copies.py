@@ -44,7 +44,7 @@ LONGEST: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Service(Record):
-    """What is wished of a service.
+    """The wished state of a service.
 
     Attributes:
         copies: the number of copies.
@@ -110,7 +110,7 @@ class Copy(Task):
 
 
 class Step(Enum):
-    """What the holder of a copy does."""
+    """A step of the holder of a copy."""
 
     NOTHING = auto()
     REPLACE = auto()
@@ -120,7 +120,7 @@ class Step(Enum):
 
 
 def next_step(service: Service, copies: Mapping[int, Copy], versions: int, number: int) -> Step:
-    """What the holder of a copy does for its service now.
+    """The step that the holder of a copy takes for its service now.
 
     Args:
         service: the service.

@@ -92,7 +92,7 @@ class Function(Task):
 
 @dataclass(frozen=True, slots=True)
 class Given(Record):
-    """What a function was started with.
+    """The source and the arguments of a function.
 
     Attributes:
         source: source that defines the function.

@@ -143,7 +143,7 @@ class Job(Task):
 
 @dataclass(frozen=True, slots=True)
 class Use(Record):
-    """What is run for each job of a queue.
+    """The program that is run for each job of a queue.
 
     Attributes:
         source: Python source, which finds the job's item as `item`; or the content of a program's file.

@@ -70,7 +70,7 @@ class Times(Task):
         return CronSim(self.cron, dt.datetime.fromtimestamp(now, ZoneInfo(self.zone)), reverse=reverse)
 
     def take(self, now: float) -> tuple[str, Job, Times]:
-        """What becomes of a schedule that is due: the time of a job as text, the job, and the schedule."""
+        """The outcome of a schedule that is due: the time of a job as text, the job, and the schedule."""
         at = dt.datetime.fromtimestamp(self._until(now), dt.UTC)
         told = at.isoformat(timespec="seconds").replace("+00:00", "Z")
         job = Job(item=self.item, priority=self.priority)
