@@ -492,7 +492,7 @@ def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
     commands.add_parser("newest", help="the engine's tests with the newest wasmtime, in build/newest")
     commands.add_parser("setup", help="only set up .venv, with everything the tests need")
     commands.add_parser("wheel", help="a wheel to be released, in dist/")
-    commands.add_parser("data", help="numpy, pandas and others for programs, compiled; 15 minutes once")
+    commands.add_parser("data", help="numpy, pandas and others for programs, compiled; 10 minutes once")
     commands.add_parser("clean", help="remove .venv, build and the caches of the tools")
     parsed = parser.parse_args(arguments)
     if extra and parsed.command not in {"test", "slow", "bench", "newest"}:

@@ -8,6 +8,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox.replies import result_fields
 from wetware.services.work import results
+from wetware.wasm.python import data_package
 
 PNG = b"\x89PNG\r\n"
 PICTURE = """
@@ -60,6 +61,27 @@ async def test_a_figure_of_plotly_has_no_browser_here(node, tmp_path):
     source = "import plotly, plotly.io\nplotly.io.show(plotly.Figure(), 'browser')"
     result = await node.run(source, packages=["plotly", tmp_path])
     assert (result.display, result.stderr) == (({"text/html": "<div>"},), "")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+async def test_a_table_and_a_chart_of_a_csv(node):
+    """A new user's first five minutes, with the packages themselves."""
+    if data_package.folder() is None:
+        pytest.skip("wetware-data is not installed: python3 make.py data")
+    source = """
+import pandas as pd
+sold = pd.read_csv("sales.csv").groupby("item").sum()
+display(sold)
+sold.plot.bar(backend="plotly").show()
+sold.plot.bar()
+"""
+    files = {"sales.csv": "item,sold\ntea,3\nmilk,4\ntea,5\n"}
+    result = await node.run(source, packages=["pandas", "plotly"], files=files, limits={"deadline": "10m"})
+    table, chart = result.display
+    assert "<td>8</td>" in table["text/html"]
+    assert "Plotly.newPlot" in chart["text/html"]
+    assert result.stderr.endswith('`.plot(backend="plotly")` draws the chart\n')
 
 
 def test_what_is_no_picture_is_not_taken_for_one():

@@ -88,6 +88,16 @@ def test_an_archive_has_a_largest_size():
         pack({"__main__.py": bytes(MAX_BYTES + 1)})
 
 
+def test_a_small_archive_does_not_become_a_large_program(monkeypatch):
+    monkeypatch.setattr("wetware.wasm.python.bundle.MAX_INFLATED", 1000)
+    files, packed = {"__main__.py": bytes(5000)}, io.BytesIO()
+    assert unbundle(pack(files)) == files
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("__main__.py", files["__main__.py"])
+    with pytest.raises(LimitError, match="more than 1000 bytes"):
+        unbundle(packed.getvalue())
+
+
 # --- wheels ---
 def test_a_wheel_is_unpacked_beside_the_program(tmp_path):
     path = make_wheel(

@@ -316,6 +316,15 @@ def _missing_package(module: str, package: str, files: Collection[str]) -> str:
 
 
 # --- what a sandbox does not have ---
+def _charts(error: BaseException, _files: Collection[str]) -> str | None:
+    of_pandas = isinstance(error, ImportError) and str(error).startswith(
+        "matplotlib is required for plotting"
+    )
+    if not of_pandas:
+        return None
+    return 'a guest has no matplotlib: with the package plotly, `.plot(backend="plotly")` draws the chart'
+
+
 def _network(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError) or isinstance(error, ConnectionError | TimeoutError):
         return None
@@ -414,6 +423,7 @@ def _forgotten_await(error: BaseException, _files: Collection[str]) -> str | Non
 
 
 _RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
+    _charts,
     _missing_module,
     _threads,
     _processes,

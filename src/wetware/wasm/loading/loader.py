@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
 
 KEPT: Final = 256
-KEPT_BYTES: Final = 128 * 1024 * 1024
+KEPT_BYTES: Final = 256 * 1024 * 1024
 """Programs, and bytes of them, that are kept compiled and in the bytecode cache when nothing runs them."""
 SHORT: Final = 4096
 """Bytes up to which a program that was loaded is found without hashing it."""

@@ -38,8 +38,11 @@ __all__ = [
 ]
 
 MAIN: Final = "__main__.py"
-MAX_FILES: Final = 5_000
-MAX_BYTES: Final = 64 * 1024 * 1024
+MAX_FILES: Final = 20_000
+MAX_BYTES: Final = 192 * 1024 * 1024
+"""pandas with numpy and plotly has 75 MiB."""
+MAX_INFLATED: Final = 64 * 1024 * 1024
+"""The most bytes of an archive's files where that is more than the archive has: nodes count a program so."""
 MAX_NAME: Final = 1_000
 
 _LEFT_OUT: Final = frozenset({"__pycache__", "node_modules", "venv"})
@@ -143,8 +146,8 @@ def _folder(root: Path) -> dict[str, Path]:
     return found
 
 
-def _check(files: int, size: int) -> None:
-    for what, used, allowed in (("files", files, MAX_FILES), ("bytes", size, MAX_BYTES)):
+def _check(files: int, size: int, most: int = MAX_BYTES) -> None:
+    for what, used, allowed in (("files", files, MAX_FILES), ("bytes", size, most)):
         if used > allowed:
             raise LimitError(
                 f"the program has more than {allowed} {what}; leave out what it does not need, or give "
@@ -164,10 +167,11 @@ def unbundle(source: bytes) -> dict[str, bytes]:
     """
     import zipfile
 
+    most = min(max(len(source), MAX_INFLATED), MAX_BYTES)
     try:
         with zipfile.ZipFile(io.BytesIO(source)) as archive:
             entries = [entry for entry in archive.infolist() if not entry.is_dir()]
-            _check(len(entries), sum(entry.file_size for entry in entries))
+            _check(len(entries), sum(entry.file_size for entry in entries), most)
             files: dict[str, bytes] = {}
             for entry in entries:
                 check_name(entry.filename)
@@ -178,7 +182,7 @@ def unbundle(source: bytes) -> dict[str, bytes]:
         raise
     except Exception as error:  # noqa: BLE001 - each way of compressing has errors of its own
         raise BundleError(f"the archive cannot be read: {error}; make it again") from None
-    _check(len(files), sum(map(len, files.values())))
+    _check(len(files), sum(map(len, files.values())), most)
     if MAIN not in files:
         raise BundleError(f"the archive has no {MAIN}, so there is nothing to begin with")
     return files
