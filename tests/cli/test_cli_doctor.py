@@ -65,7 +65,7 @@ def test_too_little_of_something(what, name, value, monkeypatch):
 
 
 def test_too_few_addresses_cost_speed_alone(monkeypatch):
-    assert "need no checks" in examine("checks of memory").found
+    assert "isolated programs need none" in examine("checks of memory").found
     monkeypatch.setattr("wetware.wasm.memories.has_addresses", lambda: False)
     found = examine("checks of memory")
     assert (found.state, found.todo.split()[0]) == ("missing", "ulimit")

@@ -200,9 +200,8 @@ class Site:
         for sock in self._sockets:
             if sock.fileno() >= 0:
                 loop.remove_reader(sock)
-        for _ in range(
-            3
-        ):  # turns in which asyncio sets up those that it has taken; a closed server drops them
+        # Turns in which asyncio sets up those that it has taken: a closed server would drop them.
+        for _ in range(3):
             await asyncio.sleep(0)
         for sock in self._sockets:
             with contextlib.suppress(OSError):  # there is no further one
