@@ -1,5 +1,6 @@
 """Options and fixtures that all tests share."""
 
+import gc
 import os
 import signal
 from pathlib import Path
@@ -44,3 +45,9 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         if "slow" in item.keywords:
             item.add_marker(skip)
+
+
+def pytest_collection_finish():
+    # The collected tests live to the end: each full collection of garbage would walk them for half a second.
+    gc.collect()
+    gc.freeze()

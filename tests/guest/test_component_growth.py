@@ -115,6 +115,7 @@ async def test_what_stands_around_it_keeps_its_indices(node):
     assert isinstance(await ended(node, source), Limit)
 
 
+@pytest.mark.slow  # the component is built and compiled for 40 seconds
 async def test_a_program_of_a_toolchain(node, py_component):
     """Many modules, linked with one another, with an allocator in one of them."""
     command = py_component("command")
