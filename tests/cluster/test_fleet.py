@@ -286,6 +286,7 @@ def test_no_node(fleet):
 
 
 # --- many ---
+@pytest.mark.slow
 def test_ten_nodes_see_each_other(fleet):
     nodes = fleet.start_many(10)
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer for node in nodes}

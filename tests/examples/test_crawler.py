@@ -108,6 +108,7 @@ async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_pa
     assert len(tree.findall(".//{*}edge")) == sum(target in statuses for _, target in links)
 
 
+@pytest.mark.slow
 async def test_workers_go_on_when_their_nodes_have_lost_their_connection(program, tmp_path):
     """Both live, and agree again as soon as the nodes are connected again."""
     depth, ns = 6, secrets.token_hex()

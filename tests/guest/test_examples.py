@@ -76,6 +76,7 @@ def test_what_is_generated_is_as_its_schema_says(schema):
     assert path.read_text() == text
 
 
+@pytest.mark.slow
 async def test_a_go_supervisor(node, go_module):
     process = await node.spawn(
         go_module("examples/go/supervisor"),

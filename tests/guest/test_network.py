@@ -152,6 +152,7 @@ async def test_redis(node, redis_server, tmp_path):
     assert lines == ["True True True", "100", "b'hello'", "[1, 2, 3, 4, 5]"]
 
 
+@pytest.mark.slow
 async def test_a_go_guest(node, go_module, web, echo):
     from wetware import Limits
 

@@ -66,6 +66,7 @@ async def test_leaders_are_killed_and_the_counter_is_right():
 
 @pytest.mark.timeout(900)  # the first Python guest has its interpreter built
 @NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
 async def test_processes_and_nodes_are_killed_and_the_counter_is_right():
     program, *options = next(words for words in commands() if words[0].endswith("cluster.py"))
     process, told, wrong = await run(program, *options, cap=800)
