@@ -67,12 +67,13 @@ DIRECTLY: Final = 1.0
 ANOTHER: Final = 3.0
 """Seconds in which another node than a silent one is to be reached."""
 LOOK: Final = 1.0
-LEARNED: Final = 5
-"""Seconds between two looks at the members, for every so many of them.
+"""Seconds between two looks at the members, for every `LEARNED` of them.
 
 In a rolling restart each node may come back at another address: a client that knew only the old ones would
 find none when its own node stops.
 """
+LEARNED: Final = 5
+"""Members for which a look may come every `LOOK` seconds: a larger cluster is asked less often."""
 MOST_LOSSES: Final = 8
 """Nodes that are lost one soon after the other before a question is given up."""
 _OPTIONS: Final = Options(keep_alive=KEEP_ALIVE, patience=15.0 - KEEP_ALIVE)

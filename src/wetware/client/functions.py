@@ -170,9 +170,8 @@ class Functions:
         kept = kept_spec(spec, FunctionSpec, "start")
         variables = [*(kept.get("capabilities") or ()), *(kept.get("values") or ()), *CALLED]
         source = function if isinstance(function, str) else source_of(function, variables)
-        if objects := kept.pop(
-            "capabilities", None
-        ):  # last: the same start has the same bytes in all versions
+        # They stand last, so that the same start has the same bytes in all versions.
+        if objects := kept.pop("capabilities", None):
             kept["capabilities"] = objects
         content = Given(source, called, list(arguments), kept).content()
         if len(content) > MOST:

@@ -67,8 +67,9 @@ INLINE: Final = 256 * 1024
 MOST: Final = 16 * 1024 * 1024
 """The most bytes of what a job is given."""
 _MANY: Final = 32
+"""Jobs that are left, beyond which changes gather."""
 _GATHER: Final = 0.02
-"""Seconds in which changes gather while so many jobs are left: an answer for each would slow the node."""
+"""Seconds in which changes gather while many jobs are left: an answer for each would slow the node."""
 _AT_ONCE: Final = MAX_KEYS // 4
 """Jobs of one transaction, which names two keys of each to compare and writes one, or deletes four."""
 

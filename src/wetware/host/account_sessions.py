@@ -89,7 +89,7 @@ class AccountSessions:
         return builder
 
     def prepared(self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]) -> Any:
-        """One extra of an account's session, which `prepare` is given before it is put on its leash.
+        """An extra capability of an account's session, passed to `prepare` before it is put on its leash.
 
         Raises `RemoteError` where it is not granted.
         """

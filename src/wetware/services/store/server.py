@@ -274,7 +274,7 @@ class StoreHandle(Store_Server):
             raise RemoteError(self.holder.revoked)
         allowed = self._writable if write else self._readable
         for key in keys:
-            if key.startswith(_OURS) and not self._whole:
+            if not self._sees(key):
                 raise RemoteError(_REFUSED)
             if not key.startswith(allowed):
                 right = "write" if write else "read"

@@ -80,6 +80,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             o += step
     has_lease = data + 8 <= message._p  # noqa: SLF001
     lease: int = _U64.unpack_from(message._s, data)[0] if has_lease else 0  # noqa: SLF001
+    # half the time of the class
     return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease)), blobs
 
 
