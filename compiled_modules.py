@@ -101,10 +101,10 @@ MODULES = (
     "raft/node/core/thrifty.py",
     "raft/node/core/writes.py",
     "raft/sessions.py",
-    "services/store/core/entries.py",
-    "services/store/core/keyspace.py",
-    "services/store/core/transaction.py",
-    "services/store/transaction_reader.py",
+    "kv/core/entries.py",
+    "kv/core/keyspace.py",
+    "kv/core/transaction.py",
+    "kv/transaction_reader.py",
     # services
     "base/quota.py",
     "services/capstore/core/table.py",
@@ -113,11 +113,11 @@ MODULES = (
     "services/pubsub/core/topics.py",
     "services/pubsub/packed_messages.py",
     # requests and answers of programs that serve
-    "services/serve/connection.py",
-    "services/serve/core/answer.py",
-    "services/serve/core/dispatcher.py",
-    "services/serve/wire/records.py",
-    "services/serve/worker.py",
+    "serving/connection.py",
+    "serving/core/answer.py",
+    "serving/core/dispatcher.py",
+    "serving/wire/records.py",
+    "serving/worker.py",
 )
 
 
@@ -184,7 +184,7 @@ def build(target: Path, *, optimization: str = "2") -> list[Path]:
 
         options = ["--config-file=", "--explicit-package-bases", "--follow-imports=silent"]
         modules = [f"wetware/{module}" for module in MODULES]
-        raft = [one for one in modules if one.startswith(("wetware/raft/", "wetware/services/store/core/"))]
+        raft = [one for one in modules if one.startswith(("wetware/raft/", "wetware/kv/core/"))]
         others = [module for module in modules if module not in raft]
         extensions = mypycify(
             [*options, *modules],

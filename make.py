@@ -274,6 +274,11 @@ def check() -> int:
             [python, "-m", "ruff", "format", "--check", "."],
             "mend it with: .venv/bin/ruff format .",
         ),
+        (
+            "import layers",
+            [str(BIN / "lint-imports"), "--no-cache"],
+            "ARCHITECTURE.md explains the layers, and pyproject.toml lists them",
+        ),
         ("mypy", [python, "-m", "mypy"], "mend the types named above"),
     ]
     failed = 0

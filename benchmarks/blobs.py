@@ -26,8 +26,8 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support")]
 from node_fleet import Fleet, Spawned
 
 from report import Report, median, options
-from wetware.client.cluster_client import connect
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 from wetware.services.blobs import blobs_of
 from wetware.services.blobs.local_files import scan
 

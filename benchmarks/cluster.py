@@ -38,11 +38,11 @@ from wetware import Node
 from wetware.bench.measuring import by_turns, children, processor_time, ratio
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
-from wetware.client.cluster_client import connect
 from wetware.client.remote import RemoteNode
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.host.cluster import Cluster
+from wetware.cluster_client import connect
+from wetware.cluster_node import Cluster
 
 PARTS = ["calls", "spawn", "members", "pubsub", "detection"]
 EXIT_0 = b"""(module (memory (export "memory") 1) (func (export "_start")))"""

@@ -86,9 +86,9 @@ async def spawn():
 async def remote():
     from node_fleet import Fleet
 
-    from wetware.client.cluster_client import connect
     from wetware.cluster.keys.key_file import ephemeral_key
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.cluster_client import connect
 
     with tempfile.TemporaryDirectory() as folder:
         fleet = Fleet(Path(folder))

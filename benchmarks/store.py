@@ -32,14 +32,14 @@ from peer_tools import go_client, left_out
 from wetware.bench.measuring import by_turns, processor_time, ratio
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
+from wetware.kv import Store
+from wetware.kv.core.entries import snapshot_parts
+from wetware.kv.core.keyspace import ROW, State
+from wetware.kv.core.transaction import Transaction
+from wetware.kv.embedded import EmbeddedEngine
 from wetware.raft.log import DurableLog
 from wetware.raft.sessions import Sessions
 from wetware.schema.store_capnp import Store as StoreInterface
-from wetware.services.store import Store
-from wetware.services.store.core.entries import snapshot_parts
-from wetware.services.store.core.keyspace import ROW, State
-from wetware.services.store.core.transaction import Transaction
-from wetware.services.store.embedded import EmbeddedEngine
 
 NODE = ROOT / "benchmarks" / "programs" / "store_node.py"
 NAMES = ("anna", "bert", "cleo")

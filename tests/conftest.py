@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import c_program, go_module, go_program, py_component, python_extension, wat_program
 from hypothesis import HealthCheck, settings
+from node_fleet import Fleet
 
 __all__ = ["c_program", "go_module", "go_program", "py_component", "python_extension", "wat_program"]
 
@@ -22,6 +23,14 @@ settings.register_profile(
 )
 settings.register_profile("slow", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("normal")
+
+
+@pytest.fixture
+def fleet(tmp_path):
+    """Nodes in processes of their own, all stopped after the test."""
+    fleet = Fleet(tmp_path)
+    yield fleet
+    fleet.close()
 
 
 def pytest_addoption(parser):

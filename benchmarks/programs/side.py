@@ -93,9 +93,9 @@ async def cluster():
     """Two nodes, as processes of their own; this one is a client of the first."""
     from node_fleet import Fleet
 
-    from wetware.client.cluster_client import connect
     from wetware.cluster.keys.key_file import ephemeral_key
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.cluster_client import connect
 
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Fleet(Path(folder))) as fleet:
         first, other = fleet.start_many(2)

@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import wetware
-from wetware.client.jobs import Jobs
+from wetware.work.jobs import Jobs
 
 
 def words(text: str) -> dict[str, int]:

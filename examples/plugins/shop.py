@@ -15,7 +15,7 @@ import sys
 from collections.abc import AsyncIterator
 
 import wetware
-from wetware.client.pool import Pool
+from wetware.pool.pool import Pool
 
 ORDERS = {"ada": [{"item": "tea", "count": 2}, {"item": "milk", "count": 1}], "bob": []}
 

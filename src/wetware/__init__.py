@@ -15,11 +15,12 @@ from wetware._moved import install
 if TYPE_CHECKING:
     from wetware.blocking import run
     from wetware.capnp.rpc.membrane import Membrane
-    from wetware.client.cluster_client import ClusterClient, connect
     from wetware.client.failover import Roaming
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.client.supervisor import Backoff, Child, Supervisor
-    from wetware.host.cluster import Cluster
+    from wetware.cluster_client import ClusterClient, connect
+    from wetware.cluster_node import Cluster
+    from wetware.leashes.leash import leash
     from wetware.node import (
         Dir,
         Limits,
@@ -34,9 +35,8 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.services.channels import Channel
     from wetware.services.http.capability import Http
-    from wetware.services.leash.leash import leash
-    from wetware.services.serve.settings import Serve
     from wetware.services.tcp.capability import Tcp
+    from wetware.serving.settings import Serve
     from wetware.spawn.host_objects import call_number, exported
     from wetware.spawn.spec import SpawnSpec
     from wetware.spawn.usage import Usage
@@ -81,8 +81,8 @@ _ELSEWHERE = {
     "Backoff": "client.supervisor",
     "Channel": "services.channels",
     "Child": "client.supervisor",
-    "Cluster": "host.cluster",
-    "ClusterClient": "client.cluster_client",
+    "Cluster": "cluster_node",
+    "ClusterClient": "cluster_client",
     "Http": "services.http.capability",
     "Limits": "wasm.limits",
     "Membrane": "capnp.rpc.membrane",
@@ -91,15 +91,15 @@ _ELSEWHERE = {
     "RemoteProcess": "client.remote",
     "Result": "sandbox.result",
     "Roaming": "client.failover",
-    "Serve": "services.serve.settings",
+    "Serve": "serving.settings",
     "SpawnSpec": "spawn.spec",
     "Supervisor": "client.supervisor",
     "Tcp": "services.tcp.capability",
     "Usage": "spawn.usage",
     "call_number": "spawn.host_objects",
-    "connect": "client.cluster_client",
+    "connect": "cluster_client",
     "exported": "spawn.host_objects",
-    "leash": "services.leash.leash",
+    "leash": "leashes.leash",
     "run": "blocking",
 }
 

@@ -1,7 +1,7 @@
 """Modules that have moved: the old import path gives the same module, with a `DeprecationWarning`.
 
-`MOVED` is the one table: every module that the documents of an earlier version name, and that has another
-path today. `tests/compat` imports them all.
+`MOVED` lists every module that an earlier version documented, or whose classes its public API returned, and
+that has another path today. `tests/compat` imports them all.
 """
 
 from __future__ import annotations
@@ -23,19 +23,45 @@ MOVED: Final = {
     "capnp.exceptions": "capnp.rpc.exceptions",
     "capnp.membrane": "capnp.rpc.membrane",
     "capnp.vat": "capnp.rpc.vat",
+    "client.cluster_client": "cluster_client",
+    "client.functions": "work.functions",
+    "client.jobs": "work.jobs",
+    "client.pool": "pool.pool",
+    "client.pool_site": "pool.site",
+    "client.secrets": "work.secrets",
+    "client.services": "work.services",
     "cluster.keyfile": "cluster.keys.key_file",
     "cluster.runtime_directory": "cluster.net.runtime_directory",
+    "host.cluster": "cluster_node",
     "sandbox.host_objects": "spawn.host_objects",
-    "services.client": "client.cluster_client",
-    "services.cluster": "host.cluster",
+    "sandbox.saved": "sandbox.snapshots.saved",
+    "sandbox.session_store": "sandbox.snapshots.session_store",
+    "services.client": "cluster_client",
+    "services.cluster": "cluster_node",
+    "services.leash": "leashes",
     "services.offer": "host.bootstrap",
     "services.placement": "client.core.placement",
+    "services.questions": "leashes.approvals",
     "services.remote": "client.remote",
     "services.roaming": "client.failover",
+    "services.serve": "serving",
+    "services.store": "kv",
     "services.supervisor": "client.supervisor",
     "services.topic": "services.pubsub.topic",
+    "services.work": "work",
+    "services.work.secrets": "work.node.secret_store",
 }
-"""Old path -> new path, both below `wetware`."""
+"""Old path -> new path, both below `wetware`. The modules of a package move with it."""
+
+
+def _new_path(old: str) -> str | None:
+    """Return the new path of a module, or None if neither it nor a package above it has moved."""
+    package = old
+    while package:
+        if package in MOVED:
+            return MOVED[package] + old[len(package) :]
+        package = package.rpartition(".")[0]
+    return None
 
 
 class _Alias:
@@ -64,7 +90,7 @@ class _MovedFinder:
         path: Sequence[str] | None = None,  # noqa: ARG002 - the protocol's
         target: ModuleType | None = None,  # noqa: ARG002 - the protocol's
     ) -> ModuleSpec | None:
-        new = MOVED.get(fullname.removeprefix("wetware."))
+        new = _new_path(fullname.removeprefix("wetware.")) if fullname.startswith("wetware.") else None
         if new is None:
             return None
         new = f"wetware.{new}"

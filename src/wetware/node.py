@@ -33,26 +33,26 @@ from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import Directory as Dir
 
 if TYPE_CHECKING:
-    from wetware.client.functions import Functions
-    from wetware.client.jobs import Jobs
-    from wetware.client.pool import Pool
-    from wetware.client.secrets import Secrets
-    from wetware.client.services import Service
-    from wetware.client.work.access import NodeAccess
-    from wetware.client.work.names import Accounts
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import Guests
+    from wetware.kv.client import Store as KeyValueStore
+    from wetware.pool.pool import Pool
     from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
-    from wetware.sandbox.saved import Start
-    from wetware.sandbox.session_states import SessionStates
-    from wetware.sandbox.session_store import SessionStore
+    from wetware.sandbox.snapshots.saved import Start
+    from wetware.sandbox.snapshots.session_states import SessionStates
+    from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.client import Blobs
     from wetware.services.capstore.store import Store
-    from wetware.services.store.client import Store as KeyValueStore
     from wetware.wasm.isolation.code import WorkerCode
+    from wetware.work.access import NodeAccess
+    from wetware.work.functions import Functions
+    from wetware.work.jobs import Jobs
+    from wetware.work.node.names import Accounts
+    from wetware.work.secrets import Secrets
+    from wetware.work.services import Service
 
 __all__ = [
     "Dir",
@@ -309,8 +309,8 @@ class Node:
             self._burst = 0
             await asyncio.sleep(0)
         if (serve := spec.get("serve")) is not None:
-            from wetware.host.serving import reserve
-            from wetware.services.serve.settings import Serve
+            from wetware.serving.settings import Serve
+            from wetware.serving.sites import reserve
 
             address = await reserve(serve if isinstance(serve, Serve) else Serve(serve), loader)
             return self.guests.sites.open(address, plan)
@@ -349,7 +349,7 @@ class Node:
         Args:
             each: the most runs that the pool has at a time; by default two for each processor.
         """
-        from wetware.client.pool import OneNode, Pool
+        from wetware.pool.pool import OneNode, Pool
 
         return Pool(OneNode(self), each=each)
 
@@ -432,48 +432,48 @@ class Node:
     @property
     def store(self) -> KeyValueStore:
         """The keys and values that this node's cluster keeps; outside a cluster, those of `data`."""
-        from wetware.services.store.client import Store
+        from wetware.kv.client import Store
 
         return Store(self.guests.store.service.handle())
 
     async def do_work(self, accounts: Accounts, me: Callable[[], Heartbeat]) -> None:
-        """Do the work of this node's cluster until cancelled: see `host/cluster.py`."""
+        """Do the work of this node's cluster until cancelled: see `cluster_node.py`."""
         store = self.guests.store
         while not store.exists:  # noqa: ASYNC110 - nobody tells, and to look for jobs in it would found one
             await asyncio.sleep(LOOK_FOR_STORE)
-        from wetware.client.work.all_kinds import do_work
+        from wetware.work.node.all_kinds import do_work
 
         await do_work(store.service, accounts, me, self.guests.revocations, self.sessions)
 
     @property
     def _work(self) -> NodeAccess:
-        from wetware.client.work.access import NodeAccess
+        from wetware.work.access import NodeAccess
 
         return NodeAccess(self.guests.store.service, self.blobs)
 
     async def jobs(self, name: str) -> Jobs:
         """A queue of jobs that this node's cluster does, by its name. Raises `LocalError` outside of one."""
-        from wetware.client.jobs import Jobs
+        from wetware.work.jobs import Jobs
 
         return Jobs(self._work, name)
 
     @property
     def functions(self) -> Functions:
         """The functions that wait, and go on on this node's cluster. Raises as `jobs`."""
-        from wetware.client.functions import Functions
+        from wetware.work.functions import Functions
 
         return Functions(self._work)
 
     async def service(self, name: str) -> Service:
         """A service that this node's cluster keeps running, by its name. Raises as `jobs`."""
-        from wetware.client.services import Service
+        from wetware.work.services import Service
 
         return Service(self._work, name)
 
     @property
     def secrets(self) -> Secrets:
         """The secrets that this node's cluster keeps for the node's own work. Raises as `jobs`."""
-        from wetware.client.secrets import Secrets
+        from wetware.work.secrets import Secrets
 
         return Secrets.at(self.guests.store.secrets.of(self._work.account))
 
@@ -488,14 +488,14 @@ class Node:
     def sessions(self) -> SessionStore:
         """The saved sessions that this node keeps."""
         if self._sessions is None:
-            from wetware.sandbox.session_store import SessionStore
+            from wetware.sandbox.snapshots.session_store import SessionStore
 
             guests = self.guests
             self._sessions = SessionStore(guests.blobs, self._running[3], lambda: guests.store.sessions)
         return self._sessions
 
     def _states_of(self, account: str, most: int | None) -> SessionStates:
-        from wetware.sandbox.session_states import SessionStates
+        from wetware.sandbox.snapshots.session_states import SessionStates
 
         return SessionStates(self.sessions.of(account, most))
 

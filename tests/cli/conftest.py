@@ -4,7 +4,6 @@ import subprocess
 import sys
 
 import pytest
-from node_fleet import Fleet
 from ww_process import NOTE, START, environment
 
 
@@ -48,11 +47,3 @@ def python():
         return done.stdout
 
     return run
-
-
-@pytest.fixture
-def fleet(tmp_path):
-    """Nodes that end with the test."""
-    fleet = Fleet(tmp_path)
-    yield fleet
-    fleet.close()

@@ -6,7 +6,7 @@ import json
 import pytest
 
 from wetware.cli.app import run_command_line
-from wetware.services.questions.local import questions_here
+from wetware.leashes.approvals.local import questions_here
 
 
 @pytest.fixture

@@ -10,9 +10,9 @@ import pytest
 from started_nodes import CAP, SOURCE, START, Started
 from web_server import WebServer
 
-from wetware.client.cluster_client import connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 from wetware.schema.http_capnp import Requester
 from wetware.services.capstore import store_of
 

@@ -6,9 +6,9 @@ import sys
 
 from started_nodes import CAP, SOURCE, START, Started
 
-from wetware.client.cluster_client import connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 from wetware.services.pubsub.topic import join, router_of
 
 

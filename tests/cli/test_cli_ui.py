@@ -18,8 +18,8 @@ from wetware.cli.ui_programs import Programs
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.leashes.approvals.doors import Doors
 from wetware.schema.host_object_capnp import HostObject
-from wetware.services.questions.doors import Doors
 
 TOKEN = "secret"
 KEY = ephemeral_key()

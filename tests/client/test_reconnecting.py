@@ -11,12 +11,12 @@ from started_nodes import CAP, started
 
 from wetware import Cluster, Node
 from wetware.capnp.rpc.exceptions import DisconnectedError
-from wetware.client.cluster_client import connect
 from wetware.client.node_search import member_addresses
 from wetware.client.reconnecting import ProcessNodeLostError
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 from wetware.errors import LocalError, OutcomeUnknownError, RemoteError
 from wetware.process.reasons import Killed, NodeLost
 

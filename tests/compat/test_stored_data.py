@@ -23,6 +23,7 @@ from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import load_key
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.kv.copy_directory import CopyDirectory
 from wetware.raft.core.messages import Entry, EntryType, HardState, MessageType
 from wetware.raft.log import DurableLog, LogConfig
 from wetware.raft.node import Options, RaftNode
@@ -33,7 +34,6 @@ from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.incoming import Incoming
 from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.signed_batches import decode_batch
-from wetware.services.store.copy_directory import CopyDirectory
 from wetware.wasm.loading.cid import Cid
 
 WRITTEN = {version: Path(__file__).parent / f"data_v{version}" for version in FORMATS}

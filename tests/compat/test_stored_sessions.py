@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from wetware.services.blobs.kept_sessions import KeptSessions
+from wetware.sandbox.snapshots.kept_sessions import KeptSessions
 from wetware.services.blobs.store import BlobStore, Stored
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.session_format import decode

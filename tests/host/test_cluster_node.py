@@ -8,7 +8,6 @@ import pytest
 from cluster_of_nodes import CAP, Place, all_see_all, until
 
 from wetware import Node
-from wetware.client.cluster_client import connect
 from wetware.cluster.core.policy import GRANTS
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -16,6 +15,7 @@ from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError, dial
 from wetware.cluster.net.runtime_directory import Entry, RuntimeDirectory
 from wetware.cluster.net.tls import Tls
+from wetware.cluster_client import connect
 from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.wasm.engine import wat_to_wasm

@@ -6,7 +6,6 @@ import pytest
 from cluster_of_nodes import CAP, Idle, Place, all_see_all, until
 
 from wetware.capnp.rpc.vat import Vat
-from wetware.client.cluster_client import connect
 from wetware.cluster.core.login import AccountSigner
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.cluster_key import KeyRing
@@ -14,8 +13,9 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.account_login import Account, log_in
 from wetware.cluster.net.dialer import dial
 from wetware.cluster.net.tls import Tls, channel_of
+from wetware.cluster_client import connect
+from wetware.cluster_node import Cluster
 from wetware.errors import LocalError, RemoteError, WetwareError
-from wetware.host.cluster import Cluster
 from wetware.schema.cluster_capnp import Signer, Signer_Server
 from wetware.schema.core_capnp import Terminal
 

@@ -7,8 +7,8 @@ from tiny_wheels import make_wheel
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox.replies import result_fields
-from wetware.services.work import results
 from wetware.wasm.python import data_package
+from wetware.work import results
 
 PNG = b"\x89PNG\r\n"
 PICTURE = """

@@ -11,8 +11,8 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Limits, Node
 from wetware.errors import ClosedError, LocalError
-from wetware.services.blobs import kept_sessions
-from wetware.services.blobs.kept_sessions import NoSessionError
+from wetware.sandbox.snapshots import kept_sessions
+from wetware.sandbox.snapshots.kept_sessions import NoSessionError
 
 pytestmark = PYTHON_GUESTS
 

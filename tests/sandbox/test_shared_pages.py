@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from wetware.sandbox.shared_pages import FEW, SharedPages
+from wetware.sandbox.snapshots.shared_pages import FEW, SharedPages
 from wetware.wasm.memory_image import Run
 from wetware.wasm.written_pages import PAGE, HeldFile
 

@@ -7,8 +7,8 @@ import pytest
 from cluster_of_nodes import Place
 from pubsub_nodes import CAP, Net, until
 
-from wetware.client.cluster_client import connect
 from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster_client import connect
 from wetware.errors import RemoteError
 from wetware.schema.relay_capnp import Relay_Receiver
 from wetware.services.pubsub import capabilities, outbox

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 from wetware.cluster.core.settings import Settings
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_node import Cluster
 from wetware.host.client_session import ClientSession
-from wetware.host.cluster import Cluster
-from wetware.host.cluster_store import ClusterStore
 from wetware.host.executor_capability import ExecutorFacade
+from wetware.kv.cluster_store import ClusterStore
 from wetware.services.blobs.server import NodeBlobs
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels

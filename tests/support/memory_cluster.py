@@ -10,8 +10,8 @@ from wetware.client.remote import RemoteNode
 from wetware.cluster.core.policy import AccountLimits, LoginDeniedError, Policy
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.net.dialer import UnreachableError
-from wetware.host.cluster_questions import ClusterQuestions
 from wetware.host.peering import PeeringServer
+from wetware.leashes.approvals.cluster_questions import ClusterQuestions
 from wetware.schema.core_capnp import Session, Terminal, Terminal_Server
 from wetware.schema.peering_capnp import Peering
 from wetware.schema.process_capnp import Process_Server

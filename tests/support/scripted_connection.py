@@ -6,9 +6,9 @@ talk.answer(b"hello")
 assert talk.heard.endswith(b"hello")
 """
 
-from wetware.services.serve.connection import HttpConnection
-from wetware.services.serve.settings import Serve
-from wetware.services.serve.wire.records import ANSWER, BEGIN, STATUS, WHOLE
+from wetware.serving.connection import HttpConnection
+from wetware.serving.settings import Serve
+from wetware.serving.wire.records import ANSWER, BEGIN, STATUS, WHOLE
 
 __all__ = ["Talk"]
 

@@ -3,7 +3,7 @@
 import asyncio
 
 from wetware.errors import BrokenError, OutcomeUnknownError
-from wetware.services.store.core.keyspace import Keyspace
+from wetware.kv.core.keyspace import Keyspace
 
 
 class SimulatedStore:

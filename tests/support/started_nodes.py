@@ -7,9 +7,9 @@ import os
 import sys
 from pathlib import Path
 
-from wetware.client.cluster_client import connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 
 CAP = 60
 START = "from wetware.cli.main import main; main()"

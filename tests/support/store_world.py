@@ -15,16 +15,15 @@ import virtual_time
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
-from wetware.host import store_copy
-from wetware.host.cluster_store import ClusterStore
+from wetware.kv import copy_directory, store_copy
+from wetware.kv.cluster_store import ClusterStore
+from wetware.kv.core.group import COPY_KEY
+from wetware.kv.core.transaction import Lease, Transaction
 from wetware.raft.node import running
 from wetware.raft.node.store import MemoryLog
 from wetware.raft.testing.linearizability import Operation
 from wetware.schema.store_capnp import Member
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.store import copy_directory
-from wetware.services.store.core.group import COPY_KEY
-from wetware.services.store.core.transaction import Lease, Transaction
 
 SILENT = 3.0
 """Seconds without a heartbeat after which a node is taken for dead."""

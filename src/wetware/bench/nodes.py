@@ -22,10 +22,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from wetware.client.cluster_client import connect
 from wetware.client.remote import RemoteNode
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.cluster_client import connect
 from wetware.errors import LocalError
 
 __all__ = ["Fleet", "StartedNode", "end", "started_nodes"]

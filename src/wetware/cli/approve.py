@@ -22,8 +22,8 @@ from wetware.cli.results import Block, Table, Text
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-    from wetware.client.cluster_client import ClusterClient
-    from wetware.services.questions.question import Question, Source
+    from wetware.cluster_client import ClusterClient
+    from wetware.leashes.approvals.question import Question, Source
 
 __all__ = ["Answered", "OpenQuestions", "approve", "asked_here", "of_cluster"]
 
@@ -38,8 +38,8 @@ async def asked_here(**options: Any) -> AsyncIterator[Source]:
     """
     from wetware.cluster.environment import usual_peers
     from wetware.cluster.net.dialer import UnreachableError
-    from wetware.services.questions.doors import Doors
-    from wetware.services.questions.sources import Several
+    from wetware.leashes.approvals.doors import Doors
+    from wetware.leashes.approvals.sources import Several
 
     async with contextlib.AsyncExitStack() as stack:
         found = await (await stack.enter_async_context(Doors())).look()
@@ -57,8 +57,8 @@ async def asked_here(**options: Any) -> AsyncIterator[Source]:
 def of_cluster(client: ClusterClient) -> Source:
     """The questions of a cluster that ask this account."""
     from wetware.capnp.rpc.exceptions import UnimplementedError
+    from wetware.leashes.approvals.server import QUESTIONS, RemoteQuestions
     from wetware.schema.questions_capnp import Questions
-    from wetware.services.questions.server import QUESTIONS, RemoteQuestions
 
     async def find() -> Questions:
         for extra in (await client.reached()).session.extra:

@@ -24,8 +24,8 @@ from wetware.cli.results import Silent
 
 if TYPE_CHECKING:
     from wetware.cli.interrupts import Interrupts
-    from wetware.client.cluster_client import ClusterClient
     from wetware.client.provider import Provider
+    from wetware.cluster_client import ClusterClient
 
 __all__ = ["Provided", "provide"]
 

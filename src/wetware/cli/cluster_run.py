@@ -253,7 +253,7 @@ async def _run(
             interrupts.on_first = lambda: killing.extend(
                 asyncio.ensure_future(drain(process)) for process in processes
             )
-            from wetware.services.serve.settings import GRACE
+            from wetware.serving.settings import GRACE
 
             interrupts.patience += GRACE
         several = len(processes) > 1

@@ -36,9 +36,9 @@ if TYPE_CHECKING:
     from wetware.cli.options import Grant
     from wetware.process.reasons import ExitReason
     from wetware.services.http.capability import Http
-    from wetware.services.serve.settings import Serve
-    from wetware.services.serve.site import Site
     from wetware.services.tcp.capability import Tcp
+    from wetware.serving.settings import Serve
+    from wetware.serving.site import Site
     from wetware.wasm.streams.shared_output import SharedOutput
 
 __all__ = ["RunRequest", "RunResult", "hint_for", "run_embedded"]
@@ -248,7 +248,7 @@ async def _load_and_run(
 def _tell_of(site: Site, interrupts: Interrupts) -> None:
     """Print the address of a program that serves; have the first signal drain its site."""
     from wetware.cli.render import note
-    from wetware.services.serve.settings import GRACE
+    from wetware.serving.settings import GRACE
 
     async def tell() -> None:
         if await site.ready():

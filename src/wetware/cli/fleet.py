@@ -8,7 +8,7 @@ Rules that hold here:
    pid. If a node cannot be asked, that is unknown, and an error.
 3. No call waits longer than `--timeout`.
 4. When the node that was reached first is lost, questions are repeated through another one
-   (`client/cluster_client.py`); calls that change something are not.
+   (`cluster_client.py`); calls that change something are not.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 
     from wetware.capnp.rpc.vat import Connection
-    from wetware.client.cluster_client import ClusterClient
     from wetware.client.remote import RemoteNode, RemoteProcess
+    from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
 
 __all__ = ["Fleet", "Unreachable", "fleet"]

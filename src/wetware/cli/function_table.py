@@ -13,7 +13,7 @@ from wetware.cli.results import Block, Table, Text
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.client.functions import FunctionState
+    from wetware.work.functions import FunctionState
 
 __all__ = ["FunctionTable", "WrittenSoFar"]
 

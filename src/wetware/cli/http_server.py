@@ -7,7 +7,7 @@ Rules that hold here:
 2. A connection's requests are answered one after the other.
 3. A client learns of an error of ours that there was one. The log has it whole.
 
-Programs' own web applications are served by `services/serve/`, which has more to defend.
+Programs' own web applications are served by `serving/`, which has more to defend.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from urllib.parse import unquote
 
 import h11
 
-from wetware.client.relay import listening
+from wetware.pool.relay import listening
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping

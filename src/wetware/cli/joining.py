@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from contextlib import AbstractAsyncContextManager
 
-    from wetware.client.cluster_client import ClusterClient
+    from wetware.cluster_client import ClusterClient
 
 __all__ = [
     "ADDRESS",
@@ -105,8 +105,8 @@ def connected(
     *, peers: tuple[str, ...], ns: str, cluster_key: Path | None, timeout: float, reconnect: bool = False
 ) -> AbstractAsyncContextManager[ClusterClient]:
     """Connect to a node of the cluster that the options name; `reconnect` is passed on to `connect`."""
-    from wetware.client.cluster_client import connect
     from wetware.cluster.keys.key_paths import load_ring
+    from wetware.cluster_client import connect
 
     path = ring_path(cluster_key) if peers else None
     return connect(

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.client.remote import RemoteNode
-    from wetware.services.store import Committed, Event, Item, Store
+    from wetware.kv import Committed, Event, Item, Store
 
 __all__ = ["Done", "Items", "Recovered", "Value", "get", "kv", "ls", "put", "recover", "rm", "txn", "watch"]
 
@@ -51,7 +51,7 @@ def kv() -> None:
 
 @contextlib.asynccontextmanager
 async def _store(options: dict[str, Any]) -> AsyncIterator[Store]:
-    from wetware.services.store import store_of
+    from wetware.kv import store_of
 
     async with connected(**options) as client:
         yield store_of(client.session)
@@ -263,7 +263,7 @@ def watch(
     async def follow(node: RemoteNode) -> None:
         from wetware.cli.render import visible
         from wetware.cli.streams import put
-        from wetware.services.store import store_of
+        from wetware.kv import store_of
 
         nonlocal since, left
         async with contextlib.aclosing(store_of(node.session).watch(prefix, since)) as events:

@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from types import ModuleType
 
+    from wetware.leashes.calls import LeashedCall
+    from wetware.leashes.leash import Leash
     from wetware.services.http.capability import Http
-    from wetware.services.leash.calls import LeashedCall
-    from wetware.services.leash.leash import Leash
     from wetware.services.tcp.capability import Tcp
 
 __all__ = ["described", "leash_option", "on_leash"]
@@ -133,7 +133,7 @@ def described(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
 
 def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:
     from wetware.errors import LocalError
-    from wetware.services.leash.leash import leash
+    from wetware.leashes.leash import leash
 
     if not isinstance(table, dict):
         raise click.UsageError(f"{where} is a table")

@@ -72,7 +72,7 @@ def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
     """Print a warning if nodes of this cluster keep different stores."""
     from wetware.cli.render import note
     from wetware.errors import WetwareError
-    from wetware.services.store.core.group import Copy, TwoStoresError, where
+    from wetware.kv.core.group import Copy, TwoStoresError, where
 
     copies = {row.peer: copy for row in rows if (copy := Copy.of(row.own)) is not None}
     try:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from wetware.cluster.core.load import LOAD_KEY
 from wetware.cluster.core.messages import Joined, Left, Recovered, Superseded, Suspected, Updated
-from wetware.services.store.core.group import VOTER
+from wetware.kv.core.group import VOTER
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.cluster.keys.identity import PeerId
-    from wetware.host.cluster import Cluster
+    from wetware.cluster_node import Cluster
 
 __all__ = ["tell"]
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from prometheus_client import Metric
 
     from wetware.cluster.net.addresses import Address
-    from wetware.host.cluster import Cluster
+    from wetware.cluster_node import Cluster
     from wetware.node import Node
 
 __all__ = ["metrics_server"]

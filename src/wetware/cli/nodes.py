@@ -83,7 +83,7 @@ class NodeRow:
     @property
     def has_store(self) -> bool:
         """Whether the node keeps a copy of a store that is in use. To ask another one would found a store."""
-        from wetware.services.store.core.group import Copy
+        from wetware.kv.core.group import Copy
 
         copy = Copy.of(self.own)
         return copy is not None and bool(copy.store) and not copy.empty
@@ -91,7 +91,7 @@ class NodeRow:
     @property
     def votes(self) -> bool:
         """Whether the node is one of those that decide on the store; earlier versions do not tell."""
-        from wetware.services.store.core.group import VOTER
+        from wetware.kv.core.group import VOTER
 
         return VOTER in self.own
 

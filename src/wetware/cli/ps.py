@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 
     from wetware.cli.fleet import Unreachable
     from wetware.cli.nodes import NodeRow
-    from wetware.client.cluster_client import ClusterClient
-    from wetware.client.services import ServiceState
+    from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
+    from wetware.work.services import ServiceState
 
 __all__ = ["Listing", "in_tree_order", "process_json", "ps"]
 

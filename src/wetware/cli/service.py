@@ -34,8 +34,8 @@ from wetware.cli.serving import serving_given, serving_options
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
-    from wetware.client.cluster_client import ClusterClient
-    from wetware.client.services import CopyState, Service, ServiceState
+    from wetware.cluster_client import ClusterClient
+    from wetware.work.services import CopyState, Service, ServiceState
 
 __all__ = ["Output", "Services", "Started", "logs", "ls", "rm", "run", "scale", "service", "update"]
 
@@ -209,8 +209,8 @@ class Started(Silent):
 
 async def _program(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """The arguments of `Service.run` and `update` that the options stand for."""
-    from wetware.client.work.access import ClientAccess
     from wetware.services.blobs.client import Blobs
+    from wetware.work.access import ClientAccess
 
     path = Path(file)
     program = path if given.pop("no_fetch") else await asyncio.to_thread(with_packages, path, path.name)
@@ -394,8 +394,8 @@ def logs(*, name: str, copy: int | None, **options: Any) -> Output:
 
 
 async def _written(client: ClusterClient, copy: CopyState) -> str:
-    from wetware.client.work.last_output import last_output
     from wetware.errors import WetwareError
+    from wetware.work.node.last_output import last_output
 
     if copy.process:
         with contextlib.suppress(WetwareError):  # it has ended meanwhile

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from wetware.services.serve.settings import Serve
+    from wetware.serving.settings import Serve
 
 __all__ = ["serving_given", "serving_options"]
 
@@ -65,7 +65,7 @@ def serving_given(options: dict[str, Any]) -> Serve | None:
             )
         return None
     from wetware.errors import LocalError
-    from wetware.services.serve.settings import Serve
+    from wetware.serving.settings import Serve
 
     more: dict[str, Any] = {"body": size, "answer": seconds}
     try:

@@ -20,7 +20,7 @@ from wetware.cli.results import Block, Fields, Silent, Table, Text
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from wetware.services.blobs.kept_sessions import KeptSession, KeptSessions
+    from wetware.sandbox.snapshots.kept_sessions import KeptSession, KeptSessions
     from wetware.services.blobs.store import BlobStore
     from wetware.wasm.python.session_format import Description
 
@@ -81,7 +81,7 @@ def _store(blobs: Path | None) -> BlobStore:
 @contextlib.contextmanager
 def _kept(blobs: Path | None) -> Iterator[KeptSessions]:
     """The saved sessions; a name that none has is told as every such mistake is."""
-    from wetware.services.blobs.kept_sessions import KeptSessions, NoSessionError
+    from wetware.sandbox.snapshots.kept_sessions import KeptSessions, NoSessionError
 
     try:
         yield KeptSessions(_store(blobs))
@@ -184,7 +184,7 @@ class Shown:
 @json_option
 def show(*, session: str, blobs: Path | None) -> Shown:
     """Show the memory, the processor time and the files of SESSION."""
-    from wetware.sandbox.session_files import SessionFiles
+    from wetware.sandbox.snapshots.session_files import SessionFiles
 
     with _kept(blobs) as kept:
         found = kept.find(session)
@@ -238,7 +238,7 @@ class Removed(Removal):
 @json_option
 def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> Removed:
     """Remove saved sessions. The exit code is 127 where there is none of a name; the others are removed."""
-    from wetware.services.blobs.kept_sessions import NoSessionError
+    from wetware.sandbox.snapshots.kept_sessions import NoSessionError
 
     done: list[str] = []
     missing: list[str] = []
@@ -273,7 +273,7 @@ class Copied(Silent):
 @json_option
 def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
     """Write SESSION to FILE, where nothing may be yet, with the interpreter that it runs in."""
-    from wetware.sandbox.session_files import SessionFiles
+    from wetware.sandbox.snapshots.session_files import SessionFiles
 
     with _kept(blobs) as kept:
         found = kept.find(session)
@@ -293,7 +293,7 @@ def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
 @json_option
 def import_(*, file: Path, name: str, blobs: Path | None) -> Named:
     """Keep the session in FILE, which `ww session export` has written, under NAME; by default, its CID."""
-    from wetware.sandbox.session_files import read_archive
+    from wetware.sandbox.snapshots.session_files import read_archive
 
     if not file.exists():
         raise CommandError(f"there is no file {file}", exit_code=ExitCode.NOT_FOUND)

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
-    from wetware.host.cluster import Cluster
+    from wetware.cluster_node import Cluster
     from wetware.node import Node
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
@@ -262,7 +262,7 @@ async def _serve(
     from wetware.cli.loop_errors import LoopErrors, raise_open_files
     from wetware.cli.membership_log import tell
     from wetware.cluster.keys.key_paths import load_ring
-    from wetware.host.cluster import Cluster
+    from wetware.cluster_node import Cluster
     from wetware.wasm.installation import guard_imports
 
     def warn(message: str) -> None:
@@ -447,7 +447,7 @@ async def _metrics(
 def _policy(path: Path) -> Policy:
     from wetware.base.text import decoded
     from wetware.cluster.core.policy import GRANTS, Policy
-    from wetware.host.leashed_grants import check
+    from wetware.leashes.grants import check
 
     try:
         content = path.read_bytes()

@@ -360,7 +360,7 @@ async def _show(listen: str, opens: bool, options: dict[str, Any]) -> None:
     from wetware.cluster.environment import usual_peers
     from wetware.cluster.net.addresses import parse_address
     from wetware.cluster.net.dialer import UnreachableError
-    from wetware.services.questions.doors import Doors
+    from wetware.leashes.approvals.doors import Doors
 
     address = parse_address(listen, default_port=0)
     if not address.is_loopback:

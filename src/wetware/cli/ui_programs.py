@@ -7,14 +7,14 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
-from wetware.services.questions.doors import Doors
-from wetware.services.questions.sources import Several
+from wetware.leashes.approvals.doors import Doors
+from wetware.leashes.approvals.sources import Several
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.services.questions.doors import Door
-    from wetware.services.questions.question import Source
+    from wetware.leashes.approvals.doors import Door
+    from wetware.leashes.approvals.question import Source
 
 __all__ = ["Programs"]
 

@@ -19,13 +19,13 @@ from wetware.cli.joining import client_options, connected
 from wetware.cli.ps import created
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Table, Text, counted
-from wetware.services.work.core.functions import FUNCTIONS
+from wetware.work.core.functions import FUNCTIONS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
-    from wetware.client.jobs import JobResult, Jobs, JobState
-    from wetware.services.work.core.timetable import Times
+    from wetware.work.core.timetable import Times
+    from wetware.work.jobs import JobResult, Jobs, JobState
 
 __all__ = ["Again", "Output", "Queues", "States", "logs", "ls", "retry", "rm", "work"]
 

@@ -37,9 +37,9 @@ from wetware.schema.cluster_capnp import View_Handler_Server
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from wetware.client.cluster_client import ClusterClient
     from wetware.client.core.placement import Condition
     from wetware.client.remote import RemoteProcess
+    from wetware.cluster_client import ClusterClient
     from wetware.schema.cluster_capnp import View_Record
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.wasm.loading.cid import Cid

@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.capnp.rpc.vat import Connection
-    from wetware.client.cluster_client import ClusterClient
     from wetware.client.remote import RemoteNode, RemoteProcess
+    from wetware.cluster_client import ClusterClient
     from wetware.process.reasons import ExitReason
 
 __all__ = ["GoneError", "NamedProcess", "ProcessNodeLostError", "find_process"]

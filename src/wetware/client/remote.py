@@ -43,30 +43,30 @@ from wetware.schema.process_capnp import Process_Server
 from wetware.schema.serve_capnp import Addresses, Serving
 from wetware.services.capstore.store import Store, store_of
 from wetware.services.outbound.grants import NETWORK, with_network
-from wetware.services.questions.asking import asking_of
-from wetware.services.work.core.records import JOBS
 from wetware.spawn.arguments import check_arguments
+from wetware.spawn.asking import asking_of
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import info_of
 from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec, capability_of
 from wetware.spawn.wire import new_request
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
+from wetware.work.core.records import JOBS
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Sequence
 
     from wetware.client.remote_sessions import RemoteSession, RemoteSessions
+    from wetware.kv.client import Store as KeyValueStore
     from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.running import EndedRun
-    from wetware.sandbox.saved import Start
+    from wetware.sandbox.snapshots.saved import Start
     from wetware.schema.serve_capnp import Site
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
-    from wetware.services.serve.settings import Serve
-    from wetware.services.store.client import Store as KeyValueStore
+    from wetware.serving.settings import Serve
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.usage import Usage
     from wetware.wasm.program import Program
@@ -152,14 +152,14 @@ class RemoteNode:
     @property
     def store(self) -> KeyValueStore:
         """The keys and values of the cluster. Raises `LocalError` where none were granted."""
-        from wetware.services.store.client import store_of as keys_and_values_of
+        from wetware.kv.client import store_of as keys_and_values_of
 
         return keys_and_values_of(self.session)
 
     @property
     def work(self) -> KeyValueStore:
         """The records of this account's jobs (`jobs.py`). Raises `LocalError` where none were granted."""
-        from wetware.services.store.client import Store as KeyValueStore
+        from wetware.kv.client import Store as KeyValueStore
 
         return KeyValueStore(self.capability(JOBS))
 
@@ -345,7 +345,7 @@ class RemoteNode:
 
     async def _reserve(self, serve: str | Serve | None) -> Site:
         """Take an address there."""
-        from wetware.services.serve.settings import Serve
+        from wetware.serving.settings import Serve
 
         settings = serve if isinstance(serve, Serve) else Serve(str(serve))
         granted = [extra.client for extra in self.session.extra if extra.name == SERVE]

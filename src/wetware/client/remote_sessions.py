@@ -1,4 +1,4 @@
-"""The saved sessions of this account at another node: see `sandbox/saved.py:Sessions`."""
+"""The saved sessions of this account at another node: see `sandbox/snapshots/saved.py:Sessions`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError
-from wetware.sandbox.saved import SavedSession
+from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.wasm.limits import Limits
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_process import RemoteProcess
-    from wetware.sandbox.saved import Start
+    from wetware.sandbox.snapshots.saved import Start
     from wetware.schema.core_capnp import State
 
 __all__ = ["RemoteSession", "RemoteSessions"]

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.capnp.client import release
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError
-from wetware.services.serve.settings import GRACE
+from wetware.serving.settings import GRACE
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -20,7 +20,7 @@ Rules that hold here:
 3. Timers of the event loop go on while the session is saved.
 4. Below `time.sleep` no turn can end: it tells the host its line first.
 5. What is said here outlives the interpreter of its day: hosts of later versions go on with it
-   (`FORM` in `services/work/core/functions.py`).
+   (`FORM` in `work/core/functions.py`).
 """
 
 from __future__ import annotations

@@ -29,11 +29,11 @@ from wetware.guest.host_objects import GrantedObject, ObjectClient, found
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
+from wetware.kv.client import Store as KeyValueStore
 from wetware.schema.core_capnp import Executor, ProcessInit, Session, Terminal, Volume
 from wetware.schema.process_capnp import Events
 from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
-from wetware.services.store.client import Store as KeyValueStore
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.spec import VOLUME, SpawnSpec
 from wetware.spawn.wire import new_request

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import RemoteError
 from wetware.host.cluster_peers import PEERING
-from wetware.host.leashed_grants import LeashedGrants
 from wetware.host.peering import PeeringServer
+from wetware.kv.server import STORE
+from wetware.leashes.approvals.server import QUESTIONS
+from wetware.leashes.grants import LeashedGrants
 from wetware.schema.core_capnp import Session
 from wetware.services.blobs.server import BLOBS
-from wetware.services.questions.server import QUESTIONS
-from wetware.services.store.server import STORE
 from wetware.spawn.wire import REVISION
 
 if TYPE_CHECKING:
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.view import ViewServer
     from wetware.host.guest_sessions import Guests
+    from wetware.leashes.approvals.server import QuestionsServer
     from wetware.schema.core_capnp import Session_Builder
-    from wetware.services.questions.server import QuestionsServer
 
 __all__ = ["AccountSessions"]
 

@@ -26,8 +26,6 @@ from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.guest_connection import GUEST_OPTIONS, GuestConnection
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
-from wetware.host.serving import Sites
-from wetware.host.serving_capability import own_site
 from wetware.host.spawn_limits import most_of
 from wetware.process.owner import Owner
 from wetware.process.stimuli import Kill
@@ -36,8 +34,10 @@ from wetware.schema.process_capnp import ExitReason
 from wetware.schema.questions_capnp import Asking
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
-from wetware.services.questions.asking import ASKING, follow
 from wetware.services.volumes import InUse
+from wetware.serving.capability import own_site
+from wetware.serving.sites import Sites
+from wetware.spawn.asking import ASKING, follow
 from wetware.spawn.process_info import reason_fields
 from wetware.spawn.spec import SERVE
 from wetware.wasm.streams.outputs import Borrowed
@@ -49,10 +49,10 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.cluster.core.policy import AccountLimits
     from wetware.cluster.keys.identity import PeerId
-    from wetware.host.cluster_names import ClusterNames
-    from wetware.host.cluster_store import ClusterStore
     from wetware.host.executor import Executor
     from wetware.host.spawn_plan import SpawnPlan
+    from wetware.kv.cluster_names import ClusterNames
+    from wetware.kv.cluster_store import ClusterStore
     from wetware.schema.core_capnp import MonitorHandler
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.volumes import VolumeServer
@@ -90,8 +90,8 @@ class Guests:
         cap_store: the capability store of the node.
         channels: the channels that the node makes for accounts.
         blobs: the blobs of the node.
-        states: gives the sessions of an account (`sandbox/session_states.py`), and is told how many bytes of
-            them it may keep.
+        states: gives the sessions of an account (`sandbox/snapshots/session_states.py`), and is told how
+            many bytes of them it may keep.
         revocations: further functions to call, with the account and the reason, when an account is revoked.
     """
 
@@ -130,12 +130,12 @@ class Guests:
     @cached_property
     def store(self) -> ClusterStore:
         """This node's part in the store of its cluster; Raft is imported at the first use."""
-        from wetware.host.cluster_store import ClusterStore
+        from wetware.kv.cluster_store import ClusterStore
 
         return ClusterStore(self._data, self.blobs, self._etcd)
 
     def _cluster_names(self) -> ClusterNames:
-        from wetware.host.cluster_names import ClusterNames
+        from wetware.kv.cluster_names import ClusterNames
 
         return ClusterNames(self.cap_store, self.store)
 

@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import Guests
+    from wetware.leashes.approvals.server import QuestionsServer
     from wetware.schema.core_capnp import Session_Builder
     from wetware.schema.peering_capnp import LinkEnd
-    from wetware.services.questions.server import QuestionsServer
 
 __all__ = ["PeeringServer"]
 

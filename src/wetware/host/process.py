@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.spawn_plan import SpawnPlan
-    from wetware.services.serve.site import Site
+    from wetware.serving.site import Site
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.fiber import Fiber
     from wetware.wasm.isolation.guest import IsolatedGuest

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.process.owner import Owner
     from wetware.schema.cluster_capnp import View
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
-    from wetware.services.serve.settings import Serve
+    from wetware.serving.settings import Serve
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.loading.compiled_cache import CompiledCache

@@ -44,7 +44,7 @@ from wetware.sandbox.run import (
     program_of,
 )
 from wetware.sandbox.running import collect
-from wetware.sandbox.saved import sessions_of
+from wetware.sandbox.snapshots.saved import sessions_of
 from wetware.spawn.waiting import time_limit
 from wetware.wasm.limits import Limits
 
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
     from wetware.process.reasons import ExitReason
-    from wetware.sandbox.saved import SavedSession, Start
+    from wetware.sandbox.snapshots.saved import SavedSession, Start
 
 __all__ = ["FOR_BEGINNING", "Interpreter", "expiry"]
 

@@ -20,14 +20,14 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.interpreter import FOR_BEGINNING, Interpreter, expiry
-from wetware.services.blobs.kept_sessions import NoSessionError
+from wetware.sandbox.snapshots.kept_sessions import NoSessionError
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from wetware.sandbox.run import RunSpec, Spawner
-    from wetware.sandbox.saved import SavedSession, Start
-    from wetware.sandbox.session_store import SessionStore
-    from wetware.services.blobs.kept_sessions import SessionLock
+    from wetware.sandbox.snapshots.kept_sessions import SessionLock
+    from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.snapshots.session_store import SessionStore
 
 __all__ = ["KeptInterpreter", "interpreter"]
 

@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest.serving.stream import Window
-from wetware.services.serve.wire.records import (
+from wetware.serving.wire.records import (
     ANSWER,
     BEGIN,
     FAILED,

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import host
 from wetware.guest.serving.server import serve
-from wetware.services.serve.wire.records import PART, REQUEST, STOP, to_program
+from wetware.serving.wire.records import PART, REQUEST, STOP, to_program
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

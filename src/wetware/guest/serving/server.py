@@ -13,7 +13,7 @@ from wetware.guest.runner.report import report
 from wetware.guest.serving.http import HttpExchange
 from wetware.guest.serving.stream import RequestStream
 from wetware.guest.serving.websocket import SocketExchange
-from wetware.services.serve.wire.records import OPEN, READY, REQUEST
+from wetware.serving.wire.records import OPEN, READY, REQUEST
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine

@@ -1,4 +1,4 @@
-"""The stream of requests, as the guest's loop drives it (`services/serve/wire/records.py`).
+"""The stream of requests, as the guest's loop drives it (`serving/wire/records.py`).
 
 Rules that hold here:
 
@@ -16,7 +16,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.guest import host
-from wetware.services.serve.wire.records import (
+from wetware.serving.wire.records import (
     GONE,
     HEADER,
     LEFT,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest.serving.http import header_lines
 from wetware.guest.serving.stream import Window
-from wetware.services.serve.wire.records import (
+from wetware.serving.wire.records import (
     ACCEPT,
     CLOSE,
     LENGTH,

@@ -58,7 +58,7 @@ _LONGEST_NAME: Final = 255
 
 
 NAMED: Final = "named by the store"
-"""The name of the pins of blobs that a cluster's store names (`host/named_blobs.py`)."""
+"""The name of the pins of blobs that a cluster's store names (`kv/named_blobs.py`)."""
 
 
 class NoBlobError(LocalError):

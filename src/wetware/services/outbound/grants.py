@@ -12,8 +12,8 @@ from wetware.spawn.spec import capability_of
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
+    from wetware.leashes.leash import Leash
     from wetware.services.http.capability import Http
-    from wetware.services.leash.leash import Leash
     from wetware.services.tcp.capability import Tcp
     from wetware.spawn.usage import Usage
     from wetware.wasm.wasi2.sockets import Network

@@ -94,10 +94,10 @@ _PACKAGE: Final = Path(__file__).parent.parent.parent
 _RUNNER: Final = _PACKAGE / "guest" / "runner"
 _ROOMS: Final = (
     *("guest", "capnp", "raft", "schema", "base", "spawn"),
-    *("services/capstore", "services/channels", "services/serve/wire"),
+    *("services/capstore", "services/channels", "serving/wire"),
     *("services/blobs/__init__.py", "services/blobs/client.py"),
-    *("services/store/__init__.py", "services/store/client.py"),
-    *("services/store/core/__init__.py", "services/store/core/transaction.py"),
+    *("kv/__init__.py", "kv/client.py"),
+    *("kv/core/__init__.py", "kv/core/transaction.py"),
     *("services/blobs/core/__init__.py", "services/blobs/core/blob_cid.py"),
 )
 _BUILDER: Final = "componentize-py"

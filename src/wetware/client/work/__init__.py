@@ -1,1 +1,0 @@
-"""A node's part in the work of its cluster, one file for each kind of task."""

@@ -1,0 +1,523 @@
+"""A node of a cluster: the part that connects a running `Node` with the others.
+
+    async with Node() as node, Cluster(node) as cluster:
+        await cluster.wait_for(3)
+        session = await cluster.peers.session(cluster.members()[1].beat.peer)
+
+Rules that hold here:
+
+1. Beyond loopback a node listens only with a cluster key: without one it serves this machine's user alone.
+2. The policy decides what an account gets. Without a policy, every holder of the key gets everything: the key
+   is the cluster's trust.
+3. At the end of the block the node tells the others that it leaves, and closes everything in bounded time.
+
+The tests are in `tests/host/test_cluster_node.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import os
+import secrets
+import socket
+import time
+from typing import TYPE_CHECKING, Any, Final, Protocol, Self
+
+from wetware.capnp.client import hook_of
+from wetware.capnp.rpc.vat import Vat
+from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
+from wetware.cluster.core.messages import Joined, Left, Superseded
+from wetware.cluster.core.policy import Policy
+from wetware.cluster.environment import DEFAULT_NAMESPACE, usual_namespace
+from wetware.cluster.keys.identity import PeerId
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.addresses import Address, addresses_of, parse_address
+from wetware.cluster.net.dialer import UnreachableError, why_silent
+from wetware.cluster.net.discovery import Discovery
+from wetware.cluster.net.endpoint import Endpoint
+from wetware.cluster.net.gossip_codec import KeyVoice
+from wetware.cluster.net.listener import Listener
+from wetware.cluster.net.membership import ADDRESS_KEY, Membership, events_of, has_nodes
+from wetware.cluster.net.multicast import MULTICAST, MULTICAST_V6, Group
+from wetware.cluster.net.peers import Peers
+from wetware.cluster.net.runtime_directory import Entry, Registration
+from wetware.cluster.net.tls import Tls, channel_of
+from wetware.cluster.net.view import ViewServer
+from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
+from wetware.host.account_sessions import AccountSessions
+from wetware.host.cluster_keys import ClusterKeys
+from wetware.host.cluster_peers import PEERING, ClusterPeers
+from wetware.host.terminal import Terminal
+from wetware.kv.client import Store
+from wetware.kv.core.group import COPY_KEY, VOTER
+from wetware.leashes.approvals.cluster_questions import ClusterQuestions
+from wetware.leashes.approvals.server import QUESTIONS
+from wetware.schema.pubsub_capnp import Router
+from wetware.services.channels.server import CHANNELS
+from wetware.services.outbound.grants import AccountNetwork
+from wetware.services.pubsub.capabilities import PUBSUB, PubSub
+from wetware.services.pubsub.relay import RELAY, Relays, RelayServer
+from wetware.services.pubsub.topic import Topic, join
+from wetware.services.volumes import reserved
+from wetware.serving.capability import Addresses
+from wetware.spawn.spec import SERVE, VOLUME
+from wetware.work.core.records import JOBS
+from wetware.work.function_questions import FunctionQuestions
+from wetware.work.node.accounts import WorkAccounts
+from wetware.work.node.secret_store import SECRETS
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+    from pathlib import Path
+    from types import TracebackType
+
+    from wetware.capnp.client import Client
+    from wetware.capnp.rpc.vat import Connection
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.heartbeat import Heartbeat
+    from wetware.cluster.core.routing_table import Record
+    from wetware.cluster.core.settings import Settings
+    from wetware.cluster.keys.cluster_key import KeyRing
+    from wetware.cluster.keys.identity import NodeKey
+    from wetware.cluster.net.membership import Event
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.cluster.net.secure_connection import Secured
+    from wetware.host.guest_sessions import Guests
+    from wetware.services.outbound.grants import HttpGrant, TcpGrant
+
+__all__ = ["DEFAULT_NAMESPACE", "Cluster"]
+
+RESERVED: Final = "ww."
+_UPKEEP: Final = 5.0
+"""Seconds between two checks of the node's entry in the run-time directory, and of its addresses."""
+
+log: Final = logging.getLogger("wetware.cluster")
+
+
+class Host(Protocol):
+    """The interface of a node that a cluster needs."""
+
+    @property
+    def guests(self) -> Guests:
+        """The capability side of the node's executor."""
+
+    async def drain(self) -> None:
+        """End all processes, and start none any more."""
+
+    async def do_work(self, accounts: WorkAccounts, me: Callable[[], Heartbeat]) -> None:
+        """Do the work of the cluster, with the sessions of its accounts, until cancelled."""
+
+
+class Cluster:
+    """The membership of one node in a cluster.
+
+    Args:
+        node: the node, which runs the processes.
+        listen: the address to listen on; by default loopback without a cluster key, everywhere with one. Port
+            0 is any free one.
+        ring: the cluster key, or keys; by default the key of this user's run-time directory, for this machine
+            alone.
+        key: the node's own key; by default a new one.
+        peers: addresses of nodes to join by, in addition to those that are found.
+        meta: metadata that the node publishes, `key=value` each.
+        ns: the namespace; nodes of different ones do not meet. By default that in `WW_NS`, or `ww`.
+        policy: the login policy; by default, every account gets everything.
+        runtime: the run-time directory; False for none.
+        multicast: whether to look for nodes in the local network; by default with a cluster key.
+        advertise: the published address, where other nodes cannot reach the one that is listened on.
+        settings: the settings of the membership.
+        host: the name of this host.
+        volumes: directories of this machine that programs may be given, by name (see `volumes.py`).
+        http: hosts to which sessions may send HTTP requests from here, or an `Http`.
+        tcp: hosts and ports to which sessions may connect from here, or a `Tcp`.
+        serve: addresses at which programs of sessions may answer requests here, `HOST:PORT` or `HOST:*` each.
+
+    Attributes:
+        me: this node.
+        peers: the connections to other nodes.
+        pubsub: the topics of this node (see `topic`).
+        extras: capabilities that sessions hold besides the executor and the view, by name: each a function of
+            the account.
+    """
+
+    def __init__(
+        self,
+        node: Host,
+        *,
+        listen: Address | str | None = None,
+        ring: KeyRing | None = None,
+        key: NodeKey | None = None,
+        peers: str | Address | Iterable[Address | str] = (),
+        meta: Iterable[str] = (),
+        ns: str | None = None,
+        policy: Policy | None = None,
+        runtime: RuntimeDirectory | bool = True,
+        multicast: bool | None = None,
+        advertise: Address | str | None = None,
+        settings: Settings | None = None,
+        host: str | None = None,
+        volumes: Mapping[str, Path | str] | None = None,
+        http: HttpGrant = None,
+        tcp: TcpGrant = None,
+        serve: str | Iterable[str] = (),
+    ) -> None:
+        if listen is None and ring is None:
+            listen = "127.0.0.1:0"
+        wanted = None if listen is None else _own_address(listen)
+        if ring is None and wanted is not None and not wanted.is_loopback:
+            raise LocalError(
+                f"without a cluster key a node serves this machine alone, and not {wanted}: "
+                "make one with `ww cluster key create`"
+            )
+        self.meta = tuple(meta)
+        for entry in self.meta:
+            if entry.startswith(RESERVED):
+                raise LocalError(f"{entry!r}: names that begin with {RESERVED} are wetware's own")
+            if entry.find("=") < 1:
+                raise LocalError(f"{entry!r} of meta is not of the form key=value")
+        ns = usual_namespace() if ns is None else ns
+        if not ns or len(ns) > 64 or not ns.isprintable():
+            raise LocalError("a namespace has 1 to 64 printable characters")
+        self.node = node
+        self.ns = ns
+        self.key = key or ephemeral_key()
+        self.me = self.key.peer
+        self.policy = policy or Policy.allow_all()
+        self.host = socket.gethostname() if host is None else host
+        self.server = secrets.randbits(64)
+        self.pubsub = PubSub(self.me)
+        served = {SERVE: Addresses.of(serve, lambda: node.guests.loader)} if serve else {}
+        self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp, **served)
+        self._questions = ClusterQuestions(
+            self.policy, lambda: node.guests.remote_nodes.cluster_peers, FunctionQuestions(self._work)
+        )
+        self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
+            PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - it is made below
+            PUBSUB: self.pubsub.router,
+            CHANNELS: lambda account: node.guests.channels.maker(account),  # noqa: PLW0108 - once it runs
+            RELAY: lambda account: RelayServer(self._running.relays, account),
+            QUESTIONS: self._questions.everywhere,
+            JOBS: lambda account: self._accounts.records(account),  # noqa: PLW0108 - it is made below
+            SECRETS: lambda account: node.guests.store.secrets.of(account),  # noqa: PLW0108 - once it runs
+            **self._network.makers(),
+        }
+        self._sessions = AccountSessions(
+            lambda: node.guests,
+            (self.me, self.server, self.host),
+            self.policy,
+            lambda: self.view,
+            self.extras,
+            self._questions.here,
+        )
+        self._accounts = WorkAccounts(self.policy, self._sessions, lambda: node.guests.store)
+        self._endpoint = Endpoint(wanted, None if advertise is None else _own_address(advertise))
+        self.times_superseded = 0
+        self._load: float | None = None
+        self._keys = ClusterKeys(ring, runtime)
+        self._static = addresses_of(peers)
+        self._runtime = runtime
+        self._multicast = ring is not None if multicast is None else multicast and ring is not None
+        self._settings = settings
+        self._volumes = dict(volumes or {})
+        self._parts: _Parts | None = None
+        self._registration: Registration | None = None
+
+    # --- life ---
+    async def __aenter__(self) -> Self:
+        if self._parts is not None:
+            raise LocalError("this node has joined already")
+        self._keys.open()
+        directory, ring = self._keys.directory, self._keys.ring
+        streams, datagrams = await self._endpoint.bind()
+        async with contextlib.AsyncExitStack() as stack:
+            for sock in (*streams, *datagrams):
+                stack.callback(sock.close)
+            for name, path in self._volumes.items():
+                away = () if directory is None else (directory.path,)
+                volume = stack.enter_context(reserved(name, path, away))
+                self.extras[VOLUME + name] = _the_same(volume)
+                stack.callback(self.extras.pop, VOLUME + name)
+            store = self.node.guests.store
+            await store.open()
+            self._voice = voice = KeyVoice(self.key, server=self.server, host=self.host, meta=self._said())
+            membership = Membership(self.me, voice, ring, self.ns, *datagrams, settings=self._settings)
+            tls = Tls(self.key)
+            vat = Vat(self._terminal)
+            stack.push_async_callback(vat.close)
+            peers = Peers(vat, self.key, tls, self.server, ring, self.ns, membership)
+            stack.push_async_callback(peers.close)
+            listener = Listener(tls, self.server, self._keys.accepted, self.ns, self._admit)
+            stack.push_async_callback(listener.close)
+            cluster_peers = ClusterPeers(self.me, peers, lambda: (r.beat.peer for r in membership.core.table))
+            relays = Relays(self.pubsub, self.key, cluster_peers)
+            stack.push_async_callback(relays.close)
+            self._parts = _Parts(membership, vat, peers, listener, relays)
+            stack.callback(self._clear)
+            for revoke in (self.pubsub.revoke, self._network.revoke, self.node.guests.store.service.revoke):
+                self.node.guests.revocations.add(revoke)
+                stack.callback(self.node.guests.revocations.discard, revoke)
+            remote_nodes = self.node.guests.remote_nodes
+            remote_nodes.join(cluster_peers)
+            peers.connected = remote_nodes.resumption.watch
+            stack.callback(remote_nodes.leave)
+            stack.callback(peers.on_lost(lambda peer, _: relays.connection_lost(peer)))
+            relays.start()
+            for sock in streams:
+                await listener.open(sock)
+            await membership.start()
+            stack.push_async_callback(membership.close)
+            stack.callback(membership.subscribe(self._noticed))
+            discovery = Discovery(
+                membership,
+                static=self._static,
+                local=None if directory is None else lambda: directory.entries(self.ns),
+                groups=self._groups(),
+                explain=self._why_silent,
+            )
+            if directory is not None:
+                entry = Entry(self.me, self._endpoint.told_to_clients(), os.getpid(), self.ns, time.time())
+                self._registration = directory.register(entry)
+                stack.callback(self._registration.close)
+            task = asyncio.get_running_loop().create_task(self._keep(), name="cluster upkeep")
+            stack.push_async_callback(_ended, task)
+            await discovery.start()
+            stack.push_async_callback(discovery.close)
+            self.discovery = discovery
+            stack.push_async_callback(store.leave)  # first of all: a leader hands over to another node
+            await store.join(
+                cluster_peers, lambda: membership.core.table, self.server, self.ns, self._restate
+            )
+            store.secrets.use_ring(self._keys.given)
+            sealing = asyncio.create_task(
+                store.secrets.follow_rotations(lambda: store.exists), name="secrets"
+            )
+            stack.push_async_callback(_ended, sealing)
+            working = asyncio.create_task(self.node.do_work(self._accounts, self._heartbeat), name="work")
+            stack.push_async_callback(_ended, working)
+            self._exits = stack.pop_all()
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        await self._exits.aclose()
+
+    async def drain(self) -> None:
+        """Accept no new connections, end all processes, and answer the calls that wait for their ends."""
+        self._running.listener.shut()
+        await self.node.drain()
+
+    async def _keep(self) -> None:
+        """Keep up to date what this node has published: its entry, its keys and its metadata."""
+        while True:
+            await asyncio.sleep(_UPKEEP)
+            if self._registration is not None:
+                self._registration.refresh()
+            if self._keys.follow():
+                self._use_keys()
+            self._voice.meta = self._said()
+
+    def _use_keys(self) -> None:
+        parts = self._running
+        parts.peers.ring = ring = self._keys.ring
+        parts.membership.use_ring(ring)
+        parts.listener.ring = self._keys.accepted
+
+    def use_ring(self, ring: KeyRing) -> None:
+        """Use other cluster keys from now on, as in a rotation; existing connections stay.
+
+        Raises:
+            LocalError: the node has no cluster key, since it serves the user of its own machine alone.
+        """
+        if self._keys.given is None:
+            raise LocalError("this node was started without a cluster key: start it anew to use one")
+        self._keys.given = ring
+        self._use_keys()
+        self.node.guests.store.secrets.use_ring(ring)
+
+    def _clear(self) -> None:
+        self._parts = None
+
+    def _groups(self) -> list[Group]:
+        found = []
+        if self._multicast and ":" not in self.address.host:
+            try:
+                found.append(Group(MULTICAST))
+            except OSError as error:
+                log.warning("multicast is off: %s", error.strerror or error)
+                self._multicast = False
+        if self._multicast and self._endpoint.every_kind:
+            with contextlib.suppress(OSError):
+                found.append(Group(MULTICAST_V6))
+        return found
+
+    async def _why_silent(self, address: Address) -> str:
+        """The reason why an address that the user named is silent.
+
+        Empty where a member or this node answers.
+        """
+        parts = self._running
+        found = await why_silent(address, parts.listener.tls, parts.peers.ring, self.ns)
+        if isinstance(found, str):
+            return found
+        if found == self.me or found in parts.membership.core.table:
+            return ""
+        return f"{address} answers over TCP and not over UDP: a firewall has to let both pass"
+
+    def _said(self) -> tuple[str, ...]:
+        """The metadata that this node publishes."""
+        try:
+            running = os.getloadavg()[0] / (os.cpu_count() or 1)
+        except (AttributeError, OSError):  # this system does not tell
+            return (*self.meta, *self._stated())
+        self._load = coarse_load(running, self._load)
+        return (*self.meta, *self._stated(), f"{LOAD_KEY}={self._load:g}")
+
+    def _stated(self) -> list[str]:
+        """The fields wetware itself adds to heartbeats: addresses, processors and copy of the store."""
+        stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
+        stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
+        copy = self.node.guests.store.copy
+        if self.node.guests.store.own.votes:
+            stated.append(VOTER)
+        return stated if copy is None else [*stated, f"{COPY_KEY}={copy}"]
+
+    def _heartbeat(self) -> Heartbeat:
+        """The last heartbeat of this node."""
+        record = self.membership.core.table.get(self.me)
+        assert record is not None, "this node's own record never ends while it runs"
+        return record.beat
+
+    def _work(self) -> Store | None:
+        """The records of work; None as long as the cluster has no store."""
+        store = self.node.guests.store
+        return Store(store.service.own("")) if store.exists else None
+
+    def _restate(self) -> None:
+        """Let the next heartbeat say what has changed."""
+        self._voice.meta = self._said()
+
+    # --- what others ask ---
+    @property
+    def _running(self) -> _Parts:
+        if self._parts is None:
+            raise ClosedError("this node is in no cluster; use it inside `async with Cluster(node):`")
+        return self._parts
+
+    @property
+    def address(self) -> Address:
+        """The address that this node listens on."""
+        return self._endpoint.address
+
+    @property
+    def membership(self) -> Membership:
+        """The membership, for code that builds on it."""
+        return self._running.membership
+
+    @property
+    def peers(self) -> Peers:
+        """The connections to the other nodes."""
+        return self._running.peers
+
+    @property
+    def multicast(self) -> bool:
+        """Whether nodes are looked for in the local network."""
+        return self._multicast
+
+    @property
+    def view(self) -> ViewServer:
+        """The routing table, as a capability."""
+        return ViewServer(self.membership.core.table.snapshot)
+
+    def members(self) -> list[Record]:
+        """All nodes, this one included, by peer id."""
+        return sorted(self.membership.core.table, key=lambda record: record.beat.peer)
+
+    async def events(self) -> AsyncIterator[Event]:
+        """The events of the membership from now on.
+
+        A reader that falls behind by more than some thousands of events loses the oldest.
+        """
+        async for event in events_of(self.membership):
+            yield event
+
+    async def wait_for(self, count: int, *, timeout: float = 15.0) -> None:  # noqa: ASYNC109 - as Peers.session
+        """Wait until the cluster has at least `count` nodes, this one included.
+
+        Raises:
+            UnreachableError: the cluster has fewer after the timeout; the message says what was tried.
+        """
+        try:
+            async with asyncio.timeout(timeout):
+                await has_nodes(self.membership, count)
+        except TimeoutError:
+            raise UnreachableError(
+                f"there are {len(self.members())} nodes after {timeout:g} s, and not {count}: {self.tried()}"
+            ) from None
+
+    def tried(self) -> str:
+        """The ways in which nodes were looked for, in words."""
+        parts = []
+        if self._runtime:
+            parts.append("other nodes of this user on this machine")
+        if self._multicast:
+            parts.append("the local network by multicast")
+        parts += [f"{peer} ({self.discovery.resolved.get(peer, 'not tried')})" for peer in self._static]
+        return "looked for " + ", ".join(parts) if parts else "there is nowhere to look: name peers"
+
+    # --- who comes in ---
+    def _admit(self, secured: Secured) -> None:
+        with contextlib.suppress(BrokenError, LimitError):  # the connection is lost already, or one too many
+            self._running.peers.admit(secured)
+
+    def _terminal(self, connection: Connection) -> Terminal:
+        return Terminal(channel_of(connection), self.policy, self._sessions.make)
+
+    async def topic(self, name: str) -> Topic:
+        """Join a topic of the cluster. Raises `LimitError` where there are too many."""
+        return await join(Router(hook_of(self.pubsub.router(self.me))), name)
+
+    def _noticed(self, event: Event) -> None:
+        if isinstance(event, Joined):
+            self._running.relays.joined(event.peer)
+        elif isinstance(event, Left):
+            self._running.relays.gone(event.peer)
+        if isinstance(event, Superseded):
+            self.times_superseded = event.times
+            # once after a start means that the clock was behind; more than that, that there are two
+            if event.times > 1 and event.times.bit_count() == 1:
+                log.warning(
+                    "another node uses the key of this one (%s): stop it, or give it a key of its own",
+                    self.me,
+                )
+
+
+class _Parts:
+    __slots__ = ("listener", "membership", "peers", "relays", "vat")
+
+    def __init__(
+        self, membership: Membership, vat: Vat, peers: Peers, listener: Listener, relays: Relays
+    ) -> None:
+        self.membership = membership
+        self.vat = vat
+        self.peers = peers
+        self.listener = listener
+        self.relays = relays
+
+
+def _the_same(server: Server) -> Callable[[PeerId], Server]:
+    return lambda _: server
+
+
+def _own_address(value: Address | str) -> Address:
+    return value if isinstance(value, Address) else parse_address(value, default_port=0)
+
+
+async def _ended(task: asyncio.Task[Any]) -> None:
+    task.cancel()
+    await asyncio.wait([task])

@@ -1,0 +1,266 @@
+"""Names that the whole cluster knows: entries of every node's capability store that begin with `cluster/`.
+
+    key of the store     .ww/names/NAME
+    value                live HOME NUMBER, or deleted
+    lease                that of HOME, the node that keeps the capability
+
+Rules that hold here:
+
+1. The store of the cluster decides which node a name belongs to. Each node's table follows its events, also
+   for what the node keeps itself: so all see the same entries change in the same order.
+2. A capability stays with its node, and is fetched from there for each `get`: calls go directly to that node
+   (test_a_name_leads_to_its_node).
+3. A record that is deleted was lost: its provider has gone, and the node has deleted it, or the node has, and
+   its lease ended. What somebody deletes gets the value `deleted` first (test_a_provider_is_told_as_lost).
+4. A node that finds its own record gone, while its provider lives, was cut off for longer than its lease: it
+   sets the name anew, unless somebody else has it by now (test_a_name_comes_back_after_a_cut).
+
+The named tests are in `tests/kv/test_cluster_names.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import secrets
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.errors import RemoteError, WetwareError
+from wetware.kv.core.transaction import CompactedError, Lease, Transaction
+from wetware.services.capstore.liveness import is_lost
+from wetware.services.capstore.shared_names import SHARED, Elsewhere
+
+if TYPE_CHECKING:
+    from collections.abc import Coroutine
+    from typing import Any
+
+    from wetware.base.quota import Quota
+    from wetware.capnp.client import Client
+    from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.core.transaction import Committed, Item
+    from wetware.services.capstore.server import NodeStore
+
+__all__ = ["ClusterNames"]
+
+RECORDS: Final = ".ww/names/"
+_DELETED: Final = b"deleted"
+_LEASE: Final = 10.0
+"""Seconds for which the names of a node last that cannot be reached."""
+_PAUSE: Final = 1.0
+"""Seconds before the store is asked again after a failure."""
+
+log: Final = logging.getLogger("wetware.store")
+
+
+class _Kept(NamedTuple):
+    """A capability that this node keeps under a name."""
+
+    name: str
+    capability: Client
+    quota: Quota
+
+
+class _Record(NamedTuple):
+    """The record of a name: its version in the store, and the place of the capability."""
+
+    version: int
+    place: Elsewhere
+
+
+class ClusterNames:
+    """This node's part in the names of its cluster; `SharedNames`.
+
+    Args:
+        node: the capability store of this node.
+        store: the store of the cluster.
+    """
+
+    def __init__(self, node: NodeStore[Any], store: ClusterStore) -> None:
+        self._node = node
+        self._store = store
+        store.named = self._named
+        self._kept: dict[int, _Kept] = {}
+        self._records: dict[str, _Record] = {}
+        self._ahead: dict[str, int] = {}
+        """The versions of names that were read ahead of the events."""
+        self._lease = 0
+        self._granting = asyncio.Lock()
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._run(self._follow())
+
+    def _run(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.get_running_loop().create_task(work, name="names of the cluster")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def close(self) -> None:
+        """See `SharedNames.close`."""
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+
+    # --- what this node keeps
+    def _named(self, number: int) -> Client:
+        kept = self._kept.get(number)
+        if kept is None:
+            raise RemoteError("this node does not keep that capability any more: get it anew")
+        return kept.capability
+
+    async def set(self, name: str, capability: Client, quota: Quota, expected: int | None = None) -> int:
+        """See `SharedNames.set`."""
+        table, record = self._node.table, self._records.get(name)
+        if expected is not None and table.version(name) != expected:
+            return 0
+        table.check(name, quota)
+        number = secrets.randbits(63)
+        self._kept[number] = _Kept(name, capability, quota)
+        try:
+            versions = None if expected is None else {RECORDS + name: record.version if record else 0}
+            committed = await self._write(name, number, versions)
+            if not committed:
+                return 0
+            self._take(name, self._value(number), committed.revision)
+        except BaseException:
+            self._kept.pop(number, None)
+            raise
+        self._ahead[name] = committed.revision
+        return table.version(name)
+
+    def _value(self, number: int) -> bytes:
+        return f"live {self._store.service.home or '-'} {number}".encode()
+
+    async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
+        value = {RECORDS + name: self._value(number)}
+        for attempt in range(2):
+            async with self._granting:
+                if not self._lease:
+                    self._lease = await self._store.grant(Lease(_LEASE, self._store.service.home))
+                lease = self._lease
+            try:
+                return await self._store.commit(Transaction(expected or {}, value, (), lease))
+            except RemoteError:
+                if attempt:
+                    raise
+                if self._lease == lease:  # it has ended: this node was cut off
+                    self._lease = 0
+        raise AssertionError("the second attempt has returned or raised")
+
+    async def delete(self, name: str, version: int) -> bool:
+        """See `SharedNames.delete`."""
+        await self.refresh(name)
+        found = next((entry for entry in self._node.table.page(name)[0] if entry.name == name), None)
+        if found is None or version not in (0, found.version):
+            return False
+        await self._delete(name)
+        return True
+
+    async def _delete(self, name: str) -> None:
+        key = RECORDS + name
+        committed = await self._store.commit(Transaction(puts={key: _DELETED}))
+        self._take(name, _DELETED, committed.revision)
+        self._ahead[name] = committed.revision
+        await self._store.commit(Transaction({key: committed.revision}, {}, (key,)))
+
+    def changed(self, name: str) -> None:
+        """See `SharedNames.changed`."""
+        record = self._records.get(name)
+        if record is None or record.place.number not in self._kept or self._node.table.version(name):
+            return
+        del self._kept[record.place.number]
+        deleted = not any(entry.name == name for entry in self._node.table.page(name)[0])
+        self._run(self._withdraw(name, record, deleted=deleted))
+
+    async def _withdraw(self, name: str, record: _Record, *, deleted: bool) -> None:
+        with contextlib.suppress(WetwareError):  # if the store is out of reach, the lease ends
+            if deleted:
+                await self._delete(name)
+            else:
+                key = RECORDS + name
+                await self._store.commit(Transaction({key: record.version}, {}, (key,)))
+
+    # --- what the cluster knows
+    async def refresh(self, prefix: str) -> None:
+        """See `SharedNames.refresh`."""
+        after, more = "", True
+        found: set[str] = set()
+        while more:
+            page: tuple[list[Item], bool, int] = await self._store.page(RECORDS + prefix, after, 1000)
+            items, more, revision = page
+            for item in items:
+                after, name = item.key, item.key.removeprefix(RECORDS)
+                found.add(name)
+                self._take(name, item.value, item.version)
+                self._ahead[name] = item.version
+        for name in [name for name in self._records if name.startswith(prefix) and name not in found]:
+            if self._records[name].version <= revision:
+                self._take(name, None, revision)
+                self._ahead[name] = revision
+
+    async def fetch(self, place: Elsewhere) -> Client:
+        """See `SharedNames.fetch`."""
+        return await self._store.named_at(place.home, place.number)
+
+    async def _follow(self) -> None:
+        since: int | None = None
+        while True:
+            try:
+                if since is None:
+                    since = (await self._store.get(()))[1]
+                    await self.refresh(SHARED)
+                events, since = await self._store.events(RECORDS, since)
+            except CompactedError:
+                since = None
+                continue
+            except WetwareError as error:
+                log.debug("the names of the cluster cannot be followed: %s", error)
+                await asyncio.sleep(_PAUSE)
+                continue
+            for key, value, version in events:
+                name = key.removeprefix(RECORDS)
+                if version > self._ahead.get(name, 0):
+                    self._take(name, value, version)
+            self._ahead = {name: version for name, version in self._ahead.items() if version > since}
+
+    def _take(self, name: str, value: bytes | None, version: int) -> None:
+        """Bring an entry of this node's table in line with its record."""
+        table, old = self._node.table, self._records.get(name)
+        if old is not None and old.version >= version:
+            return
+        words = (value or b"").decode(errors="replace").split()
+        if len(words) >= 3 and words[0] == "live" and words[2].isdigit():
+            place = Elsewhere(words[1].removeprefix("-"), int(words[2]))
+            kept = self._kept.get(place.number)
+            if kept is None and place.home == self._store.service.home:
+                self._records[name] = _Record(version, place)
+                self._run(self._withdraw(name, self._records[name], deleted=False))  # of an earlier start
+                return
+            self._records[name] = _Record(version, place)
+            try:
+                if kept is None:
+                    table.set(name, place, self._node.quotas.node)
+                else:
+                    table.set(name, kept.capability, kept.quota)
+            except WetwareError as error:
+                log.warning("the name %s of the cluster is not known here: %s", name, error)
+        elif value == _DELETED:
+            self._records.pop(name, None)
+            table.delete(name)
+        elif value is None and old is not None:
+            del self._records[name]
+            kept = self._kept.get(old.place.number)
+            if kept is not None and not is_lost(kept.capability):
+                self._run(self._set_anew(name, kept))
+            if table.version(name):
+                table.lose(name, table.get(name)[0])
+        else:
+            return
+        if old is not None and (name not in self._records or self._records[name].place != old.place):
+            self._kept.pop(old.place.number, None)
+        self._node.told(name)
+
+    async def _set_anew(self, name: str, kept: _Kept) -> None:
+        with contextlib.suppress(WetwareError):
+            if not await self.set(name, kept.capability, kept.quota, expected=0):
+                log.info("the name %s belongs to another provider now", name)

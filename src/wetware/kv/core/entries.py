@@ -1,0 +1,275 @@
+"""The bytes of the store's log entries, of their outcomes, and of snapshots.
+
+    entry       format, kind; then the transaction, or the terms of a lease, or the leases that end
+    outcome     kind, revision; then the items that were found, or the reason for the refusal
+    snapshot    format, revisions, counts; then leases, items, events
+
+Rules that hold here:
+
+1. The first byte of an entry and of a snapshot is its format's version. A member that does not know the
+   version refuses it, and so stops, rather than apply an entry otherwise than the others do.
+2. An entry is written in the lowest version that expresses it, so that a cluster can be upgraded node by
+   node.
+
+Integers are little-endian; text and bytes stand behind their length. Cap'n Proto's messages take ten times as
+long to write and read here, and the outcome of each write waits for both.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import InternalError, LimitError, RemoteError
+from wetware.kv.core.keyspace import ROW, State
+from wetware.kv.core.transaction import Committed, Item, Lease, Transaction
+
+if TYPE_CHECKING:
+    from collections.abc import Generator, Iterable, Iterator, Sequence
+
+    from wetware.kv.core.keyspace import Keyspace
+
+__all__ = [
+    "NewerEntryError",
+    "apply",
+    "commit_entry",
+    "done_at",
+    "end_entry",
+    "grant_entry",
+    "outcome_of",
+    "read_snapshot",
+    "snapshot_parts",
+]
+
+FORMAT: Final = 1
+_COMMIT, _GRANT, _END = range(3)
+_DONE, _FOUND, _REFUSED, _FULL = range(4)
+_ENTRY: Final = struct.Struct("<BB")  # format, kind
+_TRANSACTION: Final = struct.Struct("<QBBB")  # lease; numbers of expected keys, puts and deletes
+_EXPECTED: Final = struct.Struct("<HQ")  # bytes of the key, version
+_PUT: Final = struct.Struct("<HI")  # bytes of the key and of the value
+_DELETE: Final = struct.Struct("<H")  # bytes of the key
+_GRANTED: Final = struct.Struct("<d")
+_NUMBER: Final = struct.Struct("<Q")
+_OUTCOME: Final = struct.Struct("<BQ")  # kind, revision
+_COUNT: Final = struct.Struct("<B")
+_HEAD: Final = struct.Struct("<BQQIII")  # format, revision, last not kept; numbers of leases, items, events
+_LEASE: Final = struct.Struct("<QdB")  # number, seconds, bytes of the home
+_SIZES: Final = struct.Struct("<HI")  # bytes of the key and of the value; then `ROW`, key and value
+_ITEM: Final = _SIZES.size + ROW.size
+_EVENT: Final = struct.Struct("<HIQB")  # bytes of the key and of the value; version, kind
+_DELETED, _PUT_THEN, _PUT_NOW = range(3)
+"""Kinds of events; the value of the last kind is that of the item."""
+_AT_ONCE: Final = 1000
+"""The most items, or events, of a snapshot that are written or read at once: a millisecond's work."""
+_PART: Final = 1 << 20
+"""The bytes behind which a part of a snapshot ends."""
+
+
+class NewerEntryError(InternalError):
+    """An entry was written by a newer version of wetware, and this version does not know it."""
+
+
+# --- entries
+def commit_entry(transaction: Transaction) -> bytes:
+    """The entry of a transaction."""
+    expected, puts, deletes, lease = transaction
+    parts = [
+        _ENTRY.pack(FORMAT, _COMMIT),
+        _TRANSACTION.pack(lease, len(expected), len(puts), len(deletes)),
+    ]
+    for key, version in expected.items():
+        name = key.encode()
+        parts += [_EXPECTED.pack(len(name), version), name]
+    for key, value in puts.items():
+        name = key.encode()
+        parts += [_PUT.pack(len(name), len(value)), name, value]
+    for key in deletes:
+        name = key.encode()
+        parts += [_DELETE.pack(len(name)), name]
+    return b"".join(parts)
+
+
+def _transaction(entry: bytes, at: int) -> Transaction:
+    lease, expected_count, put_count, delete_count = _TRANSACTION.unpack_from(entry, at)
+    at += _TRANSACTION.size
+    expected, puts, deletes = {}, {}, []
+    for _ in range(expected_count):
+        size, version = _EXPECTED.unpack_from(entry, at)
+        at += _EXPECTED.size + size
+        expected[entry[at - size : at].decode()] = version
+    for _ in range(put_count):
+        size, value_size = _PUT.unpack_from(entry, at)
+        middle = at + _PUT.size + size
+        at = middle + value_size
+        puts[entry[middle - size : middle].decode()] = entry[middle:at]
+    for _ in range(delete_count):
+        (size,) = _DELETE.unpack_from(entry, at)
+        at += _DELETE.size + size
+        deletes.append(entry[at - size : at].decode())
+    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease))  # half the time of the class
+
+
+def grant_entry(lease: Lease) -> bytes:
+    """The entry that grants a lease."""
+    return _ENTRY.pack(FORMAT, _GRANT) + _GRANTED.pack(lease.seconds) + lease.home.encode()
+
+
+def end_entry(leases: Iterable[int]) -> bytes:
+    """The entry that ends leases."""
+    return _ENTRY.pack(FORMAT, _END) + b"".join(map(_NUMBER.pack, leases))
+
+
+def apply(keyspace: Keyspace, entry: bytes) -> bytes:
+    """Apply an entry; returns the outcome in the form that `outcome_of` reads.
+
+    Raises:
+        NewerEntryError: this version does not know the entry (rule 1).
+    """
+    version, kind = _ENTRY.unpack_from(entry)
+    if version != FORMAT or kind > _END:
+        raise NewerEntryError("the store's log has an entry of a newer version of wetware: upgrade this node")
+    at = _ENTRY.size
+    try:
+        if kind == _COMMIT:
+            committed = keyspace.commit(_transaction(entry, at))
+            if not committed.done:
+                return _OUTCOME.pack(_FOUND, committed.revision) + _pack(committed.found)
+        elif kind == _GRANT:
+            (seconds,) = _GRANTED.unpack_from(entry, at)
+            keyspace.grant(Lease(seconds, entry[at + _GRANTED.size :].decode()))
+        else:
+            keyspace.end([number for (number,) in _NUMBER.iter_unpack(entry[at:])])
+    except LimitError as error:
+        return _OUTCOME.pack(_FULL, keyspace.revision) + str(error).encode()
+    except RemoteError as error:
+        return _OUTCOME.pack(_REFUSED, keyspace.revision) + str(error).encode()
+    return _OUTCOME.pack(_DONE, keyspace.revision)
+
+
+def done_at(answer: bytes) -> bytes | None:
+    """The revision of an entry that was done, as eight bytes; None for another outcome."""
+    return answer[1:] if answer[0] == _DONE else None
+
+
+def outcome_of(answer: bytes) -> Committed:
+    """The outcome of an entry.
+
+    Raises:
+        LimitError: the store is full.
+        RemoteError: the entry was refused; the message says why.
+    """
+    kind, revision = _OUTCOME.unpack_from(answer)
+    if kind == _DONE:
+        return Committed(done=True, revision=revision)
+    rest = answer[_OUTCOME.size :]
+    if kind == _FOUND:
+        return Committed(done=False, revision=revision, found=_items(rest))
+    if kind == _FULL:
+        raise LimitError(rest.decode(), limit="store")
+    raise RemoteError(rest.decode())
+
+
+def _pack(items: Sequence[Item]) -> bytes:
+    parts = [_COUNT.pack(len(items))]
+    for key, value, version, created, lease in items:
+        name = key.encode()
+        parts += [_SIZES.pack(len(name), len(value)), ROW.pack(version, created, lease), name, value]
+    return b"".join(parts)
+
+
+def _items(data: bytes) -> tuple[Item, ...]:
+    items = []
+    at = _COUNT.size
+    for _ in range(data[0]):
+        size, value_size = _SIZES.unpack_from(data, at)
+        version, created, lease = ROW.unpack_from(data, at + _SIZES.size)
+        middle = at + _ITEM + size
+        at = middle + value_size
+        items.append(Item(data[middle - size : middle].decode(), data[middle:at], version, created, lease))
+    return tuple(items)
+
+
+# --- snapshots
+def snapshot_parts(state: State) -> Iterator[bytes]:
+    """A snapshot in parts, so that a loop can do other work between them."""
+    revision, _, leases, rows, (forgotten, events) = state
+    head = [_HEAD.pack(FORMAT, revision, forgotten, len(leases), len(rows), len(events))]
+    for number, lease in leases.items():
+        home = lease.home.encode()
+        head += [_LEASE.pack(number, lease.seconds, len(home)), home]
+    yield b"".join(head)
+    part: list[bytes] = []
+    size = 0
+    for key, row in rows.items():
+        if len(part) == 4 * _AT_ONCE or size > _PART:
+            yield b"".join(part)
+            part, size = [], 0
+        name = key.encode()
+        part += [_SIZES.pack(len(name), len(row) - ROW.size), row[: ROW.size], name, row[ROW.size :]]
+        size += len(row)
+    yield b"".join(part)
+    for start in range(0, len(events), _AT_ONCE):
+        part = []
+        for key, value, version in events[start : start + _AT_ONCE]:
+            now = rows.get(key)
+            name, content = key.encode(), b""
+            if value is None:
+                kind = _DELETED
+            elif now is not None and ROW.unpack_from(now)[0] == version:
+                kind = _PUT_NOW
+            else:
+                kind, content = _PUT_THEN, value
+            part += [_EVENT.pack(len(name), len(content), version, kind), name, content]
+        yield b"".join(part)
+
+
+def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
+    """The state of a snapshot, whose bytes begin at `start`; yields after each part, for a loop's other work.
+
+    Raises:
+        RemoteError: the bytes are no complete snapshot.
+    """
+    if data[start : start + 1] != bytes([FORMAT]):
+        raise RemoteError("the store's snapshot was written by a newer version of wetware: upgrade this node")
+    leases: dict[int, Lease] = {}
+    events: list[tuple[str, bytes | None, int]] = []
+    rows: dict[str, bytes] = {}
+    try:
+        _, revision, forgotten, lease_count, item_count, event_count = _HEAD.unpack_from(data, start)
+        at = start + _HEAD.size
+        for _ in range(lease_count):
+            number, seconds, size = _LEASE.unpack_from(data, at)
+            at += _LEASE.size + size
+            leases[number] = Lease(seconds, data[at - size : at].decode())
+        began = at
+        for first in range(0, item_count, _AT_ONCE):
+            at = _read_rows(data, at, min(_AT_ONCE, item_count - first), rows)
+            yield
+        total = at - began - item_count * _ITEM
+        for _ in range(event_count):
+            size, value_size, version, kind = _EVENT.unpack_from(data, at)
+            middle = at + _EVENT.size + size
+            at = middle + value_size
+            key = data[middle - size : middle].decode()
+            value = None
+            if kind != _DELETED:
+                value = rows[key][ROW.size :] if kind == _PUT_NOW else data[middle:at]
+            events.append((key, value, version))
+    except (struct.error, UnicodeDecodeError, KeyError):
+        raise RemoteError("the store's snapshot is damaged or cut off") from None
+    if at != len(data) or len(rows) != item_count:
+        raise RemoteError("the store's snapshot has another length than it says")
+    return State(revision, total, leases, rows, (forgotten, events))
+
+
+def _read_rows(data: bytes, at: int, count: int, rows: dict[str, bytes]) -> int:
+    """Read `count` items from a position on; returns the position behind them."""
+    head, sizes = _ITEM, _SIZES.size
+    for _ in range(count):
+        size, value_size = _SIZES.unpack_from(data, at)
+        middle = at + head + size
+        end = middle + value_size
+        rows[data[middle - size : middle].decode()] = data[at + sizes : at + head] + data[middle:end]
+        at = end
+    return at

@@ -1,0 +1,286 @@
+"""The embedded engine: a member of a Raft group whose state is a `Keyspace`.
+
+Rules that hold here:
+
+1. Answers contain only entries that a majority has committed. A question waits until this member has applied
+   all entries that were committed before it; events come as this member applies their entries.
+2. An entry that this version of wetware does not know stops the member: without it, the member's state would
+   differ from that of the others.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.capnp.wire.builder import MessageBuilder, root_image
+from wetware.errors import BrokenError, OutcomeUnknownError
+from wetware.kv.core.entries import (
+    NewerEntryError,
+    apply,
+    commit_entry,
+    done_at,
+    end_entry,
+    grant_entry,
+    outcome_of,
+    read_snapshot,
+    snapshot_parts,
+)
+from wetware.kv.core.keyspace import Keyspace
+from wetware.raft.core import NOBODY, EntryType, Snapshot
+from wetware.raft.node import CannotApplyError, RaftNode
+from wetware.raft.node.deferred_answers import DeferredAnswer
+from wetware.raft.node.node import result_of
+from wetware.raft.sessions import Verdict
+from wetware.schema.store_capnp import Store
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+
+    from wetware.capnp.hooks import Context
+    from wetware.errors import WetwareError
+    from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
+    from wetware.raft.node import Item as RaftItem
+    from wetware.raft.node import Options
+    from wetware.raft.node.store import Store as Log
+    from wetware.raft.sessions import Answer
+    from wetware.schema.raft_capnp import Raft
+
+    Told = Callable[[Answer], dict[str, Any]]
+
+__all__ = ["CommitAnswer", "EmbeddedEngine", "committed"]
+
+_DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
+_NOTHING_FOUND: Final = bytes(8)
+"""The message of `Store.CommitResults` before and behind its revision."""
+
+
+class _Machine:
+    """The state machine of a member."""
+
+    def __init__(self) -> None:
+        self.keyspace = Keyspace()
+        self.restored = asyncio.Event()
+        self.waiting: dict[asyncio.Future[None], None] = {}
+        """Done at the next change."""
+
+    def apply(self, item: RaftItem) -> bytes:
+        """See `StateMachine.apply`."""
+        try:
+            outcome = apply(self.keyspace, item.value)
+        except NewerEntryError as error:
+            raise CannotApplyError(str(error)) from None
+        self._tell()
+        return outcome
+
+    def _tell(self) -> None:
+        if self.waiting:
+            for waiting in self.waiting:
+                if not waiting.done():
+                    waiting.set_result(None)
+            self.waiting.clear()
+
+    def get(self, key: bytes) -> None:
+        """Nothing: questions are answered from the keyspace, after a barrier."""
+
+    def items(self) -> Iterable[tuple[bytes, bytes]]:
+        """See `StateMachine.items`."""
+        return ((item.key.encode(), item.value) for item in self.keyspace.items())
+
+    def snapshot(self) -> Iterator[bytes]:
+        """See `StateMachine.snapshot`."""
+        return snapshot_parts(self.keyspace.state())
+
+    async def restore(self, data: bytes) -> None:
+        """See `StateMachine.restore`."""
+        await self.restore_from(data, 0)
+
+    async def restore_from(self, data: bytes, start: int) -> None:
+        """As `restore`, with the bytes from `start` on (`StateMachine`, rule 6)."""
+        keyspace = Keyspace()
+        if start < len(data):
+            reading = read_snapshot(data, start)
+            try:
+                while True:
+                    next(reading)
+                    await asyncio.sleep(0)
+            except StopIteration as end:
+                keyspace.restore(end.value)
+        self.keyspace = keyspace
+        self.restored.set()
+        self._tell()
+
+
+def _first_written(log: Log) -> int:
+    """The index of the first entry in a log that may have changed the store; 0 where there is none."""
+    index, last = log.first_index(), log.last_index()
+    while index <= last:
+        for entry in log.entries(index, last + 1, 0):
+            if entry.type is EntryType.NORMAL and entry.data:
+                return entry.index
+            index = entry.index + 1
+    return 0
+
+
+class CommitAnswer(DeferredAnswer):
+    """The answer to a call that commits a transaction. It gets the answer of Raft; see `committed`.
+
+    Attributes:
+        node: the member that was asked.
+    """
+
+    __slots__ = ("node",)
+
+    node: RaftNode
+
+    def set_result(self, value: Answer) -> None:
+        """Answer the call; for a transaction that was done, without a look at the schema."""
+        if value.verdict is Verdict.DONE and (revision := done_at(value.result)) is not None:
+            self._context.finish(MessageBuilder(_DONE + revision + _NOTHING_FOUND), None)
+        else:
+            super().set_result(value)
+
+    def set_exception(self, error: WetwareError) -> None:
+        """The request has failed; the caller is told why this member has, if it has."""
+        failure = self.node.failure
+        if failure is not None and isinstance(error, OutcomeUnknownError):
+            why = f"this node's copy of the store has failed: {failure.__cause__}"
+            error = OutcomeUnknownError(f"{why}; whether the change has happened is not known")
+        super().set_exception(error)
+
+
+def committed(answer: Answer) -> Committed:
+    """The outcome of a change, by the answer of Raft. Raises as `outcome_of`."""
+    return outcome_of(result_of(answer))
+
+
+class EmbeddedEngine:
+    """A member of the group that keeps a store; an `Engine`.
+
+    Args:
+        member: the member's number in the group.
+        lookup: finds the other members.
+        log: the member's durable log.
+        founder: whether this member founds a new store.
+        content: the first content of a new store, in the form that the method `content` returns.
+        options: settings of Raft.
+
+    Attributes:
+        node: the member.
+    """
+
+    def __init__(
+        self,
+        member: int,
+        lookup: Callable[[int], Awaitable[Raft | None]],
+        *,
+        log: Log,
+        founder: bool = False,
+        content: bytes = b"",
+        options: Options | None = None,
+    ) -> None:
+        self._machine = _Machine()
+        if founder and not log.last_index():
+            step = log.prepare(snapshot=Snapshot.founding((member,), data=content))
+            log.flush(step)
+            log.adopt(step)
+        self._written = _first_written(log)
+        self.node = RaftNode(member, lookup, machine=self._machine, store=log, options=options)
+
+    @property
+    def keyspace(self) -> Keyspace:
+        """The state that this member has applied; to be read only."""
+        return self._machine.keyspace
+
+    @property
+    def is_led(self) -> bool:
+        """Whether this member knows a leader."""
+        return self.node.member.core.lead != NOBODY
+
+    @property
+    def empty(self) -> bool:
+        """Whether nothing was ever written; false while a log with entries waits for a majority."""
+        return not self.keyspace.revision and self.node.status().applied >= self._written
+
+    async def start(self) -> None:
+        """Start the member; returns when it has the state of its snapshot, or has failed."""
+        await self.node.start()
+        waits = {
+            asyncio.ensure_future(self._machine.restored.wait()),
+            asyncio.ensure_future(self.node.stopped()),
+        }
+        _, others = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+        for other in others:
+            other.cancel()
+
+    async def stop(self) -> None:
+        """Stop the member; callers that wait for events get a `BrokenError`."""
+        await self.node.stop()
+        for waiting in self._machine.waiting:
+            if not waiting.done():
+                waiting.set_exception(BrokenError("this node has stopped"))
+
+    async def content(self) -> bytes:
+        """A snapshot of the state that this member has applied, to begin a new store with."""
+        parts = []
+        try:
+            next(self.node.member.replica.snapshot())
+        except StopIteration as end:  # at once: this state machine does not wait
+            for part in end.value:
+                parts.append(part)
+                await asyncio.sleep(0)
+        return b"".join(parts)
+
+    async def _put(self, entry: bytes) -> Committed:
+        answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
+        self.node.ask_put(answer, b"", entry)
+        return committed(await answer)
+
+    async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
+        """See `Engine.get`."""
+        await self.node.barrier()
+        found = [item for key in keys if (item := self.keyspace.get(key)) is not None]
+        return found, self.keyspace.revision
+
+    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+        """See `Engine.page`."""
+        await self.node.barrier()
+        items, more = self.keyspace.page(prefix, after, limit)
+        return items, more, self.keyspace.revision
+
+    async def commit(self, transaction: Transaction) -> Committed:
+        """See `Engine.commit`."""
+        return await self._put(commit_entry(transaction))
+
+    def begin(self, transaction: Transaction, context: Context, told: Told) -> CommitAnswer:
+        """Begin to commit a transaction; the call of `context` is answered with `told` of the outcome.
+
+        A task that waits for each outcome would cost more than all else that is done for a write.
+        """
+        answer = CommitAnswer(context, Store.CommitResults.Builder, told)
+        answer.node = self.node
+        self.node.ask_put(answer, b"", commit_entry(transaction))
+        return answer
+
+    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+        """See `Engine.events`."""
+        waiting = self._machine.waiting
+        while True:
+            found, revision = self.keyspace.events(prefix, since)
+            if found:
+                return found, revision
+            since = max(since, revision)  # a member that lags behind waits until it has caught up
+            changed = asyncio.get_running_loop().create_future()
+            waiting[changed] = None
+            try:
+                await changed
+            finally:
+                waiting.pop(changed, None)
+
+    async def grant(self, lease: Lease) -> int:
+        """See `Engine.grant`."""
+        return (await self._put(grant_entry(lease))).revision
+
+    async def end(self, leases: Iterable[int]) -> None:
+        """See `Engine.end`."""
+        await self._put(end_entry(leases))

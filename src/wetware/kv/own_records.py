@@ -1,0 +1,71 @@
+"""A node's own records in the store, read and written without messages.
+
+A node claims each job, writes its result, and follows both changes. Through a capability, each of these would
+build and read two messages: more time than a small job takes.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from wetware.kv.client import Store
+from wetware.kv.core.transaction import Event, Transaction
+from wetware.kv.server import RESERVED
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Mapping
+
+    from wetware.kv.client import HeldLease
+    from wetware.kv.core.transaction import Committed, Item
+    from wetware.kv.server import StoreService
+    from wetware.services.blobs.core.blob_cid import BlobCid
+
+__all__ = ["OwnRecords"]
+
+_START = len(RESERVED)
+
+
+class OwnRecords(Store):
+    """The records of `StoreService.own("")`, for the node itself."""
+
+    __slots__ = ("_engine",)
+
+    def __init__(self, service: StoreService[Any]) -> None:
+        super().__init__(service.own(""))
+        self._engine = service.engine
+
+    async def get_all(self, keys: Iterable[str]) -> list[Item]:
+        """The items of those keys that exist."""
+        found, _ = await self._engine().get([RESERVED + key for key in keys])
+        return _without_prefix(found)
+
+    async def commit(
+        self,
+        *,
+        expect: Mapping[str, int] | None = None,
+        put: Mapping[str, bytes | str] | None = None,
+        delete: Collection[str] = (),
+        lease: HeldLease | None = None,
+        blobs: Collection[BlobCid | str] = (),
+    ) -> Committed:
+        """See `Store.commit`."""
+        if blobs:  # the handle has nodes keep them
+            return await super().commit(expect=expect, put=put, delete=delete, lease=lease, blobs=blobs)
+        transaction = Transaction(
+            {RESERVED + key: version for key, version in (expect or {}).items()},
+            {RESERVED + key: v.encode() if isinstance(v, str) else v for key, v in (put or {}).items()},
+            tuple(RESERVED + key for key in delete),
+            0 if lease is None else lease.number,
+        )
+        transaction.check()
+        outcome = await self._engine().commit(transaction)
+        return outcome._replace(found=tuple(_without_prefix(outcome.found))) if outcome.found else outcome
+
+    async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
+        """See `Store.changes`."""
+        events, revision = await self._engine().events(RESERVED + prefix, since)
+        return [Event(key[_START:], value, version) for key, value, version in events], revision
+
+
+def _without_prefix(items: Iterable[Item]) -> list[Item]:
+    return [item._replace(key=item.key[_START:]) for item in items]

@@ -1,0 +1,245 @@
+"""The copy of the cluster's store that this node keeps, if it was started with a data directory.
+
+Rules that hold here:
+
+1. `kv/core/group.py` decides which copy gives way to another store. This file carries it out.
+2. A node that has used a store with content founds no other one while it is cut off from that: where the two
+   met again, nobody could write to either (test_a_node_that_is_cut_off_founds_no_second_store).
+3. A copy whose disk has failed is opened again after `AGAIN` seconds, which shows what is really there. Until
+   then the node uses those of other nodes, if there are some (test_a_full_disk).
+
+The named tests are in `tests/kv/test_nodes_of_a_store.py` and `test_failing_disks.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.kv.copy_directory import CopyDirectory, Identity, new_member, new_store
+from wetware.kv.core.group import Copy, gives_way
+from wetware.kv.embedded import EmbeddedEngine
+from wetware.kv.leader import Leader
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from pathlib import Path
+
+    from wetware.kv.store_neighbours import StoreNeighbours
+    from wetware.schema.raft_capnp import Raft
+
+__all__ = ["StoreCopy"]
+
+AGAIN: Final = 5.0
+"""Seconds after which a copy that has failed is opened again."""
+
+log: Final = logging.getLogger("wetware.store")
+
+
+class StoreCopy:
+    """This node's copy.
+
+    Args:
+        data: the node's data directory; None: this node keeps no copy.
+
+    Attributes:
+        engine: the member of the group that keeps the store; None while there is no copy.
+    """
+
+    def __init__(self, data: Path | None) -> None:
+        self.engine: EmbeddedEngine | None = None
+        self._directory = None if data is None else CopyDirectory(data)
+        self._identity: Identity | None = None
+        self._known = "" if self._directory is None else self._directory.known()
+        self._opening = asyncio.Lock()  # without it, two calls at once would found two stores
+        self._neighbours: StoreNeighbours | None = None
+        self._leading: asyncio.Task[None] | None = None
+        self._opened = 0.0  # when; a copy that fails again is not opened all the time
+
+    # --- life
+    async def open(self) -> None:
+        """Open the copy, if there is one."""
+        if self._directory is not None and self._directory.identity() is not None:
+            await self.opened()
+
+    def join(self, neighbours: StoreNeighbours) -> None:
+        """Take part in a cluster."""
+        self._neighbours = neighbours
+        self._lead()
+
+    async def close(self) -> None:
+        """Stop this node's member."""
+        engine, self.engine = self.engine, None
+        leading, self._leading = self._leading, None
+        if leading is not None:
+            leading.cancel()
+            await asyncio.wait([leading])
+        if engine is not None:
+            await engine.stop()
+
+    # --- what there is
+    @property
+    def kept(self) -> bool:
+        """Whether this node keeps a copy, or would."""
+        return self._directory is not None
+
+    @property
+    def state(self) -> Copy | None:
+        """The description for other nodes; None where this node keeps no copy."""
+        if self._directory is None:
+            return None
+        if self._identity is None or self.engine is None:
+            return Copy()
+        return Copy(self._identity.store, self._identity.member, self.engine.empty)
+
+    @property
+    def votes(self) -> bool:
+        """Whether this node is one of those that decide, as far as it knows."""
+        return self.engine is not None and self.engine.node.id in self.engine.node.member.conf_state.voters
+
+    @property
+    def replaced(self) -> tuple[str, ...]:
+        """The stores that this node's store has replaced."""
+        return () if self._identity is None else self._identity.replaced
+
+    @property
+    def failure(self) -> str:
+        """The reason why the copy cannot go on, as where its disk is full; empty where it can."""
+        failure = None if self.engine is None else self.engine.node.failure
+        return "" if failure is None else f"this node's copy of the store has failed: {failure.__cause__}"
+
+    def raft(self, store: str, member: int) -> Any:
+        """This node's member of a store's group, for the member with that number, or a client (0)."""
+        if self._identity is None or self.engine is None or self._identity.store != store:
+            raise BrokenError(f"this node has no copy of the store {store[:8]}")
+        return self.engine.node.peer(member) if member else self.engine.node.client
+
+    def remember(self, copies: Mapping[str, Copy]) -> None:
+        """Note which store the cluster has (rule 2).
+
+        Raises:
+            BrokenError: the nodes that keep the store of this node's cluster cannot be reached.
+        """
+        stores = {copy.store for copy in copies.values() if copy.store and not copy.empty}
+        if stores and self._known not in stores:
+            self._known = min(stores)
+            if self._directory is not None:
+                self._directory.remember(self._known)
+        elif not stores:
+            self._check_unknown()
+
+    def _check_unknown(self) -> None:
+        if self._known:
+            raise BrokenError(
+                f"no node that keeps the cluster's store, {self._known[:8]}, can be reached: start them "
+                "again, or, where they are lost for good, begin an empty store with `ww kv recover`"
+            )
+
+    # --- beginning
+    async def opened(self) -> EmbeddedEngine:
+        """This node's member of the group; without a copy, the node founds a store.
+
+        Raises:
+            BrokenError: the copy has failed (rule 3), or the cluster's store cannot be reached (rule 2).
+        """
+        assert self._directory is not None, "a node without a data directory is never asked for a copy"
+        async with self._opening:
+            if self.failure and asyncio.get_running_loop().time() - self._opened >= AGAIN:
+                log.warning("%s; it is opened again", self.failure)
+                await self.close()
+            if self.failure:
+                raise BrokenError(self.failure)
+            if self.engine is None:
+                identity = self._directory.identity()
+                if identity is None:
+                    self._check_unknown()
+                    identity = Identity(new_store(), new_member(), founder=True)
+                    self._directory.begin(identity)
+                await self._open(identity)
+            assert self.engine is not None, "it was opened"
+            return self.engine
+
+    async def _open(self, identity: Identity, content: bytes = b"") -> None:
+        assert self._directory is not None, "a copy has a directory"
+
+        async def lookup(member: int) -> Raft | None:
+            if self._neighbours is None:
+                return None
+            return await self._neighbours.raft(identity, member)
+
+        engine = EmbeddedEngine(
+            identity.member, lookup, log=self._directory.log(), founder=identity.founder, content=content
+        )
+        await engine.start()
+        self._identity, self.engine = identity, engine
+        self._opened = asyncio.get_running_loop().time()
+        self._lead()
+
+    def _lead(self) -> None:
+        """Start the task that does the leader's duties (`leader.py`) for as long as this copy is there."""
+        if self._neighbours is not None and self.engine is not None and self._identity is not None:
+            leader = Leader(self._identity.store, self.engine, self._neighbours)
+            self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
+            self._neighbours.told()
+
+    async def recover(self) -> str:
+        """Begin a new store with the content of this node's copy; returns the new store's identity.
+
+        Raises:
+            LocalError: this node has no copy, and others may have one.
+        """
+        async with self._opening:
+            engine, old = self.engine, self._identity
+            if self._directory is None or (old is None and not self._known):
+                raise LocalError("this node has no copy of the store: name one that has, with --peer")
+            content = b"" if engine is None else await engine.content()
+            await self.close()
+            replaced = (self._known,) if old is None else (*old.replaced, old.store)
+            identity = Identity(new_store(), new_member(), founder=True, replaced=replaced)
+            self._directory.begin(identity)
+            self._directory.remember("")
+            self._known = ""
+            await self._open(identity, content)
+        log.warning("the store %s goes on as %s", replaced[-1][:8], identity.store[:8])
+        return identity.store
+
+    async def take_part(self, store: str) -> int:
+        """Begin an empty copy of a store, for the group that keeps it; returns the number of the new member.
+
+        Raises:
+            RemoteError: this node keeps no copy, or has another store with content.
+        """
+        if self._directory is None:
+            raise RemoteError(
+                "this node was started without a data directory, and keeps no copy of the store"
+            )
+        async with self._opening:
+            copy = self.state
+            if copy is not None and copy.store not in ("", store) and not copy.empty:
+                raise RemoteError(f"this node keeps the store {copy.store[:8]}, which has content")
+            await self.close()
+            identity = Identity(store, new_member(), founder=False)
+            self._directory.begin(identity)
+            await self._open(identity)
+        return identity.member
+
+    async def give_way(self) -> None:
+        """Put this copy aside where it has to give way to another node's store."""
+        mine, neighbours = self.state, self._neighbours
+        if mine is None or not mine.store or neighbours is None:
+            return
+        for peer, other in neighbours.copies().items():
+            if other.store and other.store != mine.store:
+                with contextlib.suppress(WetwareError):
+                    if gives_way(mine, *await neighbours.copy(peer)):
+                        log.warning("this node's store gives way to that of %s", peer)
+                        async with self._opening:
+                            await self.close()
+                            assert self._directory is not None, "a copy has a directory"
+                            self._directory.put_aside()
+                            self._identity = None
+                        neighbours.told()
+                        return

@@ -1,0 +1,175 @@
+"""The other nodes of a cluster, as its store needs them: their copies, and their parts in the store."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import TYPE_CHECKING, Final
+
+from wetware.capnp.client import hook_of
+from wetware.errors import BrokenError, WetwareError
+from wetware.kv.core.group import Copy
+from wetware.kv.remote import Holder
+from wetware.schema.store_capnp import Member
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping
+
+    from wetware.cluster.core.routing_table import Record
+    from wetware.host.cluster_peers import ClusterPeers
+    from wetware.kv.copy_directory import Identity
+    from wetware.schema.raft_capnp import Raft
+    from wetware.schema.store_capnp import Member_Server
+    from wetware.schema.store_capnp import Store as StoreCapability
+
+__all__ = ["StoreNeighbours"]
+
+SETTLED: Final = 0.8
+"""Seconds without a newcomer after which the nodes of a cluster count as known; nodes greet each other four
+times in that time."""
+ACQUAINTED: Final = 2.0
+"""Seconds after joining a cluster in which its nodes count as known in any case."""
+HEARTBEATS: Final = 15.0
+"""Seconds after which a node's heartbeats tell of a change of its copy."""
+
+
+class StoreNeighbours:
+    """The other nodes of the cluster, as the store needs them; `leader.Neighbours`.
+
+    Args:
+        peers: the connections to the other nodes.
+        records: returns the records of all nodes, with their last heartbeats.
+        start: the number of this node's start.
+        ns: the namespace of the cluster.
+        own: returns this node's copy.
+        member: returns this node's part in the store.
+        told: called when this node has something else to say of its copy.
+
+    Attributes:
+        me: the peer id of this node.
+        start: the number of this node's start.
+        ns: the namespace of the cluster.
+        told: called when this node has something else to say of its copy.
+    """
+
+    def __init__(
+        self,
+        peers: ClusterPeers,
+        records: Callable[[], Iterable[Record]],
+        start: int,
+        ns: str,
+        own: Callable[[], Copy | None],
+        member: Callable[[], Member_Server],
+        told: Callable[[], None],
+    ) -> None:
+        self._own = own
+        self._member = member
+        self._peers = peers
+        self._records = records
+        self.me = peers.me.text
+        self.start = start
+        self.ns = ns
+        self.told = told
+        self._joined = self._changed = asyncio.get_running_loop().time()
+        self._known: frozenset[str] = frozenset()
+        self._reached: set[str] = set()
+        self._heard: dict[str, tuple[Copy, float]] = {}
+        """The copies that nodes have told of in answers, and when: their heartbeats tell the same later."""
+
+    def acquainted(self) -> bool:
+        """Whether the nodes of the cluster are known, so that this node may found a store with them."""
+        now = asyncio.get_running_loop().time()
+        known = frozenset(record.beat.peer.text for record in self._records())
+        if known != self._known:
+            self._known, self._changed = known, now
+        return now - self._changed >= SETTLED or now - self._joined >= ACQUAINTED
+
+    def copies(self) -> Mapping[str, Copy]:
+        """See `leader.Neighbours`."""
+        said = {record.beat.peer.text: Copy.of(record.beat.meta) for record in self._records()}
+        found = {peer: copy for peer, copy in said.items() if copy is not None}
+        now = asyncio.get_running_loop().time()
+        for peer, (copy, at) in list(self._heard.items()):
+            if peer not in found or found[peer].member == copy.member or now - at > HEARTBEATS:
+                del self._heard[peer]
+            else:
+                found[peer] = copy
+        mine = self._own()
+        found.pop(self.me, None)
+        return found if mine is None else found | {self.me: mine}
+
+    def heard(self, peer: str, copy: Copy) -> None:
+        """See `leader.Neighbours`."""
+        self._heard[peer] = copy, asyncio.get_running_loop().time()
+
+    def zones(self) -> Mapping[str, str]:
+        """See `leader.Neighbours`."""
+        said = ((record.beat.peer.text, entry) for record in self._records() for entry in record.beat.meta)
+        return {peer: entry.removeprefix("zone=") for peer, entry in said if entry.startswith("zone=")}
+
+    def others(self) -> list[str]:
+        """The other nodes, with copies or without."""
+        return [peer.text for peer in self._peers.others()]
+
+    async def member(self, peer: str) -> Member:
+        """See `leader.Neighbours`."""
+        if peer == self.me:
+            return Member(hook_of(self._member()))
+        known = next((record.beat.peer for record in self._records() if record.beat.peer.text == peer), None)
+        if known is None:
+            raise BrokenError(f"{peer} is not in this cluster")
+        member = (await (await self._peers.peering(known)).store()).member
+        self._reached.add(peer)
+        return member
+
+    def was_reached(self, peer: str) -> bool:
+        """See `leader.Neighbours`."""
+        return peer in self._reached
+
+    async def have_store(self) -> bool:
+        """Ask all nodes whether one of them has a store: another one may have just founded it."""
+
+        async def has(peer: str) -> bool:
+            with contextlib.suppress(WetwareError, TimeoutError):
+                async with asyncio.timeout(SETTLED):
+                    copy, _ = await self.copy(peer)
+                    if copy.store:
+                        self.heard(peer, copy)
+                        return True
+            return False
+
+        return any(await asyncio.gather(*(has(peer) for peer in self.copies() if peer != self.me)))
+
+    async def found(self, peer: str) -> None:
+        """Have another node found a store."""
+        member = await self.member(peer)
+        await (await member.store()).store.get(keys=())
+        self.heard(peer, (await self.copy(peer))[0])
+
+    async def copy(self, peer: str) -> tuple[Copy, tuple[str, ...]]:
+        """Ask a node for its copy; also returns the stores that the copy's store has replaced."""
+        told = await (await self.member(peer)).copy()
+        return Copy(told.store, told.member, told.empty), tuple(told.replaced)
+
+    async def raft(self, identity: Identity, member: int) -> Raft | None:
+        """Another member of the group of this node's store; None where no living node has that number."""
+        found = (peer for peer, copy in self.copies().items() if copy[:2] == (identity.store, member))
+        peer = next(found, None)
+        if peer is None:
+            return None
+        return (await (await self.member(peer)).raft(store=identity.store, member=identity.member)).raft
+
+    def holder(self, peer: str) -> Holder:
+        """The ways to a node that has a copy, for a `RemoteEngine`."""
+
+        async def raft() -> Raft:
+            member = await self.member(peer)
+            copy = self.copies().get(peer)
+            if copy is None:
+                raise BrokenError(f"{peer} has left the cluster")
+            return (await member.raft(store=copy.store, member=0)).raft
+
+        async def store() -> StoreCapability:
+            return (await (await self.member(peer)).store()).store
+
+        return Holder(raft, store)

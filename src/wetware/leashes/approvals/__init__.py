@@ -1,0 +1,1 @@
+"""Approvals: requests that programs send to people, and the routing of the replies."""

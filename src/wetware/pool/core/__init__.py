@@ -1,0 +1,1 @@
+"""The scheduling decisions of a pool, without I/O."""

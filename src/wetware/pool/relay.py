@@ -1,0 +1,232 @@
+"""An address of this machine that leads to a program, wherever that serves at the moment.
+
+Rules that hold here:
+
+1. Bytes pass as they are. Neither side is read faster than the other one takes.
+2. A request whose program is lost before the answer has begun is answered with 502, and never sent again: it
+   may have been done. An answer that was begun is cut, so that nobody takes it for whole
+   (test_a_lost_request).
+3. A connection waits for a program to serve, for `WAIT` seconds; after them it is answered with 503.
+
+The named test is in `tests/pool/test_pool_relay.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+import struct
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from wetware.errors import BrokenError, LocalError, WetwareError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.cluster.net.addresses import Address
+
+__all__ = ["Relay", "SocketStream", "Stream", "listening"]
+
+PIECE: Final = 64 << 10
+WAIT: Final = 30.0
+MOST: Final = 1000
+"""Connections that are open at a time; further ones are answered with 503."""
+SWITCHED: Final = b" 101 "
+"""The status, in an answer's first line, after which no HTTP is spoken any more."""
+
+
+class Stream(Protocol):
+    """A connection to a program that serves."""
+
+    async def read(self) -> bytes:
+        """The next bytes; none at the end. Raises `WetwareError` where the program is lost."""
+
+    async def write(self, content: bytes) -> None:
+        """Send bytes. Raises `WetwareError` where the program is lost."""
+
+    async def end(self) -> None:
+        """Send no more."""
+
+    def close(self) -> None:
+        """Close the connection at once."""
+
+
+async def listening(
+    address: Address, accept: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
+) -> asyncio.Server:
+    """A server at an address of this machine. Raises `LocalError` where the address cannot be used."""
+    try:
+        return await asyncio.start_server(accept, address.host, address.port)
+    except OSError as error:
+        raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
+
+
+class SocketStream:
+    """A connection over a socket of this machine."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader, self._writer = reader, writer
+
+    @classmethod
+    async def open(cls, host: str, port: int) -> SocketStream:
+        """Connect. Raises `BrokenError`."""
+        try:
+            return cls(*await asyncio.open_connection(host, port))
+        except OSError as error:
+            raise _lost(error) from None
+
+    async def read(self) -> bytes:
+        try:
+            return await self._reader.read(PIECE)
+        except OSError as error:
+            raise _lost(error) from None
+
+    async def write(self, content: bytes) -> None:
+        try:
+            self._writer.write(content)
+            await self._writer.drain()
+        except OSError as error:
+            raise _lost(error) from None
+
+    async def end(self) -> None:
+        with contextlib.suppress(OSError):
+            self._writer.write_eof()
+
+    def close(self) -> None:
+        self._writer.close()
+
+    def abort(self) -> None:
+        """Close the connection so that the other side sees it cut, and not at its end."""
+        sock = self._writer.get_extra_info("socket")
+        if sock is not None and not self._writer.transport.is_closing():
+            with contextlib.suppress(OSError):
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self._writer.transport.abort()
+
+
+class Relay:
+    """Listens at an address, and passes connections on.
+
+    Args:
+        connect: connects to a program that serves; waits while there is none.
+        http: whether HTTP is spoken there in the clear, so that a loss can be told.
+    """
+
+    def __init__(self, connect: Callable[[], Awaitable[Stream]], *, http: bool) -> None:
+        self._connect = connect
+        self._http = http
+        self._server: asyncio.Server | None = None
+        self._open: set[asyncio.Task[Any]] = set()
+
+    async def listen(self, address: Address) -> int:
+        """Begin; returns the port. Raises `LocalError` where the address cannot be used."""
+        self._server = await listening(address, self._accept)
+        return int(self._server.sockets[0].getsockname()[1])
+
+    async def close(self) -> None:
+        """End all connections, and give the address back."""
+        if self._server is not None:
+            self._server.close()
+        for task in self._open:
+            task.cancel()
+        await asyncio.gather(*self._open, return_exceptions=True)
+
+    async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.current_task()
+        assert task is not None, "asyncio runs this as one"
+        client = SocketStream(reader, writer)
+        self._open.add(task)
+        try:
+            if len(self._open) > MOST:
+                await self._refuse(client, 503, "too many connections are open")
+                return
+            try:
+                async with asyncio.timeout(WAIT):
+                    program = await self._connect()
+            except (TimeoutError, WetwareError) as error:
+                await self._refuse(client, 503, f"no node serves this at the moment: {error}".rstrip(": "))
+                return
+            try:
+                await self._pass(client, program)
+            finally:
+                program.close()
+        except (WetwareError, asyncio.CancelledError):  # the client has gone, or the relay is closed
+            client.abort()
+        finally:
+            client.close()
+            self._open.discard(task)
+
+    async def _pass(self, client: SocketStream, program: Stream) -> None:
+        """Pass bytes both ways until the program has ended the connection, or either side is lost."""
+        passing = _Passing(client, program)
+        up, down = asyncio.ensure_future(passing.up()), asyncio.ensure_future(passing.down())
+        try:
+            await asyncio.wait([up, down], return_when=asyncio.FIRST_COMPLETED)
+            if up.done() and not down.done():
+                up.result()  # raises where the client has gone
+            await down
+        except ProgramLostError as error:
+            if not (self._http and passing.unanswered):
+                raise
+            why = f"the program was lost while it had this request, which may have been done: {error}"
+            await self._refuse(client, 502, why)
+        finally:
+            up.cancel()
+            down.cancel()
+            await asyncio.gather(up, down, return_exceptions=True)
+
+    async def _refuse(self, client: SocketStream, status: int, why: str) -> None:
+        if self._http:
+            text = f"{why}\n".encode()
+            phrase = {502: "Bad Gateway", 503: "Service Unavailable"}[status]
+            head = (
+                f"HTTP/1.1 {status} {phrase}\r\ncontent-type: text/plain; charset=utf-8\r\n"
+                f"content-length: {len(text)}\r\nconnection: close\r\n\r\n"
+            )
+            await client.write(head.encode() + text)
+            await client.end()
+
+
+class ProgramLostError(BrokenError):
+    """The program that serves is lost, or its node."""
+
+
+class _Passing:
+    """Both directions of a connection.
+
+    Attributes:
+        unanswered: whether a request waits for the first byte of its answer.
+    """
+
+    def __init__(self, client: SocketStream, program: Stream) -> None:
+        self._client, self._program = client, program
+        self._switched = False  # whether HTTP is spoken no more
+        self.unanswered = False
+
+    async def up(self) -> None:
+        """Pass on what the client sends."""
+        while content := await self._client.read():
+            self.unanswered = not self._switched
+            with contextlib.suppress(WetwareError):  # `down` notices it, too
+                await self._program.write(content)
+        with contextlib.suppress(WetwareError):
+            await self._program.end()
+
+    async def down(self) -> None:
+        """Pass on what the program answers."""
+        while True:
+            try:
+                content = await self._program.read()
+            except WetwareError as error:
+                raise ProgramLostError(str(error)) from None
+            if not content:
+                await self._client.end()
+                return
+            self._switched |= self.unanswered and SWITCHED in content[:16]
+            self.unanswered = False
+            await self._client.write(content)
+
+
+def _lost(error: OSError) -> BrokenError:
+    return BrokenError(f"the connection was lost: {error.strerror or error}")

@@ -1,0 +1,215 @@
+"""A program that a pool keeps serving: on another node when its own is lost, at the same address here.
+
+Rules that hold here:
+
+1. The address is there until the site is closed. Requests wait while no copy of the program serves
+   (test_a_site_keeps_its_address).
+2. Whoever asks for the site is told of a program that cannot start; later, it is started again and again,
+   less and less often (test_a_program_that_cannot_start).
+3. Closing the site ends every copy, and so does the end of this program.
+
+The named tests are in `tests/pool/test_pool_site.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import codecs
+import contextlib
+import inspect
+import logging
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final, Self
+
+from wetware.client.remote_site import RemoteSite
+from wetware.client.supervisor import Backoff, Child, Supervisor
+from wetware.errors import BrokenError, ClosedError, LocalError, NodeLostError, RemoteError
+from wetware.pool.relay import Relay, SocketStream
+from wetware.process.reasons import NodeLost, Shutdown
+from wetware.sandbox.running import collect
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.cluster.net.addresses import Address
+    from wetware.pool.relay import Stream
+
+__all__ = ["PoolSite"]
+
+log: Final = logging.getLogger("wetware.client")
+
+FIRST_STARTS: Final = 5
+"""Nodes that may be lost while the first copy starts."""
+TOLD: Final = 4000
+"""Characters of output that the error of a program that cannot start has."""
+FOREVER: Final = 1 << 60
+"""More ends than a supervisor will see: the address stays."""
+
+
+class PoolSite:
+    """A program that serves on some node of a pool, at an address of this machine.
+
+    Leave its `async with` block, or call `close`, to end it.
+
+    Args:
+        start: starts a copy of the program on the node that fits best.
+        copies: the number of nodes that serve at the same time.
+        scheme: `http` or `https`.
+        on_output: called with what the copies print, as text.
+
+    Attributes:
+        address: the URL, which stays the same.
+    """
+
+    def __init__(
+        self,
+        start: Callable[[], Awaitable[Any]],
+        copies: int,
+        scheme: str,
+        on_output: Callable[[str], object] | None,
+    ) -> None:
+        self.address = ""
+        self._start = start
+        self._scheme = scheme
+        self._on_output = on_output
+        self._first: Any = None
+        self._news = asyncio.Event()
+        self._connections: Counter[Any] = Counter()
+        self._reading: set[asyncio.Task[Any]] = set()
+        self._relay = Relay(self._connect, http=scheme == "http")
+        self._supervisor = Supervisor(
+            [Child(f"copy {number} of a site", self._next) for number in range(copies)],
+            intensity=FOREVER,
+            backoff=Backoff(0.1, 5.0),
+            on_event=self._noted,
+        )
+
+    async def open(self, address: Address) -> Self:
+        """Start the program, and listen. Errors as `Pool.serve`."""
+        port = await self._relay.listen(address)
+        host = f"[{address.host}]" if ":" in address.host else address.host
+        self.address = f"{self._scheme}://{host}:{port}"
+        try:
+            self._first = await self._begin()
+            (await _connected(self._first)).close()  # its node may be too old to lead requests there
+            await self._supervisor.__aenter__()
+        except BaseException:
+            await self._relay.close()
+            if self._first is not None:
+                await _killed(self._first)
+            raise
+        return self
+
+    async def close(self) -> None:
+        """End all copies of the program, and give the address back."""
+        await self._relay.close()
+        await self._supervisor.__aexit__(None, None, None)
+        for task in self._reading:
+            task.cancel()
+        await asyncio.gather(*self._reading, return_exceptions=True)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.close()
+
+    # --- copies
+    async def _begin(self) -> Any:
+        """The first copy. Raises the reason why there is none."""
+        for _ in range(FIRST_STARTS):
+            with contextlib.suppress(NodeLostError):
+                return await self._next()
+        return await self._next()
+
+    async def _next(self) -> Any:
+        """A copy that is ready to serve.
+
+        Raises:
+            RemoteError: the program cannot start; the message has its output.
+            NodeLostError: its node was lost meanwhile.
+        """
+        if self._first is not None:
+            process, self._first = self._first, None
+            return process
+        printed: list[str] = []
+
+        def tell(text: str) -> None:
+            if sum(map(len, printed)) < TOLD:
+                printed.append(text)
+            if self._on_output is not None:
+                self._on_output(text)
+
+        process = await self._start()
+        reading = [self._read(stream, tell) for stream in (process.stdout, process.stderr)]
+        try:
+            if await process.site.ready() is False:
+                raise BrokenError("the program has ended")
+        except BrokenError as error:
+            reason = await process.monitor()
+            if isinstance(reason, NodeLost | Shutdown):
+                raise NodeLostError(f"the node was lost: {error}", node=process.node.name) from None
+            await asyncio.wait(reading)
+            said = "".join(printed)[:TOLD].rstrip()
+            raise RemoteError(f"the program cannot serve: {reason}" + (f"\n{said}" if said else "")) from None
+        except BaseException:
+            await _killed(process)
+            raise
+        return process
+
+    def _read(self, stream: Any, tell: Callable[[str], None]) -> asyncio.Task[Any]:
+        content, decoder = bytearray(), codecs.getincrementaldecoder("utf-8")("replace")
+
+        def news() -> None:
+            tell(decoder.decode(bytes(content)))
+            content.clear()
+
+        task = asyncio.create_task(collect(stream, content, news))
+        self._reading.add(task)
+        task.add_done_callback(self._reading.discard)
+        return task
+
+    def _noted(self, text: str) -> None:
+        log.info("%s: %s", self.address, text)
+        self._news.set()
+
+    # --- connections
+    async def _connect(self) -> Stream:
+        """A connection to the copy that has fewest; waits while there is none."""
+        while True:
+            self._news.clear()
+            for process in sorted(self._supervisor.running.values(), key=self._connections.__getitem__):
+                with contextlib.suppress(BrokenError, RemoteError, ClosedError):  # it is ending
+                    return _Counted(await _connected(process), self._connections, process)
+            await self._news.wait()
+
+
+class _Counted:
+    """A connection that counts for its copy while it is open."""
+
+    def __init__(self, stream: Stream, counts: Counter[Any], process: Any) -> None:
+        self._stream, self._counts, self._process = stream, counts, process
+        self.read, self.write, self.end = stream.read, stream.write, stream.end
+        counts[process] += 1
+
+    def close(self) -> None:
+        self._counts[self._process] -= 1
+        if not self._counts[self._process]:
+            del self._counts[self._process]
+        self._stream.close()
+
+
+async def _connected(process: Any) -> Stream:
+    site = process.site
+    if isinstance(site, RemoteSite):
+        return await site.connect()
+    if site is None:
+        raise LocalError("the program does not serve")
+    return await SocketStream.open(*site.place)
+
+
+async def _killed(process: Any) -> None:
+    with contextlib.suppress(BrokenError):
+        ended = process.kill()
+        if inspect.isawaitable(ended):
+            await ended

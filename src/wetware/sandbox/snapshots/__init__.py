@@ -1,0 +1,1 @@
+"""Saved sessions: snapshots of an interpreter, their storage and their replicas."""

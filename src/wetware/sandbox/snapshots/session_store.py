@@ -1,0 +1,334 @@
+"""The saved sessions of a node, kept as blobs.
+
+Rules that hold here:
+
+1. A session's blob has all that it needs anywhere: its interpreter, its program, and its pages
+   (`session_format.py`). Sessions that were saved one after the other share the files of what has not
+   changed.
+2. The blob is checked whole before any of it is used: the hash of each piece, then the description.
+3. A session is private to the account that has saved it. The program that runs the node is the account "",
+   and may go on with all of them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from copy import copy
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
+
+from wetware.base.units import format_size
+from wetware.capnp.client import hook_of
+from wetware.errors import BrokenError, LimitError
+from wetware.sandbox.snapshots.kept_sessions import KeptSessions
+from wetware.sandbox.snapshots.saved import SavedSession
+from wetware.sandbox.snapshots.session_files import SessionFiles
+from wetware.sandbox.snapshots.shared_pages import SharedPages
+from wetware.schema.blobs_capnp import BlobSource
+from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
+from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.local_files import LocalBlob, scan
+from wetware.services.blobs.local_source import LocalSource
+from wetware.services.blobs.store import NAMED, NoBlobError
+from wetware.wasm.fiber import Fiber
+from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, laid_over
+from wetware.wasm.python import session_format as layout
+from wetware.wasm.python.resumed import ResumedProgram, State, take_at_rest
+from wetware.wasm.python.session_format import Description, InvalidSessionError
+from wetware.wasm.written_pages import PAGE, HeldFile
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Iterable
+
+    from wetware.sandbox.snapshots.saved import Start
+    from wetware.sandbox.snapshots.session_copies import SessionCopies
+    from wetware.services.blobs.core.manifest import Entry
+    from wetware.services.blobs.server import NodeBlobs
+    from wetware.wasm.isolation.rested import RestedGuest
+    from wetware.wasm.limits import Limits
+    from wetware.wasm.loading.loader import Loader
+    from wetware.wasm.program import Program
+    from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.python.resumed import RestedProcess
+
+__all__ = ["SessionBlob", "SessionHere", "SessionStore"]
+
+_NAME: Final = "session"
+MOST_SOUND: Final = 10_000
+"""Files whose check is remembered."""
+PATIENCE: Final = 15.0
+"""Seconds that an interpreter has to come to rest."""
+
+
+class SessionHere(SavedSession):
+    """A session whose state this program has.
+
+    Attributes:
+        state: the state.
+        blob: its blob, if it was kept.
+    """
+
+    __slots__ = ("blob", "state")
+
+    def __init__(
+        self, state: State, limits: Limits, blob: SessionBlob | None = None, cid: BlobCid | None = None
+    ) -> None:
+        super().__init__(limits, state.image.size, cid if blob is None else blob.cid)
+        self.state = state
+        self.blob = blob
+
+
+@dataclass(frozen=True, slots=True)
+class SessionBlob:
+    """The blob of a session on this machine, with the files that hold its content."""
+
+    content: LocalBlob
+    files: tuple[HeldFile, ...]
+
+    @property
+    def cid(self) -> BlobCid:
+        """The CID of the blob."""
+        return self.content.cid
+
+
+class SessionStore:
+    """The saved sessions of one node.
+
+    Args:
+        blobs: the node's blobs.
+        loader: the node's programs.
+        copies: returns this node's part in keeping the sessions of a cluster.
+    """
+
+    def __init__(self, blobs: NodeBlobs[Any], loader: Loader, copies: Callable[[], SessionCopies]) -> None:
+        self._blobs = blobs
+        self._loader = loader
+        self._copies = copies
+        self._account = ""
+        self._most: int | None = None
+        self._pages = SharedPages()
+        self._hashed: WeakKeyDictionary[HeldFile, LocalBlob] = WeakKeyDictionary()
+        self._sound: dict[tuple[str, int, int], None] = {}  # files that were found to be sound
+        self._imported: WeakKeyDictionary[HeldFile, list[Run]] = WeakKeyDictionary()
+
+    def of(self, account: str, most: int | None) -> SessionStore:
+        """The saved sessions of an account, which may have so many bytes pinned here; None for no limit."""
+        theirs = copy(self)  # with what is known of files
+        theirs._account, theirs._most = account, most  # noqa: SLF001 - of this class
+        return theirs
+
+    # --- saving
+    async def rest(
+        self, process: Any, request_rest: Coroutine[Any, Any, None]
+    ) -> RestedProcess | RestedGuest:
+        """See `Sessions.rest`."""
+        guest: Any = process.fiber
+        loop = asyncio.get_running_loop()
+        taken: asyncio.Future[RestedProcess | RestedGuest] = loop.create_future()
+
+        def tell(found: RestedProcess | RestedGuest | Exception) -> None:
+            if not taken.done():
+                taken.set_exception(found) if isinstance(found, Exception) else taken.set_result(found)
+
+        if isinstance(guest, Fiber):
+            take_at_rest(guest, lambda found: loop.call_soon_threadsafe(tell, found))
+        else:
+            guest.take_at_rest(tell)
+        await request_rest
+        ended = asyncio.ensure_future(process.monitor())
+        try:
+            await asyncio.wait([taken, ended], timeout=PATIENCE, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            ended.cancel()
+        if not taken.done():
+            taken.cancel()
+            raise BrokenError("this interpreter does not come to rest, and so cannot be saved")
+        return taken.result()
+
+    async def taken(self, rested: RestedProcess | RestedGuest, limits: Limits) -> SessionHere:
+        """See `Sessions.taken`."""
+        return SessionHere(await asyncio.to_thread(rested.state), limits)
+
+    async def keep(
+        self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0
+    ) -> SessionHere:
+        """See `Sessions.keep`."""
+        kept = await self.kept()
+        saved = await self._put(saved, partial(kept.put, name=name, expires=expires))
+        if copies > 1:
+            await self._copies().spread(saved.cid, self._account, copies, expires)
+        return saved
+
+    async def offer(self, saved: SavedSession, account: str) -> BlobCid:
+        """Keep the session of an account until the cluster's store names it (`kv/named_blobs.py`).
+
+        It is kept with pages of other sessions that were offered (`shared_pages.py`). Raises as `keep`.
+        """
+        pin = partial((await self._blobs.opened()).store.pin, name=NAMED, owner=account, private=True)
+        return (await self._put(saved, pin, account)).cid
+
+    async def _put(
+        self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
+    ) -> SessionHere:
+        """Put the blob of a session into the node's store, pinned.
+
+        `shares` is the account whose sessions it may have pages in common with.
+        """
+        assert isinstance(saved, SessionHere)  # it was taken here
+        if saved.blob is None:
+            state = saved.state
+            source = state.source or _file_with(self._loader.source_of(state.program))
+            blob = await asyncio.to_thread(self._make_blob, state, saved.limits, source, shares)
+            saved = SessionHere(state, saved.limits, blob)
+        assert saved.blob is not None
+        content = BlobSource(hook_of(LocalSource(saved.blob.content)))
+        await (await self._blobs.opened()).fetch(saved.cid, content, pin=pin, private=True)
+        return saved
+
+    async def kept(self) -> KeptSessions:
+        """The sessions that are kept here, by their names."""
+        store = (await self._blobs.opened()).store
+        return await asyncio.to_thread(KeptSessions, store, self._account, self._most)
+
+    async def remove(self, session: object) -> None:
+        """Remove a saved session, given as an object or by its name, and its copies at other nodes.
+
+        Raises `NoSessionError`.
+        """
+        gone = await asyncio.to_thread((await self.kept()).remove, str(session))
+        if gone is not None and (await self._blobs.opened()).peers is not None:
+            await self._copies().forget_copies(gone, self._account)
+
+    def _make_blob(self, state: State, limits: Limits, source: HeldFile, shares: str | None) -> SessionBlob:
+        parts = state.program.runner.parts
+        assert parts.source is not None  # this is no worker
+        runs = self._runs(state.image, parts.image)
+        if shares is not None:
+            runs = self._pages.shared(runs, shares)
+        packs = list(dict.fromkeys(run.file for run in runs))
+        numbers = {file: number for number, file in enumerate(packs)}
+        description = Description(
+            name=state.name,
+            memory=state.image.size,
+            pages=[
+                (run.begin // PAGE, run.size // PAGE, numbers[run.file], run.offset // PAGE) for run in runs
+            ],
+            files=state.files,
+            clock=state.clock,
+            cpu_ns=state.cpu_ns,
+            limits=limits,
+        )
+        files = {
+            layout.DESCRIPTION: _file_with(layout.encode(description)),
+            layout.PROGRAM: source,
+            layout.COMPONENT: parts.source,
+            layout.IMAGE: parts.image.file,
+            layout.FILES: _file_with(layout.content_of(state.files)),
+            **{layout.pages_file(number): pack for number, pack in enumerate(packs)},
+        }
+        hashed = {path: self._hash(file) for path, file in files.items()}
+        return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
+
+    def _runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
+        """The pages that make an image where they lie over the interpreter's."""
+        if image.file is interpreter.file:
+            return image.runs
+        below = self._imported.get(image.file)
+        if below is None:  # the process began with modules that were imported ahead
+            base, same = MemoryImage(image.file), interpreter.size
+            changed = [*differences(base.address, interpreter.address, same), (same, base.size - same)]
+            parts = [Part(begin, size, base.address + begin) for begin, size in changed if size]
+            below = interpreter.after(base.size, parts).runs
+            self._imported[image.file] = below
+        return laid_over(below, image.runs)
+
+    def _hash(self, file: HeldFile) -> LocalBlob:
+        found = self._hashed.get(file)
+        if found is None:
+            found = self._hashed[file] = scan(f"/proc/self/fd/{file.descriptor}")
+        return found
+
+    # --- going on
+    async def find(self, start: Start) -> SavedSession:
+        """See `Sessions.find`."""
+        if isinstance(start, SavedSession):
+            return start
+        return await self.open(BlobCid.parse(start) if isinstance(start, str) else start)
+
+    async def program(self, saved: SavedSession, limits: Limits) -> Program:
+        """See `Sessions.program`."""
+        if not isinstance(saved, SessionHere):
+            saved = await self.open(saved.cid)
+        elif not self._loader.owns(saved.state.program):  # of another node of this program
+            await self.keep(saved)
+            saved = await self.open(saved.cid)
+        program = ResumedProgram(saved.state)
+        if program.budget(limits.memory).memory_bytes < saved.size:
+            raise LimitError(
+                f"the saved session has {format_size(saved.size)} of memory, and the limit is "
+                f"{format_size(limits.memory)}",
+                limit="memory",
+                used=saved.size,
+                allowed=limits.memory,
+            )
+        return program
+
+    async def open(self, cid: BlobCid) -> SessionHere:
+        """A session that this node or another one of its cluster has kept. Raises as `Sessions.find`."""
+        if self._account and not await self._copies().belongs(cid, self._account):
+            raise NoBlobError(f"no saved session of this account is called {cid}")
+        fetcher = await self._blobs.opened()
+        await fetcher.fetch(cid, private=True)
+        files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
+        interpreter = [files.entries[path] for path in (layout.COMPONENT, layout.IMAGE)]
+        name = " ".join(entry.content.key for entry, _ in interpreter)
+        await asyncio.to_thread(self._check, files.entries.values())
+        runner = await self._loader.interpreters.sent(name, *(file for _, file in interpreter))
+        program: Any = await self._loader.load_in(runner, files.content(layout.PROGRAM))
+        state, limits = await asyncio.to_thread(_state_of, files, program)
+        return SessionHere(state, limits, cid=cid)
+
+    def _check(self, files: Iterable[tuple[Entry, HeldFile]]) -> None:
+        """Raise `InvalidSessionError` where a file has other bytes than its blob says."""
+        for entry, file in files:
+            state = os.fstat(file.descriptor)
+            version = entry.content.key, state.st_ino, state.st_mtime_ns
+            if not entry.size or version in self._sound:
+                continue
+            for number, start in enumerate(range(0, entry.size, PIECE)):
+                piece = os.pread(file.descriptor, PIECE, start)
+                if state.st_size != entry.size or digest_of(piece) != entry.content.digest(number):
+                    raise InvalidSessionError(
+                        f"the saved session is damaged: its file {entry.path} has changed"
+                    )
+            self._sound[version] = None
+            if len(self._sound) > MOST_SOUND:
+                self._sound.pop(next(iter(self._sound)), None)
+
+
+def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limits]:
+    found = files.describe()
+    runs = [
+        Run(begin * PAGE, count * PAGE, files.file(layout.pages_file(number)), first * PAGE)
+        for begin, count, number, first in found.pages
+    ]
+    state = State(
+        program=program,
+        name=found.name,
+        image=MemoryImage(program.runner.parts.image.file, runs, found.memory),
+        files=found.files,
+        clock=found.clock,
+        cpu_ns=found.cpu_ns,
+        source=files.file(layout.PROGRAM),
+    )
+    return state, found.limits
+
+
+def _file_with(content: bytes) -> HeldFile:
+    file = HeldFile(os.memfd_create("ww-session", os.MFD_CLOEXEC))
+    with open(file.descriptor, "wb", closefd=False) as opened:
+        opened.write(content)
+    return file

@@ -1,1 +1,0 @@
-"""Questions that programs ask people, and the way to their answers."""

@@ -1,1 +1,0 @@
-"""Work that a cluster keeps in its store until some node has done it."""

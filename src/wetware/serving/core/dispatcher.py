@@ -1,0 +1,119 @@
+"""The choice of the process that answers a request.
+
+Rules that hold here:
+
+1. A request goes to a free process, one that has read all records that it was sent; of several, to the one
+   with the fewest requests under way.
+2. While no process is free, requests wait here, in the order in which they came. So a process that is busy,
+   or loops, holds up only the requests that it was given.
+3. A process that has become free takes as many waiting requests as it answers in `BATCH_SECONDS`, judged by
+   its last ones, but no more than its share.
+4. With `once`, a process gets one request in its life.
+
+The tests are in `tests/serving/test_dispatcher.py`.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final, Generic, TypeVar
+
+__all__ = ["Dispatcher", "Place"]
+
+R = TypeVar("R")
+
+TOGETHER: Final = 16
+"""The most requests that a process is given at once."""
+BATCH_SECONDS: Final = 0.05
+
+
+class Place:
+    """A process, as the dispatcher sees it.
+
+    Attributes:
+        busy: whether the process was sent records that it has not read yet, as far as is known.
+        open: the number of requests under way at the process.
+        used: whether the process has had a request.
+        together: the number of requests that the process may be given at once.
+    """
+
+    __slots__ = ("busy", "open", "together", "used")
+
+    def __init__(self) -> None:
+        self.busy = False
+        self.open = 0
+        self.used = False
+        self.together = 1
+
+    def took(self, count: int, seconds: float) -> None:
+        """Set `together` by the time that the process took for its last `count` requests."""
+        self.together = max(1, min(TOGETHER, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
+
+
+P = TypeVar("P", bound=Place)
+
+
+class Dispatcher(Generic[P, R]):
+    """The processes of one site, and the requests that wait for them.
+
+    Args:
+        once: whether each process gets only one request.
+
+    Attributes:
+        places: the processes that can get requests.
+        waiting: the requests that wait for a process.
+    """
+
+    def __init__(self, *, once: bool = False) -> None:
+        self._once = once
+        self.places: list[P] = []
+        self.waiting: deque[R] = deque()
+
+    def offer(self, request: R) -> P | None:
+        """The process that gets a new request; None where the request has to wait."""
+        best = None
+        if not self.waiting:
+            for place in self.places:
+                if not place.busy and (best is None or place.open < best.open):
+                    best = place
+        if best is None:
+            self.waiting.append(request)
+            return None
+        self._give(best)
+        return best
+
+    def free(self, place: P) -> list[R]:
+        """The next requests for a process that has read all records that it was sent."""
+        place.busy = False
+        waiting = self.waiting
+        if not waiting or place not in self.places:
+            return []
+        share = 1 if self._once else min(place.together, -(-len(waiting) // len(self.places)))
+        given = [waiting.popleft() for _ in range(share)]
+        for _ in given:
+            self._give(place)
+        return given
+
+    def _give(self, place: P) -> None:
+        place.busy = place.used = True
+        place.open += 1
+        if self._once:
+            self.places.remove(place)
+
+    def withdraw(self, request: R) -> bool:
+        """Remove a request whose client has gone; returns whether the request was still waiting."""
+        try:
+            self.waiting.remove(request)
+        except ValueError:
+            return False
+        return True
+
+    def add(self, place: P) -> list[R]:
+        """Add a process that has started; returns its first requests."""
+        self.places.append(place)
+        return self.free(place)
+
+    def remove(self, place: P) -> None:
+        """Remove a process: it gets no more requests."""
+        if place in self.places:
+            self.places.remove(place)

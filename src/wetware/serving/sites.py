@@ -1,0 +1,242 @@
+"""The sites of programs that answer HTTP requests, and the processes that run them.
+
+Rules that hold here:
+
+1. A spawn returns the *leader*, a process that does nothing. The processes that run the program are its
+   children: the end of the leader ends them and closes the address, and its limits on a whole subtree hold
+   for all.
+2. The leader ends with the exit code of the program where that could not start, and with 0 after a drain.
+3. The children write to the leader's outputs. The leader's argument is the address, which `ww ps` shows.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import socket
+import ssl
+import tempfile
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import BrokenError, LocalError
+from wetware.serving.site import Site, url_of
+from wetware.wasm.limits import Limits
+from wetware.wasm.streams.outputs import Borrowed
+
+if TYPE_CHECKING:
+    from wetware.cluster.net.addresses import Address
+    from wetware.host.executor import Executor
+    from wetware.host.process import Process
+    from wetware.host.spawn_plan import SpawnPlan
+    from wetware.serving.settings import Serve
+    from wetware.wasm.loading.loader import Loader
+    from wetware.wasm.program import Program
+    from wetware.wasm.streams.channel import Channel
+
+__all__ = ["ReservedAddress", "Sites", "reserve"]
+
+_LEADER: Final = b"""(module
+  (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
+  (memory (export "memory") 1 1)
+  (func (export "_start")
+    (i32.store (i32.const 0) (i32.const 16))
+    (i32.store (i32.const 4) (i32.const 4))
+    (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8)))
+    (call $exit (i32.load (i32.const 16)))))"""
+"""The leader's program: it waits for its exit code on stdin, and ends with it."""
+
+
+class ReservedAddress:
+    """An address of this machine that is reserved for one program.
+
+    Args:
+        settings: the settings with which the program is served.
+        sockets: the sockets that listen at the address.
+        tls: the TLS context for `https`; None for `http`.
+        leader: the program of the leader.
+    """
+
+    def __init__(
+        self, settings: Serve, sockets: list[socket.socket], tls: ssl.SSLContext | None, leader: Program
+    ) -> None:
+        self.settings = settings
+        self.sockets = sockets
+        self.tls = tls
+        self.leader = leader
+
+    def close(self) -> None:
+        """Give the address back."""
+        for sock in self.sockets:
+            sock.close()
+
+
+async def reserve(settings: Serve, loader: Loader) -> ReservedAddress:
+    """Reserve an address.
+
+    Raises:
+        LocalError: the address is not this machine's, or is in use; or the certificate cannot be used.
+    """
+    leader = await loader.load(_LEADER)
+    tls = _tls_context(settings) if settings.certificate else None
+    return ReservedAddress(settings, await _listening(settings.place), tls, leader)
+
+
+class Sites:
+    """The sites of one node.
+
+    Args:
+        executor: runs the processes.
+    """
+
+    def __init__(self, executor: Executor) -> None:
+        self._executor = executor
+        self._sites: dict[Site, asyncio.Task[None]] = {}
+
+    def __len__(self) -> int:
+        """The number of open sites."""
+        return len(self._sites)
+
+    def open(self, address: ReservedAddress, plan: SpawnPlan) -> Process:
+        """Serve a program; returns the leader.
+
+        Args:
+            address: the reserved address; given back when the site closes, and where this call fails.
+            plan: the plan by which each process of the program is started.
+
+        Raises:
+            LocalError: the program cannot serve.
+            LimitError: as `Executor.start`.
+        """
+        try:
+            if not plan["program"].serves:
+                raise LocalError("only Python programs can serve; this one is to be run without an address")
+            if plan.get("stdin", "closed") != "closed":
+                raise LocalError("a program that serves has no stdin: several processes may run it")
+            own: SpawnPlan = {**plan, "program": address.leader, "stdin": "pipe", "channel": "none"}
+            own |= {"args": [url_of(address.settings, address.sockets)], "numbered": False}
+            own |= {"dirs": (), "capabilities": None}
+            own["isolated"] = None  # the leader runs our own program, not the user's
+            leader = self._executor.start(own)
+        except BaseException:
+            address.close()
+            raise
+        outputs = leader.fiber.outputs
+        streams: Any = {"stdout": Borrowed(outputs[1]), "stderr": Borrowed(outputs[2])}
+        each: SpawnPlan = {
+            **plan,
+            "application": address.settings.app,
+            "by": leader.entry,
+            "link": None,
+            "parent": leader,
+            "limits": replace(Limits.of(plan.get("limits")).own, deadline=None),  # the leader's ends all
+            **streams,
+        }
+
+        def launch(channel: Channel) -> Process:
+            return self._executor.start({**each, "requests": channel})
+
+        leader.site = site = Site(address.settings, address.sockets, address.tls, launch)
+        self._sites[site] = asyncio.get_running_loop().create_task(self._keep(site, leader))
+        return leader
+
+    async def _keep(self, site: Site, leader: Process) -> None:
+        """Close the site when its leader ends, and end the leader when the site is over."""
+        ending = asyncio.ensure_future(leader.monitor())
+        try:
+            await site.open()
+            either: list[asyncio.Future[Any]] = [ending, site.over]
+            await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
+            if site.over.done() and leader.stdin is not None:
+                with contextlib.suppress(BrokenError):  # the leader was ended meanwhile
+                    await leader.stdin.write(site.over.result().to_bytes(4, "little"))
+                await ending
+        finally:
+            ending.cancel()
+            await site.close()
+            self._sites.pop(site, None)
+
+    async def drain(self, seconds: float) -> None:
+        """Let all sites answer the requests that are under way, for so many seconds, and end."""
+        if self._sites:
+            await asyncio.gather(*(site.drain(seconds) for site in list(self._sites)))
+
+    async def close(self) -> None:
+        """End all sites."""
+        tasks = list(self._sites.values())
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            await asyncio.wait(tasks)
+
+
+async def _listening(address: Address) -> list[socket.socket]:
+    """Sockets that listen at an address: one for each IP address of its host name."""
+    try:
+        found = await asyncio.get_running_loop().getaddrinfo(
+            address.host, address.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+        )
+    except OSError as error:
+        raise LocalError(f"cannot serve at {address}: {error.strerror or error}") from None
+    sockets: list[socket.socket] = []
+    port, problem = address.port, OSError()
+    for family, _, _, _, target in dict.fromkeys(found):
+        try:
+            sockets.append(_listen(family, (target[0], port, *target[2:])))
+            port = sockets[-1].getsockname()[1]
+        except OSError as error:
+            problem = error
+            if error.errno not in _ABSENT:
+                break
+    else:
+        if sockets:  # `localhost` may name an IPv6 address that this machine lacks
+            return sockets
+    for sock in sockets:
+        sock.close()
+    why = _PROBLEMS.get(problem.errno or 0, problem.strerror or str(problem))
+    raise LocalError(f"cannot serve at {address}: {why}")
+
+
+def _listen(family: int, target: tuple[Any, ...]) -> socket.socket:
+    # asyncio sets TCP_NODELAY only on sockets whose protocol is named: without it, small answers are delayed.
+    sock = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if family == socket.AF_INET6:
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        sock.bind(target)
+        sock.listen()  # until then, another socket with SO_REUSEADDR could bind the same address
+    except BaseException:
+        sock.close()
+        raise
+    return sock
+
+
+_ABSENT: Final = frozenset({errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT})
+_PROBLEMS: Final = {
+    errno.EADDRINUSE: "another program listens there",
+    errno.EADDRNOTAVAIL: "this machine has no such address",
+    errno.EACCES: "ports below 1024 are for privileged users",
+}
+
+
+def _tls_context(settings: Serve) -> ssl.SSLContext:
+    """The TLS context with the user's certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["http/1.1"])
+    with tempfile.NamedTemporaryFile(
+        prefix="ww-tls-"
+    ) as file:  # OpenSSL reads files alone; this one is private
+        file.write(settings.certificate + b"\n" + settings.key)
+        file.flush()
+        try:
+            context.load_cert_chain(file.name, password=lambda: b"")
+        except (OSError, ValueError) as error:
+            reason = getattr(error, "reason", None) or error
+            if reason == "KEY_VALUES_MISMATCH":
+                reason = "the key belongs to another one; of several in a file, the server's own comes first"
+            raise LocalError(f"the certificate or its key cannot be used: {reason}") from None
+    return context

@@ -1,0 +1,100 @@
+"""The questions of functions to people, in a cluster's store, as a `Source` of `leashes/approvals/`.
+
+Who may answer is decided there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError
+from wetware.kv.core.transaction import CompactedError
+from wetware.leashes.approvals.question import Question
+from wetware.work.answers import give_answer
+from wetware.work.core.functions import ANSWER, FUNCTION, Function, functions_of, waits_in
+from wetware.work.core.records import WORK, Place
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Sequence
+
+    from wetware.kv.client import Store
+    from wetware.work.core.functions import Wait
+
+__all__ = ["FunctionQuestions"]
+
+REST: Final = 1.0
+"""Seconds between two looks at the questions: each reads the records of all functions."""
+
+
+class FunctionQuestions:
+    """The questions of all functions to people; a `Source`.
+
+    Args:
+        store: gives the part of the store that has the records of work; None while there is no store.
+    """
+
+    def __init__(self, store: Callable[[], Store | None]) -> None:
+        self._store = store
+        self.silent: Sequence[str] = ()
+
+    async def list(self) -> Sequence[Question]:
+        """The questions without an answer, oldest first."""
+        found = [wait async for _, wait in self._waits()]
+        return [
+            Question(
+                wait.id,
+                wait.to,
+                f"{wait.place.key}, a function of {wait.place.account}",
+                wait.what,
+                since=wait.since,
+            )
+            for wait in sorted(found, key=lambda wait: wait.since)
+        ]
+
+    async def answer(self, question: str, answer: object) -> bool:
+        """Answer a question; False where it is not open any more."""
+        async for store, wait in self._waits():
+            if wait.id == question:
+                return await give_answer(store, wait.place.key, wait.number, answer)
+        return False
+
+    async def changed(self) -> None:
+        """Wait until a function may have asked something, or has an answer."""
+        await asyncio.sleep(REST)
+        store = self._store()
+        if store is None:
+            return
+        since = await store.revision()
+        try:
+            while True:
+                events, since = await store.changes(WORK, since)
+                places = [Place.of(event.key) for event in events]
+                if any(place is not None and place.kind in (FUNCTION, ANSWER) for place in places):
+                    return
+        except CompactedError:
+            return
+
+    async def _waits(self) -> AsyncIterator[tuple[Store, Wait]]:
+        """The waits for people's answers, with the part of the store in which they lie."""
+        store = self._store()
+        account = ""
+        while store is not None:
+            # behind all records of the account before
+            page = await store.capability.list(
+                prefix=WORK, after=f"{WORK}{account}/\U0010ffff" if account else "", limit=1
+            )
+            if not page.items:
+                return
+            account = page.items[0].key.split("/")[1]
+            own = store.narrowed(functions_of(account))
+            answered = {item.key.removeprefix(ANSWER) async for item in own.items(ANSWER)}
+            async for item in own.items(FUNCTION):
+                place = Place(functions_of(account), FUNCTION, item.key.removeprefix(FUNCTION))
+                try:
+                    waits = waits_in(place, Function.read(item.value))
+                except LocalError:  # it is damaged, or of a later version
+                    continue
+                for wait in waits:
+                    if wait.to and f"{place.key}/{wait.number}" not in answered:
+                        yield own, wait

@@ -1,0 +1,173 @@
+"""Queues, functions and services as objects that programs in sandboxes can be handed.
+
+    await node.run("await jobs.add({'ada': 1})", capabilities={"jobs": jobs})
+
+Rules that hold here:
+
+1. A program can look at the work, add to it, answer, retry and remove it. It cannot say what is run: that
+   would run with all rights and secrets of the account (test_what_a_program_cannot_do).
+2. Answers are plain data, and lists have at most `PAGE` entries.
+
+The named test is in `tests/work/test_work_of_guests.py`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import asdict
+from functools import wraps
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
+
+from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.services.blobs.core.blob_cid import BlobCid
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from wetware.work.functions import Functions
+    from wetware.work.jobs import JobResult, Jobs
+    from wetware.work.services import Service
+
+__all__ = ["FunctionsObject", "QueueObject", "ServiceObject"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+PAGE: Final = 1000
+
+
+def _reported(method: Callable[P, Awaitable[T]]) -> Callable[P, Awaitable[T]]:
+    """A method whose errors have the types that `exported` tells to the caller with their text."""
+
+    @wraps(method)
+    async def called(*arguments: P.args, **named: P.kwargs) -> T:
+        try:
+            return await method(*arguments, **named)
+        except LimitError as error:
+            raise PermissionError(str(error)) from None
+        except BrokenError as error:
+            raise LookupError(str(error)) from None
+        except WetwareError as error:
+            raise ValueError(str(error)) from None
+
+    return called
+
+
+def _result(done: JobResult | None) -> dict[str, Any] | None:
+    if done is None:
+        return None
+    told = {
+        name: getattr(done, name) for name in ("key", "version", "begun", "ok", "value", "stdout", "stderr")
+    }
+    item = str(done.item) if isinstance(done.item, BlobCid) else done.item
+    return {**told, "item": item, "reason": str(done.reason)}
+
+
+def _state(fields: dict[str, Any]) -> dict[str, Any]:
+    return {**fields, "reason": fields["reason"] and str(fields["reason"])}
+
+
+async def _next_result(results: AsyncGenerator[JobResult, None]) -> dict[str, Any] | None:
+    async with contextlib.aclosing(results):
+        return _result(await anext(results, None))
+
+
+class QueueObject:
+    """A queue of jobs; the methods are those of `Jobs`."""
+
+    def __init__(self, jobs: Jobs) -> None:
+        self._jobs = jobs
+
+    @_reported
+    async def add(self, jobs: dict[str, Any] | list[str], priority: int = 0, delay: float | str = 0.0) -> int:
+        """Add jobs; returns how many of them are new."""
+        return await self._jobs.add(jobs, priority=priority, delay=delay)
+
+    @_reported
+    async def states(self, after: str = "") -> list[dict[str, Any]]:
+        """The states of the jobs whose keys follow `after`, by key."""
+        found = {state.key: state async for state in self._jobs.states() if state.key > after}
+        return [_state(found[key]._asdict()) for key in sorted(found)[:PAGE]]
+
+    @_reported
+    async def result(self, key: str) -> dict[str, Any] | None:
+        """The result of a job; None where there is none."""
+        return _result(await self._jobs.result(key))
+
+    @_reported
+    async def next_result(self, after: int = 0) -> dict[str, Any] | None:
+        """The first result with a larger version, once there is one; None when no job is left."""
+        return await _next_result(self._jobs.results(after))
+
+    @_reported
+    async def retry(self, *keys: str) -> int:
+        """Have jobs that have failed done again; returns their number."""
+        return await self._jobs.retry(*keys)
+
+    @_reported
+    async def remove(self, *keys: str) -> None:
+        """Remove jobs and their results."""
+        await self._jobs.remove(*keys)
+
+
+class FunctionsObject:
+    """The functions of an account; the methods are those of `Functions`."""
+
+    def __init__(self, functions: Functions) -> None:
+        self._functions = functions
+
+    @_reported
+    async def states(self, after: str = "") -> list[dict[str, Any]]:
+        """The states of the functions whose names follow `after`, by name."""
+        found = {state.name: state async for state in self._functions.states() if state.name > after}
+        return [
+            _state({**asdict(found[name]), "reason": found[name].reason}) for name in sorted(found)[:PAGE]
+        ]
+
+    @_reported
+    async def result(self, name: str) -> dict[str, Any] | None:
+        """The result of a function; None as long as it has not ended."""
+        return _result(await self._functions.result(name))
+
+    @_reported
+    async def wait(self, name: str) -> dict[str, Any] | None:
+        """The result of a function, once it has ended."""
+        return _result(await self._functions.wait(name))
+
+    @_reported
+    async def output(self, name: str) -> tuple[str, str] | None:
+        """The end of both output streams of a function that has not ended."""
+        return await self._functions.output(name)
+
+    @_reported
+    async def answer(self, address: str, answer: Any = None) -> None:
+        """Give an answer that a function expects. Questions to people are not answered here."""
+        await self._functions.answer(address, answer)
+
+    @_reported
+    async def remove(self, *names: str) -> None:
+        """End functions, and remove them with their results."""
+        await self._functions.remove(*names)
+
+
+class ServiceObject:
+    """A service; the methods are those of `Service`."""
+
+    def __init__(self, service: Service) -> None:
+        self._service = service
+
+    @_reported
+    async def state(self) -> dict[str, Any]:
+        """The state of the service and its copies."""
+        state = await self._service.state()
+        return {**asdict(state), "ready": state.ready, "state": str(state)}
+
+    @_reported
+    async def scale(self, copies: int) -> None:
+        """Change the number of copies."""
+        await self._service.scale(copies)
+
+    @_reported
+    async def remove(self) -> None:
+        """End all copies, and forget the service."""
+        await self._service.remove()

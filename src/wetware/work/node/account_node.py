@@ -1,0 +1,46 @@
+"""This node as an account uses it, whose sessions the node saves: with the account's rights and limits."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
+
+from wetware.capnp.rpc.vat import local
+from wetware.sandbox.snapshots.session_states import SessionStates
+
+if TYPE_CHECKING:
+    from wetware.client.remote import RemoteNode
+    from wetware.sandbox.snapshots.saved import SavedSession
+    from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.wasm.limits import Limits
+
+__all__ = ["AccountNode"]
+
+
+class AccountNode:
+    """A `Spawner`, and the `Sessions` of its interpreters.
+
+    Args:
+        session: the account's session on this very node.
+        store: the saved sessions of the node.
+    """
+
+    def __init__(self, session: RemoteNode, store: SessionStore) -> None:
+        self._session = session
+        self._store = store
+        self.find, self.rest, self.taken, self.keep = store.find, store.rest, store.taken, store.keep
+
+    @property
+    def sessions(self) -> AccountNode:
+        """The saved sessions."""
+        return self
+
+    async def program(self, saved: SavedSession, _limits: Limits) -> Any:
+        """The program that `spawn` goes on from: as of `Sessions`."""
+        return SimpleNamespace(state=SessionStates(self._store).state_of(saved))
+
+    async def spawn(self, program: Any, **spec: Any) -> Any:
+        """Start a process: as `RemoteNode.spawn`."""
+        process: Any = await self._session.spawn(program, **spec)
+        process.fiber = local(process.capability).process.fiber
+        return process

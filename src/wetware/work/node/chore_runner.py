@@ -1,0 +1,70 @@
+"""Tasks that a claim ends: a schedule adds its job, and a result that has expired is removed."""
+
+from __future__ import annotations
+
+import logging
+import time
+from typing import TYPE_CHECKING, ClassVar, TypeVar
+
+from wetware.errors import LimitError
+from wetware.work.core.records import DONE, JOB, OLD, Task
+from wetware.work.core.schedule import Bounds
+from wetware.work.core.timetable import EVERY, Times
+from wetware.work.node.task_runner import TaskRunner
+
+if TYPE_CHECKING:
+    from wetware.work.core.records import Place
+    from wetware.work.core.schedule import Choice
+    from wetware.work.node.worker import Worker
+
+__all__ = ["ExpiryRunner", "ScheduleRunner"]
+
+T = TypeVar("T", bound=Task)
+
+ROOM = 32
+
+_log = logging.getLogger("wetware.jobs")
+
+
+class _ChoreRunner(TaskRunner[T]):
+    def __init__(self, worker: Worker) -> None:
+        super().__init__(worker, ROOM)
+
+    def told_of_task(self, place: Place, task: T | None, version: int) -> None:
+        if task is not None and not self.schedule.knows(place.queue):
+            self.schedule.use(place.queue, Bounds())
+        super().told_of_task(place, task, version)
+
+    async def do(self, place: Place, task: T, version: int) -> None:
+        """Nobody holds such a task."""
+
+    async def give_up(self, choice: Choice, task: T) -> None:
+        """Nothing is given up: a chore may be begun any number of times."""
+
+
+class ScheduleRunner(_ChoreRunner[Times]):
+    """Adds the jobs of schedules."""
+
+    kind: ClassVar[str] = EVERY
+    record: ClassVar[type[Times]] = Times
+
+    def claim(self, place: Place, task: Times) -> tuple[dict[str, bytes], list[str]]:
+        told, job, then = task.take(time.time())
+        added = place._replace(kind=JOB, key=f"{place.key} {told}")
+        put = {str(added): job.content()}
+        try:
+            self.worker.quota.admit(place.account, put)
+        except LimitError as error:
+            _log.warning("the schedule %s adds no job for %s: %s", place.key, told, error)
+            put = {}
+        return {str(place): then.content(), **put}, []
+
+
+class ExpiryRunner(_ChoreRunner[Task]):
+    """Removes results that are kept no longer."""
+
+    kind: ClassVar[str] = OLD
+    record: ClassVar[type[Task]] = Task
+
+    def claim(self, place: Place, task: Task) -> tuple[dict[str, bytes], list[str]]:
+        return {}, [str(place), str(place._replace(kind=DONE))]

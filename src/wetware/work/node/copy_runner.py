@@ -1,0 +1,300 @@
+"""Runs copies of services on a node.
+
+Rules that hold here:
+
+1. A copy runs only while its record says that this node holds it, in this run. Where the store has not been
+   reached for the time of a lease, the copy is ended: another node may have it by then
+   (test_never_too_many_and_not_too_few_for_long).
+2. What the holder of a copy decides is said in `work/core/copies.py`.
+3. Each run has a number, larger than that of all runs of the copy before it. The program finds it as
+   `WW_FENCE`, and can give it to others, which refuse smaller ones than they have seen.
+
+The named tests are in `tests/work/test_services_simulation.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+from wetware.client.core.placement import Condition
+from wetware.errors import LocalError, NodeLostError, WetwareError
+from wetware.process.reasons import NodeLost, Shutdown
+from wetware.services.blobs.client import blobs_of
+from wetware.services.blobs.program_source import ProgramSource
+from wetware.serving.settings import GRACE, Serve
+from wetware.work.core.copies import (
+    COPY,
+    SERVICE,
+    VERSION,
+    Copy,
+    Service,
+    Step,
+    Version,
+    ended,
+    next_step,
+)
+from wetware.work.core.schedule import Bounds
+from wetware.work.node.last_output import last_output
+from wetware.work.node.names import content_of, resolved
+from wetware.work.node.task_runner import TaskRunner
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.client.core.placement import Candidate
+    from wetware.client.remote import RemoteProcess
+    from wetware.work.core.records import Place
+    from wetware.work.core.schedule import Choice
+    from wetware.work.node.names import AccountSession
+    from wetware.work.node.worker import Worker
+
+__all__ = ["CopyRunner"]
+
+ROOM: Final = 1000
+"""The most copies on a node; their memory is bounded by the node's own limits."""
+PATIENCE: Final = 0.8
+LASTS: Final = 2.0
+"""Seconds after which a program that answers no requests counts as ready."""
+READY: Final = 60.0
+"""Seconds in which a copy has to be ready."""
+SAID: Final = 4000
+"""Bytes of its last output that the record of a copy has."""
+
+
+@dataclass(slots=True)
+class _Known:
+    """A service, as the store has told it."""
+
+    service: Service | None = None
+    versions: dict[int, Version] = field(default_factory=dict)
+    copies: dict[int, tuple[Copy, int]] = field(default_factory=dict)
+
+
+class CopyRunner(TaskRunner[Copy]):
+    """Runs copies of services on one node.
+
+    Args:
+        worker: see `TaskRunner`.
+        session: the session of an account on this node.
+        me: what this node publishes of itself.
+    """
+
+    kind: ClassVar[str] = COPY
+    follows: ClassVar[tuple[str, ...]] = (SERVICE, VERSION)
+    record: ClassVar[type[Copy]] = Copy
+
+    def __init__(
+        self, worker: Worker, session: Callable[[str], AccountSession], me: Callable[[], Candidate]
+    ) -> None:
+        super().__init__(worker, ROOM)
+        self._session = session
+        self._me = me
+        self._known: defaultdict[str, _Known] = defaultdict(_Known)
+        self._complete = False
+        self._changed = asyncio.Event()
+        self._programs: dict[tuple[str, int], ProgramSource] = {}
+
+    # --- what the store tells
+    def forget(self) -> None:
+        super().forget()
+        self._known.clear()
+        self._complete = False
+
+    def told_all(self) -> None:
+        self._complete = True
+        self._tell()
+
+    def _tell(self) -> None:
+        changed, self._changed = self._changed, asyncio.Event()
+        changed.set()
+
+    def told(self, place: Place, value: bytes | None, version: int) -> None:
+        known = self._known[place.queue]
+        if place.kind == SERVICE:
+            known.service = None if value is None else Service.read(value)
+        elif value is None:
+            known.versions.pop(place.number, None)
+            self._programs.pop((place.queue, place.number), None)
+        else:
+            known.versions[place.number] = Version.read(value)
+        if known.service is None:
+            self.schedule.use(place.queue, None)
+        else:
+            wanted = known.versions.get(known.service.version)
+            fits = wanted is not None and all(
+                Condition.parse(each).holds(self._me()) for each in wanted.where
+            )
+            self.schedule.use(place.queue, Bounds(patience=PATIENCE) if fits else None)
+        self._tell()
+
+    def told_of_task(self, place: Place, task: Copy | None, version: int) -> None:
+        copies = self._known[place.queue].copies
+        if task is None:
+            copies.pop(place.number, None)
+        else:
+            copies[place.number] = task, version
+        super().told_of_task(place, task, version)
+        self._tell()
+
+    # --- what is done
+    def claimed(self, task: Copy) -> Copy:
+        return super().claimed(task.free())
+
+    async def give_up(self, choice: Choice, task: Copy) -> None:
+        """A copy may be begun any number of times."""
+
+    async def do(self, place: Place, task: Copy, version: int) -> None:
+        began = asyncio.get_running_loop().time()
+        try:
+            process = await self._start(place, task, version)
+        except NodeLostError:  # this node is stopping: the copy is another's
+            return
+        except WetwareError as error:
+            await self._end(place, version, str(error), "", 0.0)
+            return
+        end = asyncio.ensure_future(process.monitor())
+        ready = asyncio.ensure_future(self._ready(process))
+        cut_off = asyncio.ensure_future(self.worker.cut_off.wait())
+        try:
+            why = await self._follow(place, version, process, end, ready, cut_off)
+        finally:
+            for watch in (end, ready, cut_off):
+                watch.cancel()
+            with contextlib.suppress(WetwareError):  # the node is stopping, and ends it
+                await process.kill()
+        if why:
+            lasted = asyncio.get_running_loop().time() - began
+            await self._end(place, version, why, await last_output(process, SAID // 2), lasted)
+
+    async def _start(self, place: Place, task: Copy, run: int) -> RemoteProcess:
+        """Start the process of a copy. Errors as `RemoteNode.spawn`."""
+        node = self._session(place.account)
+        version = self._known[place.queue].versions.get(task.version)
+        if version is None:
+            raise LocalError(f"version {task.version} of the service is not there")
+        key = place.queue, task.version
+        if key not in self._programs:
+            content = version.source
+            if version.blob:
+                content = await content_of(version.blob, blobs_of(node.session))
+            self._programs[key] = ProgramSource(content)
+        spec = await resolved(node, version.spec)
+        if serve := spec.pop("serve", None):
+            spec["serve"] = Serve(**serve)
+        numbers = {"WW_SERVICE": place.name, "WW_COPY": place.key, "WW_FENCE": str(run)}
+        spec["env"] = {**(spec.get("env") or {}), **numbers}
+        return await node.spawn(
+            self._programs[key], name=version.name, detached=True, stdout="capture", stderr="capture", **spec
+        )
+
+    @staticmethod
+    async def _ready(process: RemoteProcess) -> str:
+        """The address of a copy, once it is ready."""
+        if process.site is None:
+            await asyncio.sleep(LASTS)
+            return ""
+        async with asyncio.timeout(READY):
+            await process.site.ready()
+        return await process.site.address()
+
+    async def _follow(
+        self,
+        place: Place,
+        run: int,
+        process: RemoteProcess,
+        end: asyncio.Future[Any],
+        ready: asyncio.Future[str],
+        cut_off: asyncio.Future[Any],
+    ) -> str:
+        """Do what the records ask for until the copy is over here; returns why it has failed, if it has."""
+        while True:
+            changed = self._changed
+            if end.done():
+                return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
+            if cut_off.done():
+                await process.kill()
+                await self._rewrite(place, run, Copy.free)
+                return ""
+            if ready.done() and isinstance(ready.exception(), TimeoutError):
+                return f"it was not ready after {READY:g} s"
+            if self._complete and await self._obey(place, run, process, ready):
+                return ""
+            waiting = asyncio.ensure_future(changed.wait())
+            pending = [each for each in (end, ready, cut_off) if not each.done()]
+            try:
+                await asyncio.wait([waiting, *pending], return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                waiting.cancel()
+
+    async def _obey(self, place: Place, run: int, process: RemoteProcess, ready: asyncio.Future[str]) -> bool:
+        """Do what the records ask of a copy that runs; whether it is over here."""
+        known = self._known[place.queue]
+        copy, version = known.copies.get(place.number, (None, 0))
+        if copy is None or known.service is None:
+            await _drain(process)
+            return True
+        if (copy.fence or version) != run:
+            return True
+        if not copy.ready and ready.done() and ready.exception() is None:
+            is_ready = replace(copy, ready=True, fence=run, process=process.address, address=ready.result())
+            await self.worker.write({str(place): version}, {str(place): is_ready.content()})
+            return False
+        copies = {number: each for number, (each, _) in known.copies.items()}
+        step = next_step(known.service, copies, len(known.versions), place.number)
+        if step is Step.REPLACE:
+            wanted = known.service.version
+            await _drain(process)
+            await self._rewrite(place, run, lambda copy: replace(copy.free(), version=wanted, ends=0))
+            return True
+        if step is Step.SETTLE:
+            await self._settle(place.queue)
+        return False
+
+    async def _settle(self, queue: str) -> None:
+        """Write that an update is over."""
+        found = await self.worker.read(f"{queue}{SERVICE}")
+        if found is not None and (service := Service.read(found.value)) == self._known[queue].service:
+            old = [
+                f"{queue}{VERSION}{each}" for each in self._known[queue].versions if each != service.version
+            ]
+            settled = replace(service, before=0).content()
+            await self.worker.write({found.key: found.version}, {found.key: settled}, old)
+
+    async def _rewrite(self, place: Place, run: int, change: Callable[[Copy], Copy]) -> None:
+        """Change the record of a copy, if it is still this run's."""
+        while (found := await self.worker.read(str(place))) is not None:
+            copy = Copy.read(found.value)
+            if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
+                return
+            if await self.worker.write({found.key: found.version}, {found.key: change(copy).content()}):
+                return
+
+    async def _end(self, place: Place, run: int, why: str, said: str, lasted: float) -> None:
+        """Write that a copy has ended by itself, or could not start."""
+        at = f"{place.queue}{SERVICE}"
+        while True:
+            found, of_service = await self.worker.read(str(place)), await self.worker.read(at)
+            if found is None or of_service is None:
+                return
+            copy, service = Copy.read(found.value), Service.read(of_service.value)
+            if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
+                return
+            after, then = ended(service, copy, why, said, time.time(), lasted)
+            expect, put = {found.key: found.version}, {found.key: after.content()}
+            if then != service:
+                expect[at], put[at] = of_service.version, then.content()
+            if await self.worker.write(expect, put):
+                return
+
+
+async def _drain(process: RemoteProcess) -> None:
+    """Have a copy answer the requests that it has begun; its caller ends it."""
+    if process.site is not None:
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(GRACE + 1):
+                await process.site.drain()

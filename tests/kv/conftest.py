@@ -1,0 +1,57 @@
+"""Stores over each engine."""
+
+import pytest
+from etcd_server import HAS_ETCD, etcd_server
+
+from wetware.kv import Store
+from wetware.kv.embedded import EmbeddedEngine
+from wetware.kv.server import StoreService
+from wetware.raft.log import DurableLog
+
+
+async def nobody(member):
+    """The look-up of a group of one."""
+
+
+@pytest.fixture
+async def embedded(tmp_path):
+    engine = EmbeddedEngine(1, nobody, log=DurableLog.open(tmp_path / "log"), founder=True)
+    await engine.start()
+    yield engine
+    await engine.stop()
+
+
+@pytest.fixture
+async def etcd(tmp_path):
+    from wetware.kv.etcd import EtcdEngine, EtcdPlace
+
+    async with etcd_server(tmp_path / "etcd") as port:
+        engine = EtcdEngine(EtcdPlace.parse(f"etcd://127.0.0.1:{port}"), "tests")
+        yield engine
+        await engine.close()
+
+
+@pytest.fixture(
+    params=[
+        "embedded",
+        pytest.param(
+            "etcd",
+            marks=pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd"),
+        ),
+    ]
+)
+def engine(request):
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture
+def service(engine):
+    service = StoreService(lambda: engine)
+    if isinstance(engine, EmbeddedEngine):
+        service.at_hand = lambda: engine
+    return service
+
+
+@pytest.fixture
+async def store(service):
+    return Store(service.handle())

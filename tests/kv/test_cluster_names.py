@@ -1,0 +1,131 @@
+"""Names of the capability store that all nodes of a cluster know."""
+
+import asyncio
+
+import pytest
+from store_nodes import Nodes
+
+from wetware.capnp.rpc.vat import Vat
+from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.kv import cluster_names, store_neighbours
+from wetware.schema.capstore_capnp import CapStore
+from wetware.schema.cluster_capnp import Signer
+from wetware.services.capstore import Store
+
+
+class Stamp(Signer.Server):
+    def __init__(self, name):
+        self.name = name
+
+    async def sign(self, *, challenge, context):
+        return {"signed": self.name}
+
+
+async def asked(store, name="cluster/stamp"):
+    signer = await store.get(name, Signer)
+    return bytes((await signer.sign(challenge=b"")).signed)
+
+
+@pytest.fixture
+async def stores(tmp_path, monkeypatch):
+    """The capability stores of three nodes, by name; `nodes` has the nodes."""
+    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
+    nodes = Nodes(tmp_path)
+    await nodes.start("anna", "bert", "cleo")
+    stores = {name: node.cap_store for name, (node, _) in nodes.running.items()}
+    stores["nodes"] = nodes
+    yield stores
+    for name in list(nodes.running):
+        await nodes.stop(name)
+
+
+class Provider:
+    """A program that is connected with a node, and sets names there."""
+
+    def __init__(self, node):
+        self.vats = Vat(node.guests.cap_store.handle()), Vat()
+        connection, _ = self.vats[1].connect_memory(self.vats[0])
+        self.store = Store(connection.bootstrap(CapStore))
+
+    async def end(self):
+        for vat in self.vats:
+            await vat.close()
+
+
+async def told(watch, state):
+    """Wait until a watcher hears of a state."""
+    async with asyncio.timeout(30):
+        while (entry := await anext(watch)).state != state:
+            pass
+    return entry
+
+
+async def test_a_name_leads_to_its_node(stores):
+    anna, bert, cleo = stores["anna"], stores["bert"], stores["cleo"]
+    await anna.set("cluster/stamp", Stamp(b"anna"))
+    assert [await asked(store) for store in (anna, bert, cleo)] == [b"anna"] * 3
+    assert [entry.name for entry in await cleo.list("cluster/")] == ["cluster/stamp"]
+    await bert.set("cluster/stamp", Stamp(b"bert"))
+    assert [await asked(store) for store in (anna, bert, cleo)] == [b"bert"] * 3
+    await cleo.delete("cluster/stamp")
+    for store in (anna, bert, cleo):
+        with pytest.raises(RemoteError, match="not found"):
+            await store.get("cluster/stamp")
+    await anna.set("own", Stamp(b"anna"))
+    with pytest.raises(RemoteError, match="not found"):
+        await bert.get("own")
+
+
+async def test_one_of_many_claims_a_name(stores):
+    names = ("anna", "bert", "cleo")
+    for turn in range(3):
+        claims = [stores[name].compare_and_set("cluster/leader", Stamp(name.encode())) for name in names]
+        won = [name for name, version in zip(names, await asyncio.gather(*claims), strict=True) if version]
+        assert len(won) == 1, turn
+        assert [await asked(stores[name], "cluster/leader") for name in names] == [won[0].encode()] * 3
+        [entry] = await stores["cleo"].list("cluster/leader")
+        assert await stores["cleo"].delete("cluster/leader", entry.version)
+
+
+async def test_a_provider_is_told_as_lost(stores):
+    nodes, cleo = stores["nodes"], stores["cleo"]
+    provider = Provider(nodes.running["anna"][0])
+    await provider.store.set("cluster/stamp", Stamp(b"first"))
+    watch = cleo.watch("cluster/")
+    assert (await told(watch, "live")).name == "cluster/stamp"
+    await provider.end()
+    await told(watch, "lost")
+    with pytest.raises(BrokenError):
+        await cleo.get("cluster/stamp")
+    second = Provider(nodes.running["bert"][0])  # which comes back under the same name, elsewhere
+    await second.store.set("cluster/stamp", Stamp(b"second"))
+    await told(watch, "live")
+    assert await asked(cleo) == b"second"
+    await nodes.voters("anna", "bert", "cleo")
+    await nodes.stop("bert")
+    await told(watch, "lost")
+    await second.end()
+
+
+async def test_a_name_comes_back_after_a_cut(stores):
+    """Its lease has ended, as after a cut, and its provider lives."""
+    anna, cleo = stores["anna"], stores["cleo"]
+    await anna.set("cluster/stamp", Stamp(b"anna"))
+    watch = cleo.watch("cluster/")
+    await told(watch, "live")
+    store = stores["nodes"].running["cleo"][0].guests.store
+    [record], _ = await store.get([cluster_names.RECORDS + "cluster/stamp"])
+    await store.end([record.lease])
+    await told(watch, "lost")
+    await told(watch, "live")
+    assert await asked(cleo) == b"anna"
+
+
+async def test_without_a_store_there_are_no_such_names(tmp_path):
+    nodes = Nodes(tmp_path)
+    [_] = await nodes.start("anna", data=False)
+    try:
+        with pytest.raises((BrokenError, LocalError), match="--data"):
+            await nodes.running["anna"][0].cap_store.set("cluster/stamp", Stamp(b""))
+    finally:
+        await nodes.stop("anna")

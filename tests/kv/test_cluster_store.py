@@ -1,0 +1,239 @@
+"""The store of a cluster: founded once, kept by several nodes, and reached from all of them."""
+
+import asyncio
+import contextlib
+
+import pytest
+from etcd_server import HAS_ETCD, etcd_server
+from started_nodes import Started
+from store_nodes import Nodes
+
+from wetware import Node, RemoteNode, connect
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import BrokenError, WetwareError
+from wetware.kv import Store, cluster_store, store_neighbours, store_of
+from wetware.raft.core import Role
+
+
+@pytest.fixture(autouse=True)
+def acquainted(monkeypatch):
+    """Nodes of a test know each other before the store is asked for anything."""
+    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
+
+
+@pytest.fixture
+async def nodes(tmp_path):
+    nodes = Nodes(tmp_path)
+    yield nodes
+    for name in list(nodes.running):
+        await nodes.stop(name)
+
+
+async def test_a_node_alone_keeps_what_it_is_given(tmp_path):
+    async with Node(data=tmp_path) as node:
+        version = await node.store.put("a", "1")
+    async with Node(data=tmp_path) as node:
+        assert (await node.store.get("a")).version == version
+
+
+async def test_a_node_without_a_directory_says_so():
+    async with Node() as node:
+        with pytest.raises(WetwareError, match=r"Node\(data=DIR\)"):
+            await node.store.get("a")
+
+
+async def test_a_cluster_without_a_directory_says_so(nodes):
+    stores = await nodes.start("anna", "bert", data=False)
+    with pytest.raises(BrokenError, match="--data"):
+        await stores[0].put("a", "1")
+
+
+async def test_three_nodes_keep_one_store(nodes):
+    stores = await nodes.start("anna", "bert", "cleo")
+    [guest] = await nodes.start("dora", data=False)
+    versions = await asyncio.gather(*(store.put(f"a/{n}", "x") for n, store in enumerate((*stores, guest))))
+    assert sorted(versions) == [1, 2, 3, 4]
+    await nodes.voters("anna", "bert", "cleo")
+    for store in (*stores, guest):
+        assert [item.version async for item in store.items("a/")] == versions
+    records = Store(nodes.running["dora"][0].guests.store.service.own("work/"))  # of wetware's own
+    await records.put("a", "1")
+    assert (await records.get("a")).value == b"1"
+
+
+async def test_two_nodes_are_a_voter_and_a_follower(nodes):
+    one, two = await nodes.start("anna", "bert")
+    await one.put("a", "1")
+    await nodes.until(lambda: nodes.status("anna") and nodes.status("bert"))
+    assert sorted("ww.voter=1" in cluster._said() for _, cluster in nodes.running.values()) == [False, True]
+    await nodes.until(lambda: len(nodes.status("anna").learners) == 1)
+    assert len(nodes.status("anna").voters) == 1
+    assert (await two.get("a")).value == b"1"
+
+
+async def test_a_majority_goes_on_and_who_comes_back_catches_up(nodes):
+    stores = dict(zip("abc", await nodes.start("anna", "bert", "cleo"), strict=True))
+    await stores["a"].put("n", "0")
+    await nodes.voters("anna", "bert", "cleo")
+    for name in ("anna", "bert", "cleo"):
+        others = [store for letter, store in stores.items() if letter != name[0]]
+        await nodes.stop(name)
+        for store in others:
+            count = int((await store.get("n")).value) + 1
+            await store.put("n", str(count))
+        [stores[name[0]]] = await nodes.start(name)
+        assert (await stores[name[0]].get("n")).value == str(count).encode()
+        await nodes.voters("anna", "bert", "cleo")
+
+
+async def test_a_lost_majority_is_told(nodes, monkeypatch):
+    monkeypatch.setattr(cluster_store, "SHORT_PATIENCE", 0.1)
+    stores = await nodes.start("anna", "bert", "cleo")
+    await stores[0].put("a", "1")
+    await nodes.voters("anna", "bert", "cleo")
+    await nodes.stop("anna")
+    await nodes.stop("bert")
+    await nodes.until(lambda: not nodes.status("cleo").leader)
+    with pytest.raises(BrokenError, match="1 of the 3 nodes"):
+        await stores[2].get("a")
+    await nodes.start("anna")
+    assert (await stores[2].get("a")).value == b"1"
+
+
+async def test_what_is_left_goes_on_and_the_old_majority_gives_way(nodes):
+    stores = await nodes.start("anna", "bert", "cleo")
+    await stores[0].put("a", "1")
+    await nodes.voters("anna", "bert", "cleo")
+    old = nodes.status("anna").voters
+    await nodes.stop("anna")
+    await nodes.stop("bert")
+    await stores[2].capability.recover()
+    await stores[2].put("b", "2")
+    await nodes.start("anna", "bert")  # which are a majority of the old store
+    await nodes.until(lambda: all(map(nodes.status, nodes.running)))
+    await nodes.voters("anna", "bert", "cleo")
+    assert not set(old) & set(nodes.status("cleo").voters)
+    for node, _ in nodes.running.values():
+        assert [(item.key, item.value) async for item in node.store.items()] == [("a", b"1"), ("b", b"2")]
+
+
+@pytest.mark.skipif(not HAS_ETCD, reason="needs `etcd` and the package aetcd")
+async def test_a_cluster_keeps_its_store_in_etcd(nodes, tmp_path):
+    async with etcd_server(tmp_path / "etcd") as port:
+        address = f"etcd://127.0.0.1:{port}"
+        one, two = await nodes.start("anna", "bert", etcd=address)
+        version = await one.put("a", "1")
+        assert (await two.get("a")).version == version
+        [other] = await nodes.start("cleo")
+        with pytest.raises(WetwareError, match="--store"):
+            await other.get("a")
+        for name in list(nodes.running):
+            await nodes.stop(name)
+
+
+async def test_an_empty_store_gives_way(nodes):
+    [first] = await nodes.start("anna", ns="one")
+    assert await first.get("a") is None  # which has founded a store
+    await nodes.stop("anna")
+    [second] = await nodes.start("bert")
+    await second.put("a", "of bert")
+    [first] = await nodes.start("anna")
+    await nodes.until(lambda: nodes.status("anna") and nodes.status("anna").leader)
+    await nodes.until(lambda: len(nodes.status("bert").learners) == 1)
+    assert (await first.get("a")).value == b"of bert"
+
+
+async def test_a_store_that_waits_for_its_majority_is_not_empty(nodes):
+    stores = await nodes.start("anna", "bert", "cleo")
+    await stores[0].put("a", "1")
+    await nodes.voters("anna", "bert", "cleo")
+    for name in list(nodes.running):
+        await nodes.stop(name)
+    await nodes.start("anna")
+    assert not nodes.running["anna"][0].guests.store.copy.empty  # else it could give way to another store
+
+
+async def put_on(store):
+    while True:  # a node that has just used its store looks at the others half a second later
+        await store.put("b", "both")
+
+
+async def test_two_stores_with_content_stay_apart(nodes):
+    for name in ("anna", "bert"):
+        [store] = await nodes.start(name, ns=name)
+        await store.put("a", name)
+        await nodes.stop(name)
+    stores = await nodes.start("anna", "bert")
+    for store in stores:
+        with pytest.raises(WetwareError, match="two stores"):
+            await put_on(store)
+    await nodes.stop("bert")
+    assert (await stores[0].get("a")).value == b"anna"
+
+
+@pytest.mark.slow
+async def test_a_snapshot_changes_no_leader(nodes):
+    """While a hundred programs run on its node, and others write."""
+    stores = await nodes.start("anna", "bert", "cleo")
+    await stores[0].put("a", "1")
+    await nodes.voters("anna", "bert", "cleo")
+    leader = next(name for name in nodes.running if nodes.status(name).role is Role.LEADER)
+    node, term = nodes.running[leader][0], nodes.status(leader).term
+    programs = [await node.spawn("examples/spin.wat") for _ in range(100)]
+    written, before = 0, nodes.status(leader).snapshot_index
+    while nodes.status(leader).snapshot_index == before:
+        await node.store.put(f"large/{written % 64}", bytes(1_000_000))
+        written += 1
+    assert written > 30
+    assert [nodes.status(name).term for name in nodes.running] == [term] * 3
+    for program in programs:
+        program.kill()
+
+
+async def test_a_lease_lasts_while_its_home_does(nodes):
+    stores = await nodes.start("anna", "bert", "cleo")
+    await stores[0].put("a", "1")
+    await nodes.voters("anna", "bert", "cleo")
+    leader = next(name for name in nodes.running if nodes.status(name).role is Role.LEADER)
+    home, other = (name for name in nodes.running if name != leader)
+    async with nodes.running[home][0].store.lease(1000) as lease:
+        version = await nodes.running[home][0].store.put("held", "x", lease=lease)
+        await nodes.stop(leader)  # another leader begins to look after the lease
+        await nodes.until(lambda: nodes.status(other).leader in {nodes.status(n).id for n in nodes.running})
+        await asyncio.sleep(1.5)
+        assert (await nodes.running[other][0].store.get("held")).version == version
+
+
+async def test_leases_of_a_lost_node(tmp_path):
+    """A client's lease at a node that is killed ends at once, and not after its seconds."""
+    async with contextlib.AsyncExitStack() as stack:
+        started = []
+        for number in range(3):
+            started.append(await Started.start(tmp_path, "--data", str(tmp_path / str(number))))
+            stack.push_async_callback(started[-1].end)
+        runtime = RuntimeDirectory(tmp_path / "run")
+        clients = [
+            await stack.enter_async_context(connect([node.address], runtime=runtime)) for node in started
+        ]
+        while len(await clients[0].nodes()) < 3:  # noqa: ASYNC110 - nobody tells a client
+            await asyncio.sleep(0.05)
+        stores = [store_of(client.session) for client in clients]
+        await stores[0].put("a", "1")
+        lease = await stores[0].lease(1000).__aenter__()
+        version = await stores[0].put("held", "x", lease=lease)
+        gone = asyncio.create_task(anext(stores[1].watch("held", since=version)))
+        await _all_vote(RemoteNode(clients[1].session), clients[1])
+        started[0].process.kill()
+        async with asyncio.timeout(60):
+            assert (await gone)[:2] == ("held", None)
+        assert (await stores[2].get("a")).value == b"1"
+
+
+async def _all_vote(node, client):
+    """Wait until three nodes say that they have a copy; voters follow within a second."""
+    while True:
+        said = [entry for record in await client.nodes() for entry in record.heartbeat.meta]
+        if sum(entry.startswith("ww.store=") and entry.endswith("full") for entry in said) == 3:
+            await asyncio.sleep(3)
+            return
+        await asyncio.sleep(0.05)

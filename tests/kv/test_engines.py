@@ -1,0 +1,136 @@
+"""What holds for a store, whichever engine keeps it."""
+
+import asyncio
+
+import pytest
+
+from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.kv import CompactedError, Event
+
+
+async def first(events, count):
+    found = []
+    async for event in events:
+        found.append(event)
+        if len(found) == count:
+            return found
+    raise AssertionError("a watch has no end")
+
+
+async def test_items_and_their_versions(store):
+    assert await store.get("a") is None
+    one = await store.put("a", "1")
+    two = await store.put("a", b"\xff")
+    assert 0 < one < two
+    item = await store.get("a")
+    assert (item.key, item.value, item.version, item.created, item.lease) == ("a", b"\xff", two, one, 0)
+    await store.delete("a", "none")
+    assert await store.get("a") is None
+
+
+async def test_a_transaction_writes_all_or_nothing(store):
+    assert await store.commit(expect={"a": 0, "b": 0}, put={"a": "1", "b": "1"})
+    version = (await store.get("a")).version
+    refused = await store.commit(expect={"a": version, "b": 0, "c": 0}, put={"c": "1"}, delete=["a"])
+    assert not refused
+    assert [(item.key, item.version) for item in refused.found] == [("a", version), ("b", version)]
+    assert await store.get("c") is None
+    done = await store.commit(expect={"a": version}, put={"c": "1"}, delete=["a"])
+    assert done
+    assert (await store.get("c")).version == done.revision
+
+
+async def test_of_many_who_count_none_is_lost(store):
+    async def add():
+        for _ in range(5):
+            while True:
+                item = await store.get("count")
+                version, count = (0, 0) if item is None else (item.version, int(item.value))
+                if await store.commit(expect={"count": version}, put={"count": str(count + 1)}):
+                    break
+
+    await asyncio.gather(*(add() for _ in range(5)))
+    assert (await store.get("count")).value == b"25"
+
+
+async def test_items_by_prefix_in_the_order_of_their_keys(store):
+    keys = [f"jobs/{number:04}" for number in range(1200)]
+    for start in range(0, 1200, 100):
+        await store.commit(put=dict.fromkeys(keys[start : start + 100], "x"))
+    await store.commit(put={"job": "", "jobs0": "", "日本": "", "é": ""})
+    assert [item.key async for item in store.items("jobs/")] == keys
+    assert [item.key async for item in store.items()][-3:] == ["jobs0", "é", "日本"]
+    assert [item async for item in store.items("none")] == []
+
+
+async def test_large_values_come_in_several_pages(store):
+    value = b"x" * 1_000_000
+    for number in range(70):
+        await store.put(f"large/{number:02}", value)
+    assert [len(item.value) async for item in store.items("large/")] == [1_000_000] * 70
+
+
+async def test_a_watch_tells_each_change_in_order(store):
+    begin = await store.put("a/0", "before")
+    watching = asyncio.create_task(first(store.watch("a/", since=begin), 5))
+    one = await store.put("a/1", "1")
+    await store.put("b", "of no interest")
+    two = await store.put("a/1", "2")
+    both = (await store.commit(put={"a/2": "3"}, delete=["a/1"])).revision
+    last = await store.put("a/1", "4")
+    told = await watching
+    assert told[:2] == [Event("a/1", b"1", one), Event("a/1", b"2", two)]
+    assert set(told[2:4]) == {Event("a/2", b"3", both), Event("a/1", None, both)}
+    assert told[4] == Event("a/1", b"4", last)
+    assert await first(store.watch("a/", since=two), 3) == told[2:]
+
+
+async def test_a_watch_begins_with_what_comes(store):
+    await store.put("a", "before")
+    events = store.watch("a")
+    coming = asyncio.create_task(anext(events))
+    await asyncio.sleep(0.2)
+    version = await store.put("a", "after")
+    assert await coming == Event("a", b"after", version)
+    await events.aclose()
+
+
+async def test_a_watch_from_before_what_is_kept(store, engine, monkeypatch):
+    if hasattr(engine, "keyspace"):
+        monkeypatch.setattr("wetware.kv.core.keyspace.EVENTS", 4)
+    versions = [await store.put("a", str(number)) for number in range(12)]
+    if not hasattr(engine, "keyspace"):
+        request = engine._rpc.CompactionRequest(revision=versions[-1])
+        await engine._kv.Compact(request)
+    with pytest.raises(CompactedError, match="read the items"):
+        await anext(store.watch("a", since=versions[0]))
+
+
+async def test_a_lease_takes_its_keys_along(store):
+    async with store.lease(5) as one, store.lease(5) as two:
+        assert 0 < one.number < two.number
+        assert await store.commit(expect={"leader": 0}, put={"leader": "one"}, lease=one)
+        assert not await store.commit(expect={"leader": 0}, put={"leader": "two"}, lease=two)
+        before = (await store.get("leader")).version
+        assert (await store.get("leader")).lease == one.number
+    assert (await anext(store.watch("leader", since=before)))[:2] == ("leader", None)
+    with pytest.raises(RemoteError, match="has ended"):
+        await store.put("leader", "one", lease=one)
+
+
+async def test_a_key_that_is_written_again_leaves_its_lease(store):
+    async with store.lease(5) as lease:
+        await store.put("a", "1", lease=lease)
+        await store.put("b", "1", lease=lease)
+        version = await store.put("a", "2")
+    assert (await anext(store.watch("b", since=version)))[:2] == ("b", None)
+    assert (await store.get("a")).value == b"2"
+
+
+async def test_what_no_engine_takes(store):
+    with pytest.raises(LocalError, match="1 to 1024 bytes"):
+        await store.put("", "x")
+    with pytest.raises(LimitError, match="blobs"):
+        await store.put("a", b"x" * (1 << 20))
+    with pytest.raises(LimitError, match="1 to 86400 seconds"):
+        await store.lease(0.1).__aenter__()

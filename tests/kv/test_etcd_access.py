@@ -1,0 +1,87 @@
+"""An etcd that asks for certificates, a name and a password."""
+
+import asyncio
+
+import pytest
+from certificates import make_certificate
+from etcd_server import HAS_ETCD, etcd_server
+
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.kv import Store
+from wetware.kv.server import StoreService
+
+pytestmark = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
+
+
+@pytest.fixture
+async def guarded(tmp_path):
+    """The port of an etcd with TLS, and the end of its address: the files of a client."""
+    certificate, key = tmp_path / "cert.pem", tmp_path / "key.pem"
+    for path, content in zip((certificate, key), make_certificate(), strict=True):
+        path.write_bytes(content)
+    files = ["--cert-file", certificate, "--key-file", key, "--trusted-ca-file", certificate]
+    words = [*map(str, files), "--client-cert-auth"]
+    async with etcd_server(tmp_path / "etcd", *words, scheme="https") as port:
+        yield port, f"?ca={certificate}&cert={certificate}&key={key}"
+
+
+def engine_at(address):
+    from wetware.kv.etcd import EtcdEngine, EtcdPlace
+
+    return EtcdEngine(EtcdPlace.parse(address), "tests")
+
+
+async def let_in(engine, name, password):
+    """Have etcd ask for a login, and let one user write below `wetware/`."""
+    rpc, auth = engine._rpc, engine._rpc.AuthStub(engine._channel)
+    for user in ("root", name):
+        await auth.UserAdd(rpc.AuthUserAddRequest(name=user, password=password))
+        await auth.RoleAdd(rpc.AuthRoleAddRequest(name=user))
+        await auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user=user, role=user))
+    permission = rpc.Permission(permType=rpc.Permission.READWRITE, key=b"wetware/", range_end=b"wetware0")
+    await auth.RoleGrantPermission(rpc.AuthRoleGrantPermissionRequest(name=name, perm=permission))
+    await auth.AuthEnable(rpc.AuthEnableRequest())
+
+
+async def test_certificates_and_a_login(guarded):
+    port, files = guarded
+    root = engine_at(f"etcd://127.0.0.1:{port}{files}")
+    await let_in(root, "ada", "p@ss:word")
+    try:
+        with pytest.raises(WetwareError, match="permission denied"):
+            await root.get(["a"])
+    finally:
+        await root.close()
+    watching = engine_at(f"etcd://ada:p%40ss%3Aword@127.0.0.1:{port}{files}")
+    engine = engine_at(f"etcd://ada:p%40ss%3Aword@127.0.0.1:{port}{files}")
+    try:
+        service = StoreService(lambda: engine)
+        store = Store(service.handle())
+        first = asyncio.ensure_future(watching.events("a", 1))  # its first call is no question, but a watch
+        async with store.lease(1) as lease:
+            version = await store.put("a", "1", lease=lease)
+            assert await asyncio.wait_for(first, 10) == ([("a", b"1", version)], version)
+            await asyncio.sleep(1.5)  # the lease is kept
+            assert (await store.get("a")).version == version
+        gone, _ = await asyncio.wait_for(watching.events("a", version), 10)
+        assert gone[0][:2] == ("a", None)
+    finally:
+        await engine.close()
+        await watching.close()
+
+
+async def test_what_is_wrong_is_told(guarded, tmp_path):
+    port, files = guarded
+    wrong = engine_at(f"etcd://ada:wrong@127.0.0.1:{port}{files}")
+    with pytest.raises(LocalError, match="does not let 'ada' in"):
+        await wrong.get(["a"])
+    await wrong.close()
+    with pytest.raises(LocalError, match=r"nowhere\.pem"):
+        engine_at(f"etcd://127.0.0.1:{port}?ca=nowhere.pem")
+    for address in (f"etcd://127.0.0.1:{port}", f"etcd://127.0.0.1:{port}?ca={tmp_path / 'cert.pem'}"):
+        engine = engine_at(address)
+        try:
+            with pytest.raises(BrokenError, match=f"127.0.0.1:{port}"):
+                await engine.get(["a"])
+        finally:
+            await engine.close()

@@ -1,0 +1,54 @@
+"""Stores on disks that fill up and take their time: a simulated file layer below the real log."""
+
+import random
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from wetware.errors import BrokenError, ClosedError
+from wetware.kv import Store, store_copy
+from wetware.kv.cluster_store import ClusterStore
+from wetware.kv.copy_directory import CopyDirectory
+from wetware.raft.log import DurableLog
+from wetware.raft.testing.disk import SimulatedDisk
+
+
+@pytest.fixture
+async def place(tmp_path, monkeypatch):
+    """A node's store, alone, and its disk."""
+    disk = SimulatedDisk(random.Random(1))
+    monkeypatch.setattr(CopyDirectory, "log", lambda _: DurableLog.open(disk))
+    cluster_store = ClusterStore(tmp_path, SimpleNamespace())
+    yield SimpleNamespace(disk=disk, store=Store(cluster_store.service.handle()))
+    await cluster_store.close()
+
+
+async def test_a_full_disk(place, monkeypatch):
+    monkeypatch.setattr(store_copy, "AGAIN", 0.0)
+    await place.store.put("first", "x")
+    place.disk.capacity = sum(len(place.disk.contents(name)) for name in place.disk.names()) + 200_000
+    written = []
+
+    async def fill():
+        while len(written) < 100:
+            await place.store.put(f"{len(written)}", bytes(100_000))
+            written.append(f"{len(written)}")
+
+    with pytest.raises((BrokenError, ClosedError), match="no space left"):
+        await fill()
+    with pytest.raises((BrokenError, ClosedError), match="no space left"):
+        await place.store.put("more", bytes(300_000))
+    place.disk.capacity = None  # somebody has made room
+    await place.store.put("last", "x")
+    found = [item.key async for item in place.store.items()]
+    assert {"first", "last", *written} <= set(found)
+
+
+async def test_a_slow_disk(place, caplog, monkeypatch):
+    await place.store.put("first", "x")
+    monkeypatch.setattr("wetware.raft.node.writer.SLOW", 0.01)
+    place.disk.watch = lambda operation, _: time.sleep(0.05 * (operation == "sync"))
+    assert [await place.store.put(str(number), "x") for number in range(3)] == [2, 3, 4]
+    assert (await place.store.get("first")).version == 1
+    assert caplog.text.count("the disk is slow") == 1

@@ -1,0 +1,219 @@
+"""Who founds a store, who keeps it, and who gives way: decisions of `kv/core/group.py`."""
+
+import random
+
+import pytest
+
+from wetware.errors import BrokenError
+from wetware.kv.core.group import (
+    LOST,
+    MANY,
+    MORE_VOTERS,
+    VOTERS,
+    Change,
+    Copy,
+    TwoStoresError,
+    Where,
+    gives_way,
+    next_change,
+    where,
+)
+
+FREE = Copy()
+
+
+def full(store, member=1):
+    return Copy(store, member, empty=False)
+
+
+def test_what_a_node_says_is_read_again():
+    for copy in (FREE, Copy("ab12", 0xFFFF, empty=True), full("cd", 3)):
+        assert Copy.of(["ww.load=1", f"ww.store={copy}"]) == copy
+    assert Copy.of(["ww.load=1"]) is None
+    assert Copy.of(["ww.store=a newer form"]) is None
+
+
+def test_one_node_founds():
+    copies = {"bert": FREE, "cleo": FREE, "dora": FREE}
+    assert where("bert", copies) == Where("found")
+    assert where("cleo", copies) == Where("ask", ("bert",))
+    assert where("a node without a directory", copies) == Where("ask", ("bert",))
+
+
+def test_a_store_is_asked_where_it_is():
+    copies = {"anna": FREE, "bert": full("s1"), "cleo": full("s1", 2)}
+    assert where("bert", copies) == Where("here")
+    assert where("anna", copies) == Where("at", ("bert", "cleo"))
+
+
+def test_a_cluster_without_directories_says_so():
+    with pytest.raises(BrokenError, match="--data"):
+        where("anna", {})
+
+
+def test_what_gives_way():
+    empty_a, empty_b = Copy("a", 1), Copy("b", 1)
+    assert gives_way(empty_a, full("b"))
+    assert not gives_way(full("b"), empty_a)
+    assert gives_way(empty_b, empty_a)
+    assert not gives_way(empty_a, empty_b)
+    assert not gives_way(full("a"), full("b"))
+    assert gives_way(full("a"), full("b"), replaced=["a"])
+    assert not gives_way(full("a", 1), full("a", 2))
+
+
+def test_two_stores_with_content():
+    copies = {"anna": full("s1"), "bert": full("s2")}
+    for peer in copies:
+        with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):
+            where(peer, copies)
+    assert where("bert", {"anna": Copy("s1", 1), "bert": full("s2")}) == Where("here")
+
+
+class Group:
+    """A group that does what it is told at once, and nodes that come, go and come back."""
+
+    def __init__(self, *peers):
+        self.copies = {peers[0]: full("s", 1), **dict.fromkeys(peers[1:], FREE)}
+        self.voters, self.learners, self.next = [1], [], 2
+        self.away = {}  # peer -> its copy
+        self.silent = {}
+
+    def peer(self, member):
+        everybody = {**self.copies, **self.away}
+        return next(peer for peer, copy in everybody.items() if copy.member == member)
+
+    def settle(self):
+        """All changes until there is none; how large the smallest group of voters was."""
+        smallest = len(self.voters)
+        for _ in range(50):
+            change = next_change("s", self.voters, self.learners, self.copies, self.silent)
+            if change is None:
+                return smallest
+            self.do(change)
+            smallest = min(smallest, len(self.voters))
+        raise AssertionError("the leader finds no end")
+
+    def do(self, change):
+        member = change.member
+        if change.goal == "learner":
+            member, self.next = self.next, self.next + 1
+            self.copies[change.peer] = full("s", member)
+            self.learners.append(member)
+        elif change.goal == "voter":
+            self.learners.remove(member)
+            self.voters.append(member)
+        else:
+            (self.voters if member in self.voters else self.learners).remove(member)
+
+    def leave(self, peer, *, seconds=0.0):
+        self.away[peer] = copy = self.copies.pop(peer)
+        self.silent[copy.member] = seconds
+
+    def back(self, peer):
+        copy = self.copies[peer] = self.away.pop(peer)
+        self.silent.pop(copy.member, None)
+
+
+def test_the_voters_of_a_group():
+    group = Group("anna")
+    group.settle()
+    assert (group.voters, group.learners) == ([1], [])
+    group.copies["bert"] = FREE
+    group.settle()
+    assert (group.voters, group.learners) == ([1], [2])
+    group.copies["cleo"] = FREE
+    group.settle()
+    assert (group.voters, group.learners) == ([1, 2, 3], [])
+    group.copies["dora"] = FREE
+    group.settle()
+    assert (group.voters, group.learners) == ([1, 2, 3], [])
+
+
+def test_five_voters():
+    names = ["anna", "bert", "cleo", "dora", "emil", "fred", "gina"]
+    group = Group(*names[:6])
+    group.settle()
+    assert len(group.voters) == 3
+    group.copies["gina"] = FREE
+    assert group.settle() == 3, "no voter leaves for it"
+    assert len(group.voters) == 5
+    spare = [
+        peer for peer in names if group.copies[peer] == FREE or group.copies[peer].member not in group.voters
+    ]
+    for peer in spare:
+        group.leave(peer, seconds=LOST)
+    group.settle()
+    assert len(group.voters) == 5, "five nodes are enough to keep five voters"
+    group.leave("anna", seconds=LOST)
+    group.settle()
+    assert len(group.voters) == 4, "the lost one does not count any more"
+    group.copies["hans"] = FREE
+    group.settle()
+    assert len(group.voters) == 5
+
+
+def test_a_lost_voter_is_replaced():
+    group = Group("anna", "bert", "cleo", "dora")
+    group.settle()
+    group.leave("bert", seconds=LOST - 1)
+    assert next_change("s", group.voters, [], group.copies, group.silent) is None
+    group.silent[2] = LOST
+    assert next_change("s", group.voters, [], group.copies, group.silent) == Change("learner", "dora", 0)
+    assert group.settle() >= VOTERS
+    assert group.voters == [1, 3, 4]
+
+
+def test_a_lost_voter_stays_where_nobody_can_take_its_place():
+    group = Group("anna", "bert", "cleo")
+    group.settle()
+    group.leave("bert", seconds=2 * LOST)
+    group.settle()
+    assert group.voters == [1, 2, 3]
+
+
+def test_a_node_that_was_replaced_is_free_again():
+    group = Group("anna", "bert", "cleo", "dora")
+    group.settle()
+    group.leave("bert", seconds=LOST)
+    group.settle()
+    group.back("bert")
+    group.leave("cleo", seconds=LOST)
+    group.settle()
+    assert sorted(map(group.peer, group.voters)) == ["anna", "bert", "dora"]
+
+
+def test_voters_are_spread_over_zones():
+    copies = {"anna": full("s", 1), "bert": FREE, "cleo": FREE, "dora": FREE}
+    zones = {"anna": "west", "bert": "west", "cleo": "east", "dora": "east"}
+    assert next_change("s", [1], [], copies, {}, zones) == Change("learner", "cleo", 0)
+
+
+@pytest.mark.parametrize("seed", range(50))
+def test_whatever_comes_and_goes_the_group_settles(seed):
+    rng = random.Random(seed)
+    peers = [f"node{number}" for number in range(rng.choice([6, 9]))]
+    group = Group(*peers[: rng.randint(1, 4)])
+    for _ in range(40):
+        group.settle()
+        reachable = [m for m in group.voters if m not in group.silent]
+        assert len(group.learners) <= 1 or len(group.voters) < VOTERS
+        here = list(group.copies)
+        choice = rng.random()
+        if choice < 0.4 and len(reachable) > len(group.voters) // 2 + 1:
+            group.leave(rng.choice(here), seconds=rng.choice([0.0, LOST]))
+        elif choice < 0.7 and group.away:
+            group.back(rng.choice(list(group.away)))
+        elif unknown := [peer for peer in peers if peer not in group.copies and peer not in group.away]:
+            group.copies[rng.choice(unknown)] = FREE
+    for peer in list(group.away):
+        group.back(peer)
+    group.settle()
+    nodes, voters = len(group.copies), len(group.voters)
+    if nodes >= MANY:
+        assert voters == MORE_VOTERS
+    elif nodes >= VOTERS:
+        assert VOTERS <= voters <= MORE_VOTERS
+    else:
+        assert voters in (1, VOTERS)
+    assert next_change("s", group.voters, group.learners, group.copies, group.silent) is None

@@ -1,0 +1,140 @@
+"""Stores that are founded, kept and handed on by nodes that crash, stand still, and lose each other.
+
+The nodes' real code runs in virtual time (`store_world.py`). No acknowledged write is lost, histories are
+linearizable, founded stores do not mix, each lease has a number of its own, watchers miss nothing, lost
+voters are replaced, and named blobs copied again.
+"""
+
+import asyncio
+
+import pytest
+from store_world import simulated
+
+from wetware.errors import BrokenError, LocalError
+from wetware.kv import named_blobs
+from wetware.kv.core import group
+from wetware.kv.core.transaction import Transaction
+from wetware.raft.testing.linearizability import check_register
+
+
+@pytest.fixture(autouse=True)
+def impatient(monkeypatch):
+    monkeypatch.setattr(group, "LOST", 20.0)
+    monkeypatch.setattr(named_blobs, "PATIENCE", 10.0)
+
+
+def write(key, value="x"):
+    return Transaction(puts={key: value.encode()})
+
+
+async def history(world, seconds):
+    """Let clients work while nodes are in trouble for so long; then the cluster comes to rest."""
+    for number in range(3):
+        world.run(world.client(number))
+    for work in (world.holder(), world.watcher(), world.sender()):
+        world.run(work)
+    await asyncio.sleep(4)
+    lost = await world.trouble(seconds)
+    living = [host for host in world.hosts if host is not lost]
+
+    def leader():
+        engines = [host.store.own.engine for host in living]
+        return next((engine for engine in engines if engine and engine.node.member.leads()), None)
+
+    def settled():
+        """The living nodes vote, and have the blobs."""
+        if (engine := leader()) is None:
+            return False
+        copies = [host.store.copy for host in living]
+        voters = engine.node.status().voters
+        return (
+            len(voters) == 3
+            and {*voters} <= {copy.member for copy in copies}
+            and all(sum(cid in host.disk.pins for host in living) >= 3 for cid in world.blobs)
+        )
+
+    await world.until(settled)
+    await asyncio.sleep(2)
+    await world.rest()
+    assert len({host.disk.saved[0].store for host in living if host.disk.saved}) == 1, "there are two stores"
+    engine = leader()
+    await engine.get(())
+    happened, _ = everything(engine.keyspace)
+    for told in world.watched:
+        assert told == happened[: len(told)], "a watcher has missed something"
+        assert told[-1].version > happened[-1].version - 100, "a watcher was left behind"
+    assert check_register(world.history) is None
+    assert len(world.leases) == len(set(world.leases)), "two leases have one number"
+    assert all(engine.keyspace.get(key) for key in world.blobs.values())
+
+
+def everything(keyspace):
+    """All events since the store was founded."""
+    found, since = [], 0
+    while since < keyspace.revision:
+        events, since = keyspace.events("", since)
+        found += events
+    return found, since
+
+
+def test_a_cluster_in_trouble(monkeypatch):
+    world = simulated(monkeypatch, 1, 3, lambda world: history(world, 2))
+    assert len(world.history) > 50
+    assert world.leases
+    assert world.blobs
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(100, 500, 10))
+def test_many_clusters(monkeypatch, first):
+    for seed in range(first, first + 10):
+        simulated(monkeypatch, seed, 3 + seed % 3, lambda world: history(world, 40))
+
+
+def test_two_stores_never_mix(monkeypatch):
+    """Each side of a cut founds one, and both write; afterwards nobody writes to either."""
+
+    async def run(world):
+        sides = world.hosts[:2], world.hosts[2:]
+        world.part(sides[0])
+        await asyncio.sleep(5)
+        await asyncio.gather(*(side[0].store.commit(write("k", side[0].me)) for side in sides))
+        world.parted = set()
+        await asyncio.sleep(5)
+        for host in world.hosts:
+            with pytest.raises(LocalError, match="two stores"):
+                await host.store.commit(write("other"))
+        for host in sides[1]:
+            await host.crash()
+        await asyncio.sleep(5)
+        for host in sides[0]:
+            [item], _ = await host.store.get(["k", "other"])
+            assert item.value == sides[0][0].me.encode()
+
+    simulated(monkeypatch, 1, 4, run)
+
+
+def test_a_node_that_is_cut_off_founds_no_second_store(monkeypatch):
+    """It has used the cluster's store, and keeps no copy of it."""
+
+    async def run(world):
+        await world.hosts[0].store.commit(write("k", "first"))
+        await world.until(lambda: all(host.disk.known() for host in world.hosts))
+        spare = next(host for host in world.hosts if host.disk.saved is None)
+        await spare.crash()
+        world.part([spare])
+        await spare.start()
+        with pytest.raises(BrokenError, match="start them again"):
+            await spare.store.commit(write("k", "second"))
+        world.parted = set()
+        await asyncio.sleep(3)
+        await spare.store.commit(write("k", "third"))
+        assert (await world.hosts[0].store.get(["k"]))[0][0].value == b"third"
+        for host in world.hosts:
+            if host is not spare:  # they are lost for good
+                await host.crash()
+        await asyncio.sleep(5)
+        await spare.store.recover()
+        await spare.store.commit(write("k", "anew"))
+
+    simulated(monkeypatch, 1, 4, run)

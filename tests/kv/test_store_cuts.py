@@ -1,0 +1,97 @@
+"""The store of three hosts whose cables are pulled, one after the other, while a client writes."""
+
+import json
+import subprocess
+import sys
+import time
+
+import pytest
+from network_namespaces import Network, why_not
+from node_fleet import finish
+
+WHY_NOT = why_not()
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
+
+WRITER = """
+import asyncio, json, sys, time
+from wetware import connect
+from wetware.errors import WetwareError
+from wetware.kv import store_of
+
+async def main(address, prefix):
+    over = asyncio.ensure_future(asyncio.to_thread(sys.stdin.read))
+    written, waits, last = [], [], time.monotonic()
+    async with connect([address]) as client:
+        store = store_of(client.session)
+        while not over.done():
+            key = f"{prefix}/{len(written):06}"
+            try:
+                await store.put(key, "x")
+            except WetwareError:
+                continue  # it may have been written, or not: again
+            written.append(key)
+            waits.append(-last + (last := time.monotonic()))
+    print(json.dumps({"written": written, "waits": sorted(waits)[-3:]}))
+
+asyncio.run(main(*sys.argv[1:]))
+"""
+
+
+@pytest.fixture
+def network(fleet):
+    network = Network()
+    yield network
+    fleet.close()
+    network.close()
+
+
+def home(fleet, host):
+    return {"WW_RUNTIME": str(fleet.folder / host.name)}
+
+
+def keys(fleet, host):
+    """All keys, as a host's node has them."""
+    done = fleet.ww("kv", "ls", "w", "--json", prefix=host.prefix, code=0, **home(fleet, host))
+    return [item["key"] for item in json.loads(done.stdout)["items"]]
+
+
+def test_cables_are_pulled_while_a_client_writes(fleet, network):
+    fleet.ww("cluster", "key", "create", code=0)
+    hosts = network.add(3)
+    nodes = [
+        fleet.start(
+            "--data", str(fleet.folder / f"data-{host.name}"), prefix=host.prefix, env=home(fleet, host)
+        )
+        for host in hosts
+    ]
+    fleet.meet(nodes)
+    fleet.ww("kv", "put", "first", "1", prefix=hosts[0].prefix, code=0, **home(fleet, hosts[0]))
+    time.sleep(10)  # all three vote
+    written, waits = set(), []
+    for number, (host, node) in enumerate(zip(hosts, nodes, strict=True)):
+        command = [*host.prefix, sys.executable, "-c", WRITER, node.address, f"w{number}"]
+        writer = subprocess.Popen(
+            command,
+            env={**fleet.env, **home(fleet, host)},
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
+        try:
+            for other in hosts:
+                if other is not host:
+                    time.sleep(2)
+                    other.cut()
+                    time.sleep(6)
+                    other.mend()
+                    assert keys(fleet, other)  # it is back, and has caught up
+        finally:
+            code, out, errors = finish(writer)
+        assert code == 0, errors
+        told = json.loads(out)
+        assert told["written"]
+        written.update(told["written"])
+        waits += told["waits"]
+    print(f"{len(written)} writes; the longest took {sorted(waits)[-6:]} s")
+    for host in hosts:
+        assert written <= set(keys(fleet, host))

@@ -1,0 +1,135 @@
+"""The store's state on members that crash, lose messages and disks, and are replaced: the simulation of Raft.
+
+`simulate` checks that no acknowledged write is lost, that histories are linearizable, and that equal members
+have equal states. What the store promises besides is checked here: a watcher that goes from member to member
+misses nothing, and no two leases have one number.
+"""
+
+import pytest
+
+from wetware.kv.core import keyspace
+from wetware.kv.core.entries import (
+    apply,
+    commit_entry,
+    end_entry,
+    grant_entry,
+    outcome_of,
+    read_snapshot,
+    snapshot_parts,
+)
+from wetware.kv.core.transaction import CompactedError, Lease, Transaction
+from wetware.raft.testing import server, simulate
+from wetware.raft.testing.machine import KeyValues
+
+
+class Watcher:
+    """A client that watches everything, at whichever member it finds, and checks what it is told."""
+
+    def __init__(self):
+        self.since = 0
+        self.events = {}  # revision -> what happened then, as the first member that got there says
+        self.leases = {}  # number -> the entry that granted it
+        self.met = {"told": 0, "compacted": 0, "behind": 0}
+
+    def look(self, space):
+        if space.revision < self.since:
+            self.met["behind"] += 1  # a member that lags behind has nothing to tell yet
+            return
+        try:
+            events, revision = space.events("", self.since)
+        except CompactedError:
+            self.met["compacted"] += 1
+            self.since = space.revision  # it reads everything anew
+            return
+        told = [event for event in events if event.version <= revision]
+        expected = [event for at in range(self.since + 1, revision + 1) for event in self.events.get(at, ())]
+        assert told == expected, f"a gap after {self.since}"
+        self.met["told"] += len(told)
+        self.since = revision
+
+
+class StoreMachine(KeyValues):
+    """The commands of the simulation, as transactions of a store; leases are granted and ended in between."""
+
+    def __init__(self, waits=lambda: False, watcher=None):
+        super().__init__(waits)
+        self.watcher = watcher
+        self.space = keyspace.Keyspace()
+
+    def _execute(self, item):
+        key = item.key.decode()
+        kind, *values = item.value.decode().split("\0")
+        before = self.space.revision
+        if kind == "put":
+            answer = self.commit(Transaction(puts={key: values[0].encode()})) and b""
+        else:
+            old, new = values
+            found = self.space.get(key)
+            if ("-" if found is None else found.value.decode()) != old:
+                return b"no"
+            version = self.space.version(key)
+            assert not self.commit(Transaction({key: version + 1}, {key: b"never"}))
+            answer = self.commit(Transaction({key: version}, {key: new.encode()})) and b"yes"
+        if before % 3 == 0:
+            number = outcome_of(apply(self.space, grant_entry(Lease(1.0, key)))).revision
+            assert self.watcher.leases.setdefault(number, (before, key)) == (before, key)
+            self.commit(Transaction(puts={f"held/{before % 4}": b"x"}, lease=number))
+        if before % 5 == 0 and self.space.leases:
+            apply(self.space, end_entry([min(self.space.leases)]))
+        self.note(before)
+        return answer
+
+    def commit(self, transaction):
+        return outcome_of(apply(self.space, commit_entry(transaction)))
+
+    def note(self, before):
+        events, revision = self.space.events("", before)
+        happened = {at: tuple(e for e in events if e.version == at) for at in range(before + 1, revision + 1)}
+        for at, what in happened.items():
+            assert self.watcher.events.setdefault(at, what) == what, f"members differ at {at}"
+        if self.space.revision % 11 == 0:
+            self.watcher.look(self.space)
+        self.values = {
+            item.key: item.value.decode() for item in self.space.items() if not item.key.startswith("held/")
+        }
+
+    def snapshot(self):
+        return snapshot_parts(self.space.state())
+
+    def state(self):
+        return b"".join(snapshot_parts(self.space.state()))
+
+    def _restore(self, data):
+        self.space = keyspace.Keyspace()
+        if data:
+            reading = read_snapshot(data)
+            try:
+                while True:
+                    next(reading)
+            except StopIteration as end:
+                self.space.restore(end.value)
+        self.note(self.space.revision)
+
+
+def run(seeds, monkeypatch, steps=2000):
+    monkeypatch.setattr(keyspace, "EVENTS", 16)
+    total = dict.fromkeys(Watcher().met, 0)
+    for seed in seeds:
+        watcher = Watcher()
+        monkeypatch.setattr(
+            server, "KeyValues", lambda waits=lambda: False, watcher=watcher: StoreMachine(waits, watcher)
+        )
+        result = simulate(seed, steps)
+        assert result.count["operations"]
+        total = {what: count + watcher.met[what] for what, count in total.items()}
+    return total
+
+
+def test_seeds(monkeypatch):
+    assert all(run(range(12), monkeypatch).values()), "each case is met"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(100, 500, 20))
+def test_many_seeds(monkeypatch, first):
+    run(range(first, first + 20), monkeypatch, steps=5000)

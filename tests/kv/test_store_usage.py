@@ -1,0 +1,111 @@
+"""The bytes that accounts hold in a store, on both engines."""
+
+import asyncio
+
+import pytest
+
+from wetware.cluster.core.policy import AccountLimits, Grant
+from wetware.errors import LimitError, RemoteError
+from wetware.kv import Store
+from wetware.kv.server import StoreService
+
+MOST = 10_000
+
+
+@pytest.fixture
+async def services(engine):
+    """Two nodes that serve one store."""
+    services = [StoreService(lambda: engine) for _ in range(2)]
+    yield services
+    for service in services:
+        service.close()
+
+
+def granted(service, account, **limits):
+    limits = {name.replace("_", "/"): most for name, most in limits.items()}
+    grant = Grant(frozenset({"store"}), limits=AccountLimits(store=limits or {"": MOST}))
+    return Store(service.granted(account, grant))
+
+
+async def test_a_limit_says_whose_it_is_and_what_helps(services):
+    ada, bert = granted(services[0], "ada"), granted(services[0], "bert")
+    await ada.put("a", b"x" * 6000)
+    await ada.put("a", b"y" * 8000)  # in place of the old value
+    with pytest.raises(LimitError, match=r"the account ada may hold 10000 bytes .* delete keys .* 'store'"):
+        await ada.put("b", b"x" * 4000)
+    await bert.put("b", b"x" * 9000)  # whose limit is his own
+    await ada.delete("a")
+    await ada.put("c", b"x" * 9000)
+
+
+async def test_a_limit_for_a_prefix(services):
+    ada = granted(services[0], "ada", logs_=1000)
+    await ada.put("other", b"x" * 5000)
+    with pytest.raises(LimitError, match=r"below 'logs/'.*'store:logs/'"):
+        await ada.commit(put={"logs/1": b"x" * 600, "logs/2": b"x" * 600})
+    assert await ada.get("logs/1") is None
+
+
+async def test_a_limit_holds_at_all_nodes(services):
+    here, there = (granted(service, "ada") for service in services)
+    await here.put("a", b"x" * 4000)
+    await there.put("b", b"x" * 4000)
+    async with asyncio.timeout(60):
+        with pytest.raises(LimitError):
+            await _fill(here)  # the other node's write is told a moment later
+    later = StoreService(services[0].engine)  # a node that has just started
+    with pytest.raises(LimitError):
+        await granted(later, "ada").put("c", b"x" * 3000)
+    later.close()
+
+
+async def _fill(store):
+    while True:
+        await store.put("c", b"x" * 3000)
+        await store.delete("c")
+
+
+async def test_writes_at_the_same_time_do_not_use_the_same_room(services):
+    ada = granted(services[0], "ada")
+    writes = [ada.put(f"key {number}", b"x" * 3000) for number in range(8)]
+    done = await asyncio.gather(*writes, return_exceptions=True)
+    assert sum(isinstance(each, int) for each in done) == 3
+
+
+async def test_what_others_write_over_frees_room(services):
+    ada, bert = granted(services[0], "ada"), Store(services[0].handle())
+    for key in ("a", "b", "c"):
+        await ada.put(key, b"x" * 3000)
+    await bert.put("a", b"his")
+    await bert.delete("b")
+    await ada.put("d", b"x" * 5000)
+    with pytest.raises(LimitError):
+        await ada.put("e", b"x" * 3000)
+
+
+async def test_the_end_of_a_lease_frees_room(services):
+    ada = granted(services[0], "ada")
+    async with ada.lease(1) as lease:
+        await ada.put("a", b"x" * 9000, lease=lease)
+    async with asyncio.timeout(60):
+        while await ada.get("a") is not None:  # noqa: ASYNC110 - a lease ends in its own time
+            await asyncio.sleep(0.01)
+    await ada.put("b", b"x" * 9000)
+
+
+async def test_a_limited_account_names_half_as_many_keys(services):
+    ada = granted(services[0], "ada")
+    await ada.commit(put=dict.fromkeys(map(str, range(64)), "x"))
+    with pytest.raises(LimitError, match="at most 64 keys"):
+        await ada.commit(put=dict.fromkeys(map(str, range(65)), "x"))
+
+
+async def test_records_of_wetwares_own(services):
+    store, node = granted(services[0], "ada"), Store(services[0].whole())
+    await node.commit(put={"\0a": "x", ".ww/names/cluster/x": "x", "+": "1", "b": "2"})
+    assert [item.key async for item in store.items()] == ["+", "b"]
+    assert [item.key async for item in store.items(".")] == []
+    for key in ("\0a", ".ww/names/cluster/x"):
+        for call in (store.get(key), store.put(key, "y"), store.narrowed(key).get("")):
+            with pytest.raises(RemoteError, match="wetware's own"):
+                await call

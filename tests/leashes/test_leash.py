@@ -1,0 +1,397 @@
+"""What is handed over on a leash: rules, counts, the record, and the end."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from memory_cluster import EXIT_7, SLEEP, Cluster, until
+from web_server import WebServer
+
+from wetware import Http, Node, exported, leash
+from wetware.capnp.client import Client, hook_of
+from wetware.errors import LocalError, WetwareError
+from wetware.leashes.approvals.local import questions_here
+from wetware.leashes.calls import LeashedCall, cut
+from wetware.schema.core_capnp import Executor
+from wetware.schema.host_object_capnp import HostObject
+from wetware.schema.http_capnp import Requester_Server
+from wetware.spawn.waiting import time_limit
+
+
+class Shop:
+    def __init__(self):
+        self.sent = []
+
+    async def email(self, to: str, password: str = "") -> int:
+        if not to:
+            raise ValueError("to whom?")
+        self.sent.append((to, password))
+        return len(self.sent)
+
+    def find(self, item: str) -> str:
+        return item
+
+
+def test_secrets_and_large_values_are_cut():
+    assert cut({"password": "x", "api-key": "x", "name": "ada", "n": 1}) == {
+        "password": "…",
+        "api-key": "…",
+        "name": "ada",
+        "n": 1,
+    }
+    headers = [{"key": "Authorization", "value": "Bearer x"}, {"key": "Accept", "value": "*"}]
+    assert cut({"headers": headers}) == {
+        "headers": [{"key": "Authorization", "value": "…"}, {"key": "Accept", "value": "*"}]
+    }
+    assert cut("x" * 1000).endswith("… (1000 characters)")
+    assert len(cut(list(range(1000)))) == 21
+    nested = []
+    for _ in range(10_000):
+        nested = [nested]
+    assert "…" in repr(cut(nested))
+
+
+def test_what_is_wrong_is_told_at_once():
+    for wrong, message in (
+        ({"only": ["mail"]}, "no method 'mail'; there are: email, find"),
+        ({"most": {"mail": 1}}, "no method 'mail'"),
+        ({"most": -1}, "0 or more"),
+        ({"until": "soon"}, "until"),
+    ):
+        with pytest.raises(LocalError, match=message):
+            leash(Shop, **wrong)
+    with pytest.raises(LocalError, match="no method 'fetch'; there are: get, narrowed, post, request"):
+        leash(Http("example.org"), only=["fetch"])
+    with pytest.raises(LocalError, match="name the class of its interface"):
+        leash(Client(None))
+
+
+async def call(client, method, *args, **named):
+    """What a program gets: the result, or the error's type and text."""
+    from wetware.base import plain_data
+
+    arguments = plain_data.encode([args, named])
+    answer = await client._as(HostObject).call(method=method, arguments=arguments)
+    return (answer.raised, answer.message) if answer.raised else plain_data.decode(bytes(answer.result))
+
+
+async def test_rules_and_the_record():
+    shop, calls = Shop(), []
+    held = leash(shop, only=["email"], most={"email": 2}, record=calls.append)
+    assert await call(held.client, "email", "ada", password="1234") == 1
+    assert await call(held.client, "email", "") == ("ValueError", "to whom?")
+    used_up = "all 2 calls of email that were granted are used up"
+    assert await call(held.client, "email", "bob") == ("PermissionError", used_up)
+    not_granted = "find was not granted; granted: email"
+    assert await call(held.client, "find", "tea") == ("PermissionError", not_granted)
+    assert shop.sent == [("ada", "1234")]
+    assert [str(each) for each in calls] == [
+        "email('ada', password=…) -> 1",
+        "email('') failed: ValueError: to whom?",
+        f"email('bob') refused: {used_up}",
+        f"find('tea') refused: {not_granted}",
+    ]
+    assert all(isinstance(each, LeashedCall) and each.began > 0 for each in calls)
+    assert not held._begun
+
+
+async def test_a_dry_run_does_nothing():
+    shop, calls = Shop(), []
+    held = leash(shop, most=1, record=calls.append, dry_run=True)
+    assert await call(held.client, "email", "ada") is None
+    assert (await call(held.client, "email", "ada"))[0] == "PermissionError"
+    http = leash(Http("site.test=127.0.0.1:9"), record=calls.append, dry_run=True)
+    assert (await http.client.get(url="http://site.test/")).response.status == 204
+    with pytest.raises(WetwareError, match="narrowed was not done: this is a dry run"):
+        await http.client.narrowed(hosts=[], methods=[])
+    assert not shop.sent
+    assert [each.done for each in calls] == [False] * 4
+
+
+async def test_a_function_decides():
+    shop, calls = Shop(), []
+
+    async def decide(call):
+        await asyncio.sleep(0)
+        return call.arguments[0] == "ada" or ("ask Bob first" if call.arguments[0] == "eve" else False)
+
+    held = leash(shop, ask={"email": decide}, record=calls.append)
+    assert await call(held.client, "find", "tea") == "tea"
+    assert await call(held.client, "email", "ada") == 1
+    for to, why in (("eve", ": ask Bob first"), ("bob", "")):
+        refused = f"the function that decides did not permit it{why}"
+        assert await call(held.client, "email", to) == ("PermissionError", refused)
+    assert [each.done for each in calls] == [True, True, False, False]
+    held = leash(shop, ask=lambda call: 1 / 0)
+    with pytest.raises(WetwareError, match="the call was refused"):
+        await call(held.client, "find", "tea")
+
+
+async def test_who_is_asked_is_a_person_or_a_function():
+    for wrong in ("", 7, {"email": None}, {"email": ["ada"]}):
+        with pytest.raises((LocalError, TypeError)):
+            leash(Shop, ask=wrong)
+    with pytest.raises(LocalError, match="no method 'mail'"):
+        leash(Shop, ask=["mail"])
+
+
+class TestAPersonDecides:
+    @pytest.fixture(autouse=True)
+    def runtime(self, tmp_path, monkeypatch):
+        monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
+
+    async def question(self):
+        while not (found := await questions_here().list()):
+            await questions_here().changed()
+        return found[0]
+
+    async def test_before_the_third_e_mail(self):
+        shop = Shop()
+        held = leash(shop, most={"email": 2}, ask="ada")
+        for _ in range(2):
+            await call(held.client, "email", "ada")
+        for answer, result in ((True, 3), (False, ("PermissionError", "ada did not permit it"))):
+            waiting = asyncio.ensure_future(call(held.client, "email", "eve", password="x"))
+            question = await self.question()
+            assert (question.to, str(question)) == ("ada", "email('eve', password=…)")
+            assert await call(held.client, "find", "tea") == "tea"
+            assert await questions_here().answer(question.id, answer)
+            assert await waiting == result
+        assert len(shop.sent) == 3
+
+    async def test_an_answer_is_found_by_the_next_same_call(self):
+        shop = Shop()
+        held = leash(shop, ask=True)
+        waiting = asyncio.ensure_future(call(held.client, "email", "ada"))
+        question = await self.question()
+        waiting.cancel()
+        await asyncio.wait([waiting])
+        await until(lambda: not held._membrane.under_way)
+        await questions_here().answer(question.id, True)
+        assert not shop.sent
+        assert await call(held.client, "email", "ada") == 1
+
+    async def test_taking_back_ends_the_call(self):
+        held = leash(Shop, ask=True)
+        waiting = asyncio.ensure_future(call(held.client, "email", "ada"))
+        await self.question()
+        held.revoke()
+        for asked in (waiting, call(held.client, "email", "bob")):
+            with pytest.raises(WetwareError, match="revoked"):
+                await asked
+        assert not await questions_here().list()
+
+
+async def test_what_comes_through_is_counted_with_it():
+    async with WebServer({"/": "hello"}) as web:
+        made = Http(f"site.test={web.at}")
+        held = leash(made, most={"get": 2})
+        lesser = (await held.client.narrowed(hosts=["site.test"], methods=["GET"])).requester
+        for holder in (held.client, lesser):
+            assert (await holder.get(url="http://site.test/")).response.status == 200
+        for holder in (held.client, lesser):
+            with pytest.raises(WetwareError, match="all 2 calls of get that were granted are used up"):
+                await holder.get(url="http://site.test/")
+        held.revoke()
+        with pytest.raises(WetwareError, match="revoked"):
+            await lesser.post(url="http://site.test/", headers=[], body=b"")
+        made.released()
+
+
+class Requests(Requester_Server):
+    """Notes what reaches it, and all that were narrowed from it."""
+
+    def __init__(self, reached):
+        self.reached = reached
+
+    async def get(self, *, url, context):
+        self.reached.append("get")
+
+    async def post(self, *, url, headers, body, context):
+        self.reached.append("post")
+
+    async def request(self, *, request, context):
+        self.reached.append("request")
+
+    async def narrowed(self, *, hosts, methods, context):
+        self.reached.append("narrowed")
+        return {"requester": Requests(self.reached)}
+
+
+ASKED = {
+    "get": {"url": ""},
+    "post": {"url": "", "headers": [], "body": b""},
+    "request": {"request": {}},
+    "narrowed": {"hosts": [], "methods": []},
+}
+METHODS = st.sampled_from(list(ASKED))
+
+
+@settings(max_examples=50)
+@given(
+    only=st.none() | st.sets(METHODS),
+    most=st.none() | st.integers(0, 5) | st.dictionaries(METHODS, st.integers(0, 3)),
+    asks=st.none() | st.just("all") | st.sets(METHODS, min_size=1),
+    calls=st.lists(st.tuples(st.integers(0, 9), METHODS, st.booleans()), max_size=20),
+)
+def test_nothing_passes_that_the_rules_refuse(only, most, asks, calls):
+    """Whoever of those calls to whom it was handed on; the model knows the rules and no membrane."""
+
+    async def play():
+        reached, permitted, left = [], [], {**most} if isinstance(most, dict) else most
+        answers = []
+
+        def decide(_call):
+            return answers[0]
+
+        ask = decide if asks == "all" else asks and dict.fromkeys(asks, decide)
+        holders = [leash(Requests(reached), only=only, most=most, ask=ask).client]
+        for holder, method, said in calls:
+            answers[:] = [said]
+            asked = asks == "all" or (asks is not None and method in asks)
+            named = isinstance(left, dict) and method in left
+            passes = only is None or method in only
+            if passes and named:
+                passes = left[method] > 0 or (asked and said)
+                left[method] -= left[method] > 0
+            elif passes and asked and (most is None or asks != "all"):
+                passes = said
+            elif passes and isinstance(left, int):
+                passes = left > 0 or (asked and said)
+                left -= left > 0
+            permitted += [method] * passes
+            try:
+                answer = await getattr(holders[holder % len(holders)], method)(**ASKED[method])
+                assert passes
+                if method == "narrowed":
+                    holders.append(answer.requester)
+            except WetwareError:
+                assert not passes
+        assert reached == permitted
+
+    asyncio.run(play())
+
+
+async def test_an_executor():
+    async with Cluster() as cluster:
+        there, calls = (await cluster.client()).node, []
+        held = leash(there.executor, only=["spawn"], most=1, record=calls.append)
+        executor = Executor(hook_of(held.client))
+        request = {"program": {"bytecode": EXIT_7}, "session": {}}
+        process = (await executor.spawn(request=request)).process
+        assert (await process.wait()).exit_code == 7
+        for question, why in ((executor.spawn(request=request), "used up"), (executor.ps(), "not granted")):
+            with pytest.raises(WetwareError, match=why):
+                await question
+        assert [each.method for each in calls] == ["spawn", "wait", "spawn", "ps"]
+
+
+async def test_a_function_has_its_name():
+    calls = []
+    held = leash(cut, record=calls.append)
+    assert await call(held.client, "", "x") == "x"
+    assert [str(each) for each in calls] == ["cut('x') -> 'x'"]
+
+
+async def test_asking_takes_no_time_of_a_program_elsewhere():
+    """The program holds the leash, and sleeps beyond its deadline while somebody is asked."""
+    answers = asyncio.Queue()
+    held = leash(Shop, ask=lambda _: answers.get())
+    async with Cluster() as cluster:
+        waiting = asyncio.ensure_future(call(held.client, "find", "tea"))
+        await until(lambda: held._membrane.under_way)
+        there = (await cluster.client()).node
+        process = await there.spawn(SLEEP, capabilities={"shop": held}, limits={"deadline": 0.5})
+        fiber = cluster.nodes[0].find(process.pid).fiber
+        await until(lambda: fiber.deadline._uncounted() > 0.6)
+        assert process.pid in [info.pid for info in await there.ps()]
+        answers.put_nowait(True)
+        assert await waiting == "tea"
+        assert (await process.monitor()).which == "deadline"
+
+
+async def test_it_ends_by_itself():
+    held = leash(Shop, until=0.01)
+    client = held.client
+    await until(lambda: held._membrane.revoked is not None)
+    with pytest.raises(WetwareError, match="expired"):
+        await call(client, "find", "tea")
+
+
+async def test_asking_takes_no_time_of_a_snippet():
+    answers = asyncio.Queue()
+    held = leash(Shop, ask=lambda _: answers.get())
+    waiting = asyncio.ensure_future(call(held.client, "find", "tea"))
+    await until(lambda: held._membrane.under_way)
+    async with time_limit(0.01, [held, None, "site.test"]):
+        await asyncio.sleep(0.1)
+    answers.put_nowait(True)
+    assert await waiting == "tea"
+    with pytest.raises(TimeoutError):
+        async with time_limit(0.01, [held]):
+            await asyncio.Event().wait()
+
+
+class TestInside:
+    pytestmark = PYTHON_GUESTS
+
+    async def test_asking_takes_no_time_of_a_program(self):
+        """Both clocks are put forward: that of the process, and that of those who are asked."""
+        async with Node() as node:
+
+            async def decide(_call) -> bool:
+                (fiber,) = (node.find(info.pid).fiber for info in node.ps())
+                for clock in asked:
+                    fiber.deadline._began -= 1000
+                    clock._since -= 1000
+                    fiber._scheduler._expire(fiber)
+                return True
+
+            held = leash(Shop, ask=decide)
+            asked = [held._membrane.deciding]
+            result = await node.run("await shop.find('tea')", capabilities={"shop": held})
+            assert result.value == "tea", result
+
+    async def test_programs_here_and_elsewhere(self):
+        source = """
+seen = []
+for to in ("ada", "bob"):
+    try:
+        seen.append(await shop.email(to))
+    except PermissionError as error:
+        seen.append(str(error))
+seen
+"""
+        async with Node() as node, Cluster() as cluster, WebServer({"/": "hello"}) as web:
+            there = (await cluster.client()).node
+            for place in (node, there):
+                held, http = leash(exported(Shop), most=1), leash(Http(f"site.test={web.at}"), most=1)
+                result = await place.run(source, capabilities={"shop": held})
+                assert result.value == [1, "all 1 calls that were granted are used up"], result.stderr
+                source_of_requests = (
+                    "import urllib.request as r\nfor _ in 1, 2: r.urlopen('http://site.test/').read()"
+                )
+                result = await place.run(source_of_requests, http=http)
+                assert "HTTP Error 403: all 1 calls that were granted are used up" in result.stderr
+                async with place.interpreter(capabilities={"shop": leash(Shop)}) as python:
+                    assert (await python.run("await shop.find('tea')")).value == "tea"
+
+    async def test_taken_back_at_once(self):
+        async with Cluster(3) as cluster:
+            barrier = asyncio.Barrier(4)
+
+            async def wait() -> None:
+                await barrier.wait()
+                await asyncio.Event().wait()
+
+            held = leash(wait)
+            nodes = [(await cluster.client(at)).node for at in range(3)]
+            runs = [
+                asyncio.ensure_future(node.run("await wait()", capabilities={"wait": held})) for node in nodes
+            ]
+            await barrier.wait()
+            held.revoke("the manager said so")
+            for result in await asyncio.gather(*runs):
+                assert "the manager said so" in result.stderr

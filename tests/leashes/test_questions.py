@@ -1,0 +1,222 @@
+"""Questions to people: who sees and answers them, and what becomes of an answer that nobody waits for."""
+
+import asyncio
+import contextlib
+
+import pytest
+from memory_cluster import Cluster, key_of, until
+
+from wetware.capnp.client import hook_of
+from wetware.capnp.rpc.exceptions import FailedError
+from wetware.cluster.core.policy import Policy
+from wetware.errors import LimitError
+from wetware.leashes.approvals import local
+from wetware.leashes.approvals.cluster_questions import ClusterQuestions
+from wetware.leashes.approvals.doors import Doors
+from wetware.leashes.approvals.local import questions_here
+from wetware.leashes.approvals.open_questions import ALL, EACH, KEPT, OpenQuestions
+from wetware.leashes.approvals.question import Question
+from wetware.leashes.approvals.server import QuestionsServer, RemoteQuestions
+from wetware.leashes.approvals.sources import AskedOf, Several
+from wetware.schema.questions_capnp import Questions
+
+
+@pytest.fixture
+def clock():
+    return [0.0]
+
+
+@pytest.fixture
+def questions(clock):
+    return OpenQuestions(lambda: clock[0])
+
+
+async def asked(questions, what, *, to="ada", **more):
+    """A question that waits for its answer."""
+    waiting = asyncio.ensure_future(questions.ask(to, what, by="shop.py", **more))
+    await asyncio.sleep(0)
+    return waiting
+
+
+async def given_up(waiting):
+    waiting.cancel()
+    with contextlib.suppress(asyncio.CancelledError):
+        await waiting
+
+
+def test_questions_in_one_line():
+    assert str(Question("1", "", "me", "refund?\x1b[2J")) == "refund? [2J"
+    assert str(Question("1", "", "me", "email", ("ada",), {"text": "…"})) == "email('ada', text=…)"
+    request = {"method": "POST", "url": "http://a.test/", "headers": [], "body": b"x"}
+    assert str(Question("1", "", "", "request", (), {"request": request})) == (
+        "request('POST', 'http://a.test/', body=b'x')"
+    )
+
+
+async def test_an_answer_reaches_its_asker(questions):
+    first, second = await asked(questions, "refund?"), await asked(questions, "refund?")
+    one, two = await questions.list()
+    assert (one.to, one.by, one.what) == ("ada", "shop.py", "refund?")
+    assert await questions.answer(one.id, {"much": 3})
+    assert await first == {"much": 3}
+    assert not await questions.answer(one.id, True)
+    assert not second.done()
+    assert [each.id for each in await questions.list()] == [two.id]
+    await given_up(second)
+
+
+async def test_an_answer_waits_for_the_next_same_question(questions, clock):
+    waiting = await asked(questions, "email", arguments=("ada",))
+    await given_up(waiting)
+    (question,) = await questions.list()
+    assert await questions.answer(question.id, True)
+    other = await asked(questions, "email", arguments=("bob",))
+    assert not other.done()
+    assert await questions.ask("ada", "email", ("ada",), by="shop.py") is True
+    assert not (await asked(questions, "email", arguments=("ada",))).done()  # once
+    late = await asked(questions, "late")
+    await given_up(late)
+    clock[0] += KEPT + 1
+    assert "late" not in [each.what for each in await questions.list()]
+
+
+async def test_a_given_up_question_is_gone_on_with(questions):
+    await given_up(await asked(questions, "refund?"))
+    waiting = await asked(questions, "refund?")
+    (question,) = await questions.list()
+    await questions.answer(question.id, "no")
+    assert await waiting == "no"
+
+
+async def test_open_questions_are_bounded(questions):
+    first = await asked(questions, "0")
+    waiting = [await asked(questions, str(number)) for number in range(1, EACH)]
+    with pytest.raises(LimitError, match="16 questions wait"):
+        await questions.ask("bob", "one more", by="shop.py")
+    await given_up(first)
+    await asked(questions, "one more")
+    assert "0" not in [each.what for each in await questions.list()]
+    for number in range(EACH, ALL):
+        await asked(questions, "x", asker=number)
+    with pytest.raises(LimitError, match="256 questions"):
+        await questions.ask("ada", "one more", by="another")
+    for each in waiting:
+        await given_up(each)
+
+
+async def test_only_who_was_asked_can_answer(questions):
+    waiting, other = await asked(questions, "refund?"), await asked(questions, "raise?", to="bob")
+    ada, bob = (AskedOf(questions, name.__eq__) for name in ("ada", "bob"))
+    (question,) = await ada.list()
+    assert question.what == "refund?"
+    assert not await bob.answer(question.id, True)
+    assert not waiting.done()
+    assert await ada.answer(question.id, False)
+    assert await waiting is False
+    await given_up(other)
+
+
+class Broken:
+    silent = ()
+
+    async def list(self):
+        raise FailedError("it burns")
+
+    async def answer(self, question, answer):
+        raise FailedError("it burns")
+
+    async def changed(self):
+        await asyncio.Event().wait()
+
+
+async def test_a_silent_source_hides_no_other_one(questions):
+    waiting = await asked(questions, "refund?")
+    several = Several(lambda: {"anna": Broken(), "bert": questions})
+    (question,) = await several.list()
+    assert several.silent == ["anna: it burns"]
+    assert await several.answer(question.id, True)
+    assert await waiting is True
+    with pytest.raises(FailedError):
+        await several.answer(question.id, True)
+
+
+def remote(server):
+    async def find():
+        return Questions(hook_of(server))
+
+    return RemoteQuestions(find)
+
+
+async def test_news_over_a_connection(questions):
+    there = remote(QuestionsServer(questions))
+    assert await there.list() == []
+    news = asyncio.ensure_future(there.changed())
+    await asyncio.sleep(0)
+    waiting = await asked(questions, "email", arguments=("ada", b"x"), named={"n": 1})
+    await news
+    (question,) = await there.list()
+    assert question == (await questions.list())[0]
+    assert await there.answer(question.id, [1, b"x"])
+    assert await waiting == [1, b"x"]
+
+
+async def test_the_user_of_a_program_answers(tmp_path, monkeypatch):
+    monkeypatch.setenv("WW_RUNTIME", str(tmp_path / ("long" * 20)))
+    monkeypatch.setattr(local.getpass, "getuser", lambda: "ada")
+    here = questions_here()
+    waiting = [await asked(here, "refund?", to=to) for to in ("", "ada", "bob")]
+    folder = tmp_path / ("long" * 20) / "programs"
+    await until(lambda: list(folder.glob("*.sock")))
+    (folder / "killed.sock").write_bytes(b"")
+    async with Doors() as doors:
+        (door,) = (await doors.look()).values()
+        source = door.questions
+        for question in await source.list():
+            assert await source.answer(question.id, question.to)
+    assert [await each for each in waiting[:2]] == ["", "ada"]
+    assert not (folder / "killed.sock").exists()
+    await given_up(waiting[2])
+
+
+async def test_on_another_node(tmp_path, monkeypatch):
+    """The node on which a question lies decides whom it asks; both nodes of this test have the same ones."""
+    monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
+    ada = key_of("ada").peer
+    async with Cluster(2) as cluster:
+        here, there = cluster.members
+        there.questions = ClusterQuestions(Policy(names={"ada": ada}), lambda: there)
+        waiting = [await asked(questions_here(), "refund?", to=to) for to in ("ada", "bob", str(ada))]
+        source = remote(here.questions.everywhere(ada))
+        assert [each.to for each in await source.list()] == ["ada", str(ada)]
+        assert await remote(here.questions.everywhere(key_of("eve").peer)).list() == []
+        here.unreachable.add(there.me)
+        here.connections.clear()
+        (question,) = await source.list()
+        assert question.to == str(ada)
+        assert source.silent[0].startswith(f"{there.me}: cannot reach")
+        for each in waiting:
+            await given_up(each)
+
+
+async def test_a_question_while_the_door_closes(tmp_path, monkeypatch):
+    """It is seen, too, in whichever turn of the loop it comes."""
+    monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
+    questions = questions_here()
+
+    async def seen(doors):
+        return [each for door in (await doors.look()).values() for each in await door.questions.list()]
+
+    async with Doors() as doors, asyncio.timeout(20):
+        for turns in range(20):
+            first = await asked(questions, "one", to="")
+            while not (found := await seen(doors)):  # noqa: ASYNC110 - doors are not told
+                await asyncio.sleep(0.001)
+            await questions.answer(found[0].id, True)
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            second = await asked(questions, "two", to="")
+            while [each.what for each in await seen(doors)] != ["two"]:  # noqa: ASYNC110 - as above
+                await asyncio.sleep(0.001)
+            (two,) = await questions.list()
+            await questions.answer(two.id, True)
+            assert (await first, await second) == (True, True)

@@ -1,0 +1,184 @@
+"""The queue of a pool: transcripts that a person can read, and generated histories."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from wetware.client.core.placement import Candidate
+from wetware.pool.core.dispatch import PATIENCE, SHUNNED, TURNS, Begin, Dispatch, GiveUp, Run
+
+
+def node(peer, processors=1, server=0, load=None):
+    meta = [f"ww.processors={processors}"] + ([] if load is None else [f"ww.load={load}"])
+    return Candidate(peer, server=server, meta=tuple(meta))
+
+
+class Story:
+    """Runs with names, and what the queue orders for them: `x>a` begins x on a, `x!lost` gives it up."""
+
+    def __init__(self, *nodes, each=None):
+        self.queue, self.runs, self.now = Dispatch(each), {}, 0.0
+        self.queue.seen(nodes, 0.0)
+
+    def _told(self, orders):
+        names = {run: name for name, run in self.runs.items()}
+        return " ".join(
+            f"{names[order.run]}>{order.peer}"
+            if isinstance(order, Begin)
+            else f"{names[order.run]}!{order.why}"
+            for order in orders
+        )
+
+    def ask(self, names, tries=1):
+        told = []
+        for name in names:
+            self.runs[name] = Run(tries)
+            told.append(self._told(self.queue.ask(self.runs[name], self.now)))
+        return " ".join(filter(None, told))
+
+    def seen(self, *nodes):
+        return self._told(self.queue.seen(nodes, self.now))
+
+    def __getattr__(self, what):
+        return lambda name, **facts: self._told(getattr(self.queue, what)(self.runs[name], self.now, **facts))
+
+
+def test_first_come_first_served():
+    story = Story(node("a"), node("b"))
+    assert story.ask("uvwxyz", tries=2) == "u>a v>b w>a x>b"
+    assert {name: story.queue.places().get(run) for name, run in story.runs.items() if name in "xyz"} == {
+        "x": None,
+        "y": 1,
+        "z": 2,
+    }
+    assert story.ended("v") == "y>b"
+    assert story.lost("u", begun=True) == ""  # `a` is lost, and `b` is full
+    assert story.ended("x") == "u>b"  # before `z`, which came later
+    assert story.ended("z") == ""  # whoever asked for it has gone
+    assert story.ended("y") == ""
+    assert story.queue.running == 2  # `u`, and `w`, of which nobody has told that it is lost
+
+
+def test_room_goes_by_processors():
+    story = Story(node("a", 1), node("b", 3), Candidate("c"))
+    begun = story.ask("abcdefghijklmnop").split()
+    assert Counter(order[-1] for order in begun) == {"a": 2, "b": 6, "c": 4}
+    assert Story(node("a", 8), each=1).ask("xy") == "x>a"
+    assert Story(node("a", 2, load=3), node("b", 2, load=0)).ask("xyz") == "x>b y>b z>b"
+
+
+def test_a_full_node():
+    story = Story(node("a", 2))
+    assert story.ask("vwx") == "v>a w>a x>a"
+    assert story.refused("x") == ""
+    assert story.ask("y") == ""
+    assert story.ended("v") == "x>a y>a"  # there is room again
+    assert story.refused("y") == ""
+    story.now = 1.0
+    assert story.seen(node("a", 2)) == "y>a"
+
+
+def test_only_what_may_have_begun_is_a_try():
+    story = Story(node("a"), node("b"), node("c"))
+    assert story.ask("xy") == "x>a y>b"
+    assert story.lost("x", begun=False) == "x>c"
+    assert story.lost("x", begun=True) == "x!lost"
+    story.now = SHUNNED
+    assert story.seen(node("a"), node("b"), node("c")) == ""
+    assert story.ask("z", tries=2) == "z>a"
+    assert story.lost("z", begun=True) == "z>c"
+    assert story.lost("z", begun=True) == "z!lost"
+
+
+def test_a_lost_node_is_shunned():
+    story = Story(node("a", server=1))
+    assert story.ask("xyz", tries=9) == "x>a y>a"
+    assert story.lost("x", begun=True) == ""
+    assert story.seen(node("a", server=1)) == ""
+    assert story.seen(node("a", server=2)) == "x>a"  # it was started anew
+    assert story.lost("y", begun=True) == "y>a"  # lost with the earlier start
+    story.now = 1.0
+    assert story.lost("y", begun=True) == ""
+    story.now += SHUNNED
+    assert story.seen(node("a", server=2)) == "y>a"
+
+
+def test_nowhere_to_go():
+    story = Story()
+    story.ask("x")
+    assert story.seen() == "x!nowhere"  # nothing has ever fitted
+    story.seen(node("a"))
+    assert story.ask("uvw") == "u>a v>a"
+    story.now = PATIENCE
+    assert story.seen() == ""  # it may come back
+    story.now += 0.1
+    assert story.seen() == "w!nowhere"
+    story = Story(node("a"))
+    story.ask("x")
+    for _ in range(TURNS):
+        assert story.refused("x") == ""
+        story.now += 1.0
+        assert story.seen(node("a")) == "x>a"
+    assert story.refused("x") == "x!turned away"
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_histories(seed):
+    """Nodes that die, refuse and come back: each run is done once or given up."""
+    chance, now = random.Random(seed), 0.0
+    servers = dict.fromkeys("abcd"[: chance.randint(1, 4)], 1)
+    room = {peer: chance.randint(1, 3) for peer in servers}
+    queue, on, begun, over = Dispatch(), {}, Counter(), Counter()
+    tries = {}
+
+    def members():
+        return [node(peer, room[peer], server) for peer, server in servers.items() if server]
+
+    def obey(orders):
+        for order in orders:
+            if isinstance(order, GiveUp):
+                over[order.run] += 1
+                assert order.why != "lost" or begun[order.run] == tries[order.run]
+            else:
+                assert order.run not in on
+                on[order.run] = order.peer, servers[order.peer]
+                begun[order.run] += 1
+                assert list(on.values()).count((order.peer, servers[order.peer])) <= 2 * room[order.peer]
+
+    def settle(run):
+        """What becomes of a run that is on a node."""
+        peer, server = on.pop(run)
+        if servers[peer] == server and chance.random() < 0.9:
+            over[run] += 1
+            obey(queue.ended(run, now))
+        elif servers[peer] == server:
+            begun[run] -= 1
+            obey(queue.refused(run, now))
+        else:
+            may_have = chance.random() < 0.7
+            begun[run] -= not may_have
+            obey(queue.lost(run, now, begun=may_have))
+
+    obey(queue.seen(members(), now))
+    for _ in range(300):
+        now += chance.random()
+        match chance.randrange(8):
+            case 0 | 1 | 2:
+                run = Run(chance.randint(1, 3))
+                tries[run] = run.tries
+                obey(queue.ask(run, now))
+            case 3 | 4 | 5 if on:
+                settle(chance.choice(list(on)))
+            case 6:
+                peer = chance.choice(list(servers))
+                servers[peer] += 1  # it is killed, and started anew
+            case _:
+                obey(queue.seen(members(), now))
+    while not queue.idle:
+        now += 1.0
+        for run in list(on):
+            settle(run)
+        obey(queue.seen(members(), now))
+    assert set(over) == set(tries)
+    assert set(over.values()) == {1}

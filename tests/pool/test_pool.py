@@ -1,0 +1,113 @@
+"""Pools over one node alone, and over nodes that behave as they are told; `test_lost_nodes` has real ones."""
+
+import asyncio
+from contextlib import nullcontext
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Node
+from wetware.capnp.rpc.exceptions import OverloadedError
+from wetware.client.core.placement import Candidate, NoNodeError
+from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError
+from wetware.pool.pool import Pool
+
+pytestmark = PYTHON_GUESTS
+
+
+async def test_cancelled_runs_leave_nothing():
+    """On one node without a cluster."""
+    async with Node() as node:
+        pool, places = node.pool(each=1), []
+        runs = [pool.run("n + 1", values={"n": n}, on_wait=places.append) for n in range(4)]
+        assert [result.value for result in await asyncio.gather(*runs)] == [1, 2, 3, 4]
+        assert set(places) <= {1, 2, 3}
+        waiting = asyncio.create_task(pool.run("import asyncio\nawait asyncio.sleep(1000)"))
+        while not node.ps():  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        waiting.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await waiting
+        assert node.ps() == []
+
+
+class Some:
+    """Nodes of a pool that do what they are told, and tell what they were asked."""
+
+    def __init__(self, **behaviour):
+        self.behaviour, self.asked = behaviour, []
+
+    async def nodes(self):
+        return [Candidate(peer, meta=("ww.processors=1",)) for peer in self.behaviour]
+
+    async def at(self, peer):
+        self.asked.append(peer)
+        if isinstance(self.behaviour[peer], str):
+            raise BrokenError(self.behaviour[peer])
+        return self
+
+    def starting(self, peer):
+        return nullcontext()
+
+    async def run(self, source, **spec):
+        answer = self.behaviour[self.asked[-1]]
+        if isinstance(answer, Exception):
+            raise answer
+        return await answer(source) if callable(answer) else answer
+
+
+async def test_one_try():
+    """What may have begun is not begun again, unless that was asked for; what has not begun is."""
+    nodes = Some(a=NodeLostError("it is frozen", node="a"), b=7)
+    with pytest.raises(NodeLostError, match="it is frozen"):
+        await Pool(nodes).run("x")
+    assert nodes.asked == ["a"]
+    assert await Pool(nodes).run("x", tries=2) == 7
+    nodes = Some(a=NodeLostError("it is closed", node="a", begun=False), b="asleep", c=7)
+    assert await Pool(nodes).run("x") == 7
+    assert nodes.asked == ["a", "b", "c"]
+
+
+async def test_errors_that_another_node_would_not_change():
+    for error in (LocalError("no such package"), LimitError("the files are too large", limit="files")):
+        nodes = Some(a=error, b=7)
+        with pytest.raises(type(error), match=str(error)):
+            await Pool(nodes).run("x", tries=3)
+        assert nodes.asked == ["a"]
+    with pytest.raises(NoNodeError, match="gpu=yes"):
+        await Pool(Some(a=7), where=["gpu=yes"]).run("x")
+    with pytest.raises(LocalError, match="at least once"):
+        await Pool(Some(a=7)).run("x", tries=0)
+
+
+async def test_a_node_without_room_is_not_asked_again_at_once():
+    nodes = Some(a=OverloadedError("there are 100 processes, and no more are allowed"), b=7)
+    assert await asyncio.gather(*[Pool(nodes).run("x")]) == [7]
+    assert nodes.asked == ["a", "b"]
+
+
+async def test_places_in_the_queue():
+    """Each who waits is told his place, and nobody else."""
+    go, places = asyncio.Event(), {number: [] for number in range(5)}
+
+    async def work(source):
+        await go.wait()
+        return source
+
+    def fail(place):
+        raise ValueError(f"place {place}")
+
+    pool = Pool(Some(a=work), each=2)
+    runs = [asyncio.create_task(pool.run(str(n), on_wait=places[n].append)) for n in range(5)]
+    while places[4] != [3]:  # noqa: ASYNC110 - nobody tells
+        await asyncio.sleep(0)
+    assert places == {0: [], 1: [], 2: [1], 3: [2], 4: [3]}
+    with pytest.raises(ValueError, match="place 4"):
+        await pool.run("x", on_wait=fail)
+    runs[2].cancel()
+    while places[4] != [3, 2]:  # noqa: ASYNC110 - told with the next look
+        await asyncio.sleep(0.05)
+    go.set()
+    with pytest.raises(asyncio.CancelledError):
+        await runs[2]
+    assert await asyncio.gather(*runs[:2], *runs[3:]) == ["0", "1", "3", "4"]

@@ -1,0 +1,120 @@
+"""The address that leads to a program: what becomes of requests when that is lost."""
+
+import asyncio
+
+import pytest
+
+from wetware.cluster.net.addresses import Address
+from wetware.errors import BrokenError
+from wetware.pool import relay
+from wetware.pool.relay import Relay
+
+REQUEST = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n"
+
+
+class Program:
+    """Answers each request with the next of its answers; lost with the one after, or at once if it `dies`."""
+
+    def __init__(self, *answers, dies=False):
+        self.dies = dies
+        self.answers, self.asked, self.closed = list(answers), asyncio.Queue(), False
+
+    async def read(self):
+        if (self.answers or not self.dies) and await self.asked.get() is None:
+            return b""
+        if not self.answers:
+            raise BrokenError("the node died")
+        return self.answers.pop(0)
+
+    async def write(self, content):
+        self.asked.put_nowait(content)
+
+    async def end(self):
+        self.asked.put_nowait(None)
+
+    def close(self):
+        self.closed = True
+
+
+async def talk(program, *requests, http=True):
+    """What a client reads after each of its requests; None where the connection is cut."""
+
+    async def connect():
+        return program
+
+    passing, read = Relay(connect, http=http), []
+    reader, writer = await asyncio.open_connection("127.0.0.1", await passing.listen(Address("127.0.0.1", 0)))
+    try:
+        for request in requests:
+            writer.write(request)
+            read.append(await reader.read(1000))
+    except ConnectionResetError:
+        read.append(None)
+    writer.close()
+    await passing.close()
+    assert program.closed
+    return read
+
+
+async def test_a_lost_request():
+    [told] = await talk(Program(), REQUEST)
+    assert told.startswith(b"HTTP/1.1 502 Bad Gateway\r\n")
+    assert told.endswith(b"which may have been done: the node died\n")
+    answers = await talk(Program(b"HTTP/1.1 200 OK\r\n\r\n"), REQUEST, REQUEST)
+    assert (answers[0][:15], answers[1][:12]) == (b"HTTP/1.1 200 OK", b"HTTP/1.1 502")
+    for switched in (True, False):  # bytes that are no HTTP get no answer of ours
+        first = b"HTTP/1.1 101 Switching Protocols\r\n\r\n" if switched else b"\x16\x03"
+        assert await talk(Program(first), REQUEST, b"\x81", http=switched) == [first, None]
+
+
+async def test_half_an_answer_is_cut():
+    program = Program(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf", dies=True)
+    assert (await talk(program, REQUEST, b""))[-1] is None  # and not its end
+
+
+async def test_nobody_serves(monkeypatch):
+    monkeypatch.setattr(relay, "WAIT", 0.01)
+
+    async def never():
+        await asyncio.Event().wait()
+
+    passing = Relay(never, http=True)
+    reader, writer = await asyncio.open_connection("127.0.0.1", await passing.listen(Address("127.0.0.1", 0)))
+    writer.write(REQUEST)
+    assert (await reader.read()).startswith(b"HTTP/1.1 503 Service Unavailable\r\n")
+    writer.close()
+    await passing.close()
+
+
+async def test_a_client_that_goes():
+    """The program learns of it, though it answers nothing."""
+    program = Program(b"HTTP/1.1 200 OK\r\n\r\n")
+
+    async def connect():
+        return program
+
+    passing = Relay(connect, http=True)
+    _, writer = await asyncio.open_connection("127.0.0.1", await passing.listen(Address("127.0.0.1", 0)))
+    writer.write(REQUEST)
+    writer.transport.abort()
+    async with asyncio.timeout(60):
+        while not program.closed:  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+    await passing.close()
+
+
+@pytest.mark.parametrize("count", [3])
+async def test_too_many_connections(monkeypatch, count):
+    monkeypatch.setattr(relay, "MOST", count)
+    program = Program()
+
+    async def connect():
+        return program
+
+    passing = Relay(connect, http=True)
+    port = await passing.listen(Address("127.0.0.1", 0))
+    opened = [await asyncio.open_connection("127.0.0.1", port) for _ in range(count + 1)]
+    assert b"503" in await opened[count][0].read()
+    for _, writer in opened:
+        writer.close()
+    await passing.close()

@@ -1,0 +1,155 @@
+"""A pytest plugin: our server in the place of uvicorn's protocol of `httptools`, for uvicorn's own tests.
+
+Both ends are joined in one interpreter: the node's connection, and the inside of a program that serves.
+"""
+
+import asyncio
+import sys
+import types
+from collections import deque
+
+sys.modules["wit_world"] = types.ModuleType("wit_world")  # what guests have of their host
+sys.modules["wit_world.imports"] = types.ModuleType("wit_world.imports")
+sys.modules["wit_world"].imports = sys.modules["wit_world.imports"]
+sys.modules["wit_world.imports"].host = types.SimpleNamespace()
+
+from uvicorn.protocols.http import httptools_impl  # noqa: E402 - those above stand in for the host
+
+from wetware.guest.serving import server  # noqa: E402
+from wetware.guest.serving.stream import RequestStream  # noqa: E402
+from wetware.serving.connection import HttpConnection  # noqa: E402
+from wetware.serving.settings import Serve  # noqa: E402
+from wetware.serving.wire.records import OPEN, REQUEST  # noqa: E402
+from wetware.serving.worker import Worker  # noqa: E402
+
+
+class Program(server._Server):
+    """A program that serves, whose requests are begun by whoever tests it."""
+
+    def __init__(self, application, state, begin):
+        super().__init__(application)
+        self._state = state
+        self._end = asyncio.get_running_loop().create_future()
+        self._begin_work = begin
+        self._stream = self.stream = RequestStream({REQUEST: self._request, OPEN: self._socket}, lambda: None)
+
+    def _begin(self, number, exchange, work):
+        self._stream.exchanges[number] = exchange
+        self._begin_work(work)
+
+
+class Records(deque):
+    """What the program says, which leaves in the loop's next turn."""
+
+    def __init__(self, leave):
+        super().__init__()
+        self._leave = leave
+
+    def append(self, record):
+        super().append(record)
+        asyncio.get_running_loop().call_soon(self._leave)
+
+
+class Transport:
+    """What uvicorn's tests give a protocol, with what ours asks for besides."""
+
+    def __init__(self, given):
+        self._given = given
+
+    def __getattr__(self, name):
+        return getattr(self._given, name)
+
+    def get_write_buffer_size(self):
+        return 0
+
+    def can_write_eof(self):
+        return True
+
+    def abort(self):
+        if not self._given.is_closing():
+            self._given.close()
+
+    close = write_eof = abort
+
+
+class Protocol(asyncio.Protocol):
+    """Our server, as uvicorn makes its protocols; also the site, the channel, and the tests' loop."""
+
+    scheme = "http"
+    draining = False
+    date = b""
+    now = 0.0
+    unread = 0
+
+    def __init__(self, config, server_state, app_state, _loop=None):
+        if not config.loaded:
+            config.load()
+        self.settings = Serve("127.0.0.1:0", idle=config.timeout_keep_alive)
+        self.loop = self
+        self._is_scripted = _loop is not None
+        self._server_state = server_state
+        self._works = deque()
+        self._program = Program(config.loaded_app, app_state, self._begun)
+        self._program.stream.out = Records(self._leave)
+        self._worker = Worker(self, lambda: None, self)
+        self._connection = HttpConnection(self)
+        self.data_received = self._connection.data_received
+        self.eof_received = self._connection.eof_received
+        self.pause_writing = self._connection.pause_writing
+        self.resume_writing = self._connection.resume_writing
+
+    def connection_made(self, transport):
+        self.transport = transport
+        self._server_state.connections.add(self)
+        self._connection.connection_made(Transport(transport) if self._is_scripted else transport)
+
+    def connection_lost(self, error):
+        self._server_state.connections.discard(self)
+        self._connection.connection_lost(error)
+
+    def shutdown(self):
+        self.draining = True
+        self._connection.drain()
+
+    # --- the loop of uvicorn's tests
+    def _begun(self, work):
+        if self._is_scripted:
+            self._works.append(work)
+        else:
+            task = asyncio.ensure_future(work)
+            self._server_state.tasks.add(task)  # which uvicorn waits for at its end
+            task.add_done_callback(self._server_state.tasks.discard)
+
+    async def run_one(self):
+        await self._works.popleft()
+        self._leave()
+
+    def run_later(self, with_delay):
+        self.now += with_delay
+        self._connection.tick(self.now)
+
+    # --- the channel
+    def receive(self, arrived, _ended):
+        self._arrived = arrived
+
+    def feed(self, content):
+        self._program.stream.give(content)
+
+    def _leave(self):
+        out = self._program.stream.out
+        content = b"".join(out)
+        out.clear()
+        if content:
+            self._arrived(content)
+
+    # --- the site
+    def connected(self, _connection):
+        pass
+
+    disconnected = answered = free = lost = connected
+
+    def ask(self, asked):
+        self._worker.begin([asked])
+
+
+httptools_impl.HttpToolsProtocol = Protocol

@@ -1,0 +1,107 @@
+"""The bytes of answers, and what a program cannot make of them."""
+
+import pytest
+
+from wetware.serving.core.answer import Answer, InvalidAnswerError, own_answer
+
+DATE = b"date: Tue, 22 Dec 2026 04:00:00 GMT\r\n"
+TEXT = b"content-type: text/plain\r\n"
+
+
+def answer(*, head=False, old=False, keep=True):
+    return Answer(head=head, old=old, keep=keep)
+
+
+def test_a_small_answer():
+    assert answer().begin(200, TEXT, b"hello", DATE, whole=True) == (
+        b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\n" + DATE + b"content-length: 5\r\n\r\nhello"
+    )
+
+
+def test_a_streamed_answer():
+    streamed = answer()
+    head = streamed.begin(200, TEXT, b"", DATE, whole=False)
+    assert head.endswith(b"transfer-encoding: chunked\r\n\r\n")
+    assert streamed.part(b"0123456789abcdef", last=False) == b"10\r\n0123456789abcdef\r\n"
+    assert streamed.part(b"", last=False) == b""
+    assert streamed.part(b"x", last=True) == b"1\r\nx\r\n0\r\n\r\n"
+
+
+def test_old_clients_know_no_chunks():
+    old = answer(old=True)
+    assert b"chunked" not in old.begin(200, b"", b"", DATE, whole=False)
+    assert old.part(b"x", last=True) == b"x"
+    assert not old.keep, "the end of the connection is the end of the body"
+    assert b"connection: keep-alive\r\n" in answer(old=True).begin(200, b"", b"x", DATE, whole=True)
+
+
+def test_only_the_head():
+    asked = answer(head=True)
+    content = asked.begin(200, b"content-length: 100\r\n", b"", DATE, whole=True)
+    assert content.endswith(b"content-length: 100\r\n" + DATE + b"\r\n")
+    assert asked.part(b"x" * 100, last=True) == b""
+
+
+@pytest.mark.parametrize("status", [204, 304])
+def test_answers_without_a_body(status):
+    content = answer().begin(status, b"", b"dropped", DATE, whole=True)
+    assert content.endswith(DATE + b"\r\n")
+    assert b"length" not in content
+
+
+def test_the_connection_is_the_nodes():
+    closing = answer()
+    content = closing.begin(
+        200, b"Connection: close\r\nTransfer-Encoding: gzip\r\nx: y\r\n", b"a", DATE, whole=True
+    )
+    assert not closing.keep
+    assert content == (
+        b"HTTP/1.1 200 OK\r\nx: y\r\n" + DATE + b"content-length: 1\r\nconnection: close\r\n\r\na"
+    )
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        b"x: a\r\n\r\nHTTP/1.1 200 OK\r\n",
+        b"x: a\nset-cookie: b\r\n",
+        b"x y: a\r\n",
+        b": a\r\n",
+        b"x: a",
+        b"x: \0\r\n",
+        b"content-length: 1\r\ncontent-length: 2\r\n",
+        b"content-length: -1\r\n",
+        b"content-length: 1, 1\r\n",
+    ],
+)
+def test_what_is_no_header(lines):
+    with pytest.raises(InvalidAnswerError):
+        answer().begin(200, lines, b"a", DATE, whole=True)
+
+
+@pytest.mark.parametrize("status", [0, 100, 101, 199, 600, 65535])
+def test_what_is_no_status(status):
+    with pytest.raises(InvalidAnswerError):
+        answer().begin(status, b"", b"", DATE, whole=True)
+
+
+def test_a_body_is_as_long_as_it_says():
+    with pytest.raises(InvalidAnswerError):
+        answer().begin(200, b"content-length: 2\r\n", b"abc", DATE, whole=False)
+    with pytest.raises(InvalidAnswerError):
+        answer().begin(200, b"content-length: 2\r\n", b"a", DATE, whole=True)
+    streamed = answer()
+    streamed.begin(200, b"content-length: 4\r\n", b"a", DATE, whole=False)
+    assert streamed.part(b"b", last=False) == b"b"
+    with pytest.raises(InvalidAnswerError):
+        streamed.part(b"c", last=True)
+    with pytest.raises(InvalidAnswerError):
+        streamed.part(b"cde", last=False)
+
+
+def test_the_nodes_own_answers():
+    assert own_answer(504, "the program takes too long", DATE) == (
+        b"HTTP/1.1 504 Gateway Timeout\r\ncontent-type: text/plain; charset=utf-8\r\n"
+        + DATE
+        + b"content-length: 48\r\nconnection: close\r\n\r\n504 Gateway Timeout: the program takes too long\n"
+    )

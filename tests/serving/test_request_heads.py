@@ -1,0 +1,87 @@
+"""What the head of a request says, and what HTTP does not allow there."""
+
+import pytest
+
+from wetware.serving.core.request_head import HEAD, RefusedError, check_size, read_head
+
+HOST = (b"host", b"site.test")
+
+
+def read(url=b"/", *headers, method="GET", version="1.1", hosts=(HOST,)):
+    return read_head(method, url, version, [*hosts, *headers])
+
+
+def test_a_head():
+    head = read(b"/caf%C3%A9?a=%20", (b"content-length", b"12"), (b"expect", b"100-Continue"))
+    assert head == ("/café", b"/caf%C3%A9", b"a=%20", 12, False, True)
+
+
+@pytest.mark.parametrize(
+    ("url", "path", "query", "host"),
+    [
+        (b"/", b"/", b"", b"site.test"),
+        (b"/a?b?c", b"/a", b"b?c", b"site.test"),
+        (b"//a//", b"//a//", b"", b"site.test"),
+        (b"http://other.test:80/a?b", b"/a", b"b", b"other.test:80"),
+        (b"HTTP://other.test", b"/", b"", b"other.test"),
+        (b"http://other.test?q=/admin", b"/", b"q=/admin", b"other.test"),
+        (b"https://[::1]:8/?", b"/", b"", b"[::1]:8"),
+    ],
+)
+def test_targets(url, path, query, host):
+    headers = [(b"accept", b"*/*"), HOST]
+    _, *read_path_and_query, _, _, _ = read_head("GET", url, "1.1", headers)
+    assert (*read_path_and_query, dict(headers)[b"host"]) == (path, query, host)
+    assert sorted(dict(headers)) == [b"accept", b"host"]
+
+
+def test_the_whole_server_can_be_asked_for_its_options():
+    assert read(b"*", method="OPTIONS")[1] == b"*"
+
+
+@pytest.mark.parametrize(
+    ("status", "how"),
+    [
+        (400, {"hosts": ()}),
+        (400, {"hosts": (HOST, HOST)}),
+        (400, {"hosts": ((b"host", b"a b"),)}),
+        (400, {"hosts": ((b"host", b"a/b"),)}),
+        (400, {"hosts": ((b"host", b"user@a"),)}),
+        (400, {"hosts": ((b"host", b"a:b"),)}),
+        (400, {"hosts": (HOST, HOST), "version": "1.0"}),
+        (400, {"url": b"*"}),
+        (400, {"url": b"http://user:password@a.test/"}),
+        (400, {"url": b"/a#b"}),
+        (501, {"url": b"a.test:443", "method": "CONNECT"}),
+    ],
+)
+def test_what_is_refused(status, how):
+    with pytest.raises(RefusedError) as refused:
+        read(**how)
+    assert refused.value.status == status
+
+
+@pytest.mark.parametrize(
+    ("status", "headers"),
+    [
+        (501, [(b"transfer-encoding", b"gzip, chunked")]),
+        (501, [(b"transfer-encoding", b"identity")]),
+        (431, [(b"x", b"a")] * 128),
+    ],
+)
+def test_headers_that_are_refused(status, headers):
+    with pytest.raises(RefusedError) as refused:
+        read(b"/", *headers)
+    assert refused.value.status == status
+
+
+def test_old_clients_name_no_host_and_wait_for_no_word():
+    assert not read(b"/", (b"expect", b"100-continue"), hosts=(), version="1.0")[-1]
+
+
+def test_the_size_of_a_head():
+    check_size(b"/", [(b"x", b"a" * (HEAD - 2))])
+    for status, url, value in ((431, b"/", b"a" * (HEAD - 1)), (414, b"/" * HEAD, b"a")):
+        with pytest.raises(RefusedError) as refused:
+            check_size(url, [(b"x", value)])
+        assert refused.value.status == status

@@ -1,0 +1,153 @@
+"""Where nodes of a cluster let programs serve, and whose."""
+
+import asyncio
+import contextlib
+
+import pytest
+from cluster_of_nodes import CAP, Place
+from guests_fixtures import PYTHON_GUESTS
+from http_client import get
+
+from wetware import Node, RemoteNode, Serve, connect
+from wetware.cluster.core.policy import GRANTS, Grant, Policy
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.addresses import parse_address
+from wetware.errors import LocalError, RemoteError
+from wetware.serving.core.addresses import AddressGrants
+
+APP = b"""
+import os
+async def app(scope, receive, send):
+    if scope["type"] == "http":
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        await send({"type": "http.response.body", "body": os.environ.get("SAID", "hello").encode()})
+"""
+
+
+@pytest.mark.parametrize(
+    ("granted", "asked", "permitted"),
+    [
+        ("127.0.0.1:8080", "127.0.0.1:8080", True),
+        ("127.0.0.1:8080", "127.0.0.1:8081", False),
+        ("127.0.0.1:8080", "127.0.0.1:0", False),
+        ("127.0.0.1:8080", "0.0.0.0:8080", False),
+        ("127.0.0.1:*", "127.0.0.1:0", True),
+        ("127.0.0.1:*", "10.0.0.1:80", False),
+        ("0.0.0.0:8080", "10.0.0.1:8080", True),
+        ("0.0.0.0:8080", "[::1]:8080", False),
+        ("[::]:*", "[::1]:8080", True),
+        ("[0:0::1]:80", "[::1]:80", True),
+        ("site.test:80", "site.test:80", True),
+        ("site.test:80", "127.0.0.1:80", False),
+        ("localhost:80", "127.0.0.1:80", False),
+    ],
+)
+def test_addresses_that_were_granted(granted, asked, permitted):
+    assert AddressGrants.parse([granted]).permits(parse_address(asked)) is permitted
+
+
+@pytest.mark.parametrize("text", ["", "8080", "127.0.0.1", "127.0.0.1:0", "*:80 ", "a:b"])
+def test_what_grants_nothing(text):
+    with pytest.raises(LocalError):
+        AddressGrants.parse([text])
+
+
+@contextlib.asynccontextmanager
+async def at(tmp_path, *, key=None, **options):
+    """A node, and an account's session there."""
+    async with asyncio.timeout(400), Place(tmp_path) as place, Node() as node:
+        (tmp_path / "app.py").write_bytes(APP)
+        await node.load(tmp_path / "app.py")  # building the interpreter may take long
+        cluster = await place.start(node, **options)
+        async with connect([cluster.address], runtime=place.runtime, key=key or ephemeral_key()) as client:
+            yield node, RemoteNode(client.session, timeout=CAP)
+
+
+@pytest.fixture(autouse=True)
+def names():
+    assert "serve" in GRANTS
+
+
+def marked(test):
+    for mark in PYTHON_GUESTS:
+        test = mark(test)
+    return test
+
+
+@marked
+async def test_a_program_on_another_node(tmp_path):
+    async with at(tmp_path, serve="127.0.0.1:*") as (node, there):
+        process = await there.spawn(
+            tmp_path / "app.py", serve=Serve("127.0.0.1:0", processes=2), env={"SAID": "from afar"}
+        )
+        await process.site.ready()
+        url = await process.site.address()
+        assert (await get(url)).body == b"from afar"
+        assert (await there.ps())[0].args == (url,)
+        assert [info.ppid > 1 for info in await there.ps()] == [False, True, True]
+        with pytest.raises(RemoteError, match="another program listens there"):
+            await there.spawn(tmp_path / "app.py", serve=url.removeprefix("http://"))
+        await process.site.drain()
+        assert str(await process.monitor()) == "exited with code 0"
+        detached = await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0", detached=True)
+        await detached.site.ready()
+        await detached.kill()
+        await detached.monitor()
+        while node.guests.sites:  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        with pytest.raises(ConnectionError):
+            await get(url)
+
+
+@marked
+async def test_one_process_writes_to_a_directory(tmp_path):
+    (tmp_path / "files").mkdir()
+    options = {"serve": "127.0.0.1:*", "volumes": {"files": tmp_path / "files"}}
+    async with at(tmp_path, **options) as (node, there):
+        files = there.volume("files")
+        spec = {"dirs": {"/files": files}}
+        with pytest.raises(RemoteError, match="one process at a time may write"):
+            await there.spawn(tmp_path / "app.py", serve=Serve("127.0.0.1:0", processes=2), **spec)
+        assert node.ps() == []
+        process = await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0", **spec)
+        await process.site.ready()
+        with pytest.raises(RemoteError, match="in use by process"):
+            await there.spawn(tmp_path / "app.py", **spec)
+        readers = {"dirs": {"/files": (await files.read_only()).volume}}
+        await process.kill()
+        await process.monitor()
+        several = Serve("127.0.0.1:0", processes=2)
+        await (await there.spawn(tmp_path / "app.py", serve=several, **readers)).site.ready()
+
+
+@marked
+async def test_what_was_not_granted(tmp_path):
+    policy = Policy("allow", Grant(frozenset({"exec"})))
+    async with at(tmp_path, serve="127.0.0.1:*", policy=policy) as (_node, there):
+        with pytest.raises(LocalError, match="has granted no address to serve at"):
+            await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0")
+
+
+@marked
+async def test_an_address_that_was_not_granted(tmp_path):
+    async with at(tmp_path, serve=["127.0.0.2:*"]) as (node, there):
+        with pytest.raises(RemoteError, match=r"no program may be served at 127\.0\.0\.1:8080"):
+            await there.spawn(tmp_path / "app.py", serve="127.0.0.1:8080")
+        assert node.ps() == []
+
+
+@marked
+async def test_a_revoked_account_serves_no_more(tmp_path):
+    key = ephemeral_key()
+    async with at(tmp_path, key=key, serve="127.0.0.1:*") as (node, there):
+        process = await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0", detached=True)
+        await process.site.ready()
+        url = await process.site.address()
+        node.guests.revoke(key.peer, "the account is locked")
+        await process.monitor()
+        while node.guests.sites:  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        with pytest.raises(ConnectionError):
+            await get(url)
+        with pytest.raises(RemoteError, match="the account is locked"):
+            await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0")

@@ -1,0 +1,170 @@
+"""A client's WebSocket, without a network or a process: frames go in, and a client reads what leaves."""
+
+import pytest
+from scripted_connection import Talk
+from wsproto.connection import Connection, ConnectionType
+from wsproto.events import BytesMessage, CloseConnection, Ping, Pong, TextMessage
+
+from wetware.serving.wire.records import ACCEPT, CLOSE, LENGTH, PART, STATUS
+
+KEY = b"dGhlIHNhbXBsZSBub25jZQ=="
+HELLO = (
+    b"GET /chat HTTP/1.1\r\nhost: a\r\nupgrade: WebSocket\r\nconnection: keep-alive, Upgrade\r\n"
+    b"sec-websocket-key: %b\r\nsec-websocket-version: 13\r\nsec-websocket-protocol: a, b\r\n\r\n" % KEY
+)
+
+
+class Chat(Talk):
+    """A WebSocket that the program has accepted."""
+
+    def __init__(self, headers=b"", subprotocol=b"", early=b"", **settings):
+        super().__init__(**settings)
+        self.client = Connection(ConnectionType.CLIENT)
+        self.says(HELLO + early)
+        self.tells(ACCEPT, STATUS.pack(len(subprotocol), len(headers)) + headers + subprotocol)
+        self.head, _, rest = self.heard.partition(b"\r\n\r\n")
+        self.client.receive_data(rest)
+
+    def tells(self, kind, content):
+        """The program says something."""
+        self.asked[0].said(kind, content)
+
+    def sends(self, event):
+        self.says(self.client.send(event))
+
+    def gets(self):
+        """What the client understands of what has come."""
+        self.client.receive_data(self.heard)
+        return list(self.client.events())
+
+
+def frame(opcode, payload, *, end=True, masked=True, reserved=0):
+    """A frame as this test wants it, right or wrong."""
+    first = (0x80 if end else 0) | reserved << 4 | opcode
+    return bytes([first, (0x80 if masked else 0) | len(payload)]) + bytes(4 * masked) + payload
+
+
+def test_a_handshake():
+    chat = Chat(b"x-mine: 1\r\nconnection: close\r\nsec-websocket-accept: wrong\r\n", b"b")
+    lines = chat.head.lower().split(b"\r\n")[1:]
+    assert lines == [
+        b"upgrade: websocket",
+        b"connection: upgrade",
+        b"sec-websocket-accept: s3pplmbitxaq9kygzzhzrbk+xoo=",
+        b"x-mine: 1",
+        b"sec-websocket-protocol: b",
+    ]
+    assert b"protocol" not in Chat(subprotocol=b"c").head, "a client gives up at one that it has not offered"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "status"),
+    [
+        (b"version: 13", b"version: 8", 426),
+        (KEY, b"short", 400),
+        (KEY, b"?" * 24, 400),
+        (b"sec-websocket-key", b"sec-websocket-other", 400),
+    ],
+)
+def test_handshakes_that_are_none(old, new, status):
+    talk = Talk()
+    talk.says(HELLO.replace(old, new))
+    answer = talk.heard
+    assert answer.startswith(b"HTTP/1.1 %d " % status)
+    assert (b"\r\nsec-websocket-version: 13\r\n" in answer) == (status == 426)
+
+
+@pytest.mark.parametrize(
+    "hello",
+    [
+        HELLO.replace(b"HTTP/1.1", b"HTTP/1.0"),
+        HELLO.replace(b"\r\n\r\n", b"\r\ncontent-length: 2\r\n\r\nok"),
+        HELLO.replace(b"GET", b"POST"),
+        HELLO.replace(b"keep-alive, Upgrade", b"keep-alive"),
+    ],
+)
+def test_what_does_not_ask_for_one_is_a_request(hello):
+    talk = Talk()
+    talk.says(hello)
+    assert talk.answer(b"a page")
+    assert talk.heard.endswith(b"a page")
+
+
+def test_what_a_client_says_too_early_is_not_lost():
+    client = Connection(ConnectionType.CLIENT)
+    chat = Chat(early=client.send(TextMessage("early")))
+    assert chat.worker.told[-1][2] == "early"
+
+
+def test_pings_are_answered_until_the_end():
+    chat = Chat()
+    chat.sends(Ping(b"1"))
+    assert chat.gets() == [Pong(b"1")]
+    chat.tells(PART, b"last")
+    chat.tells(CLOSE, LENGTH.pack(4000) + b"enough")
+    chat.says(frame(9, b"2"))
+    assert chat.gets() == [BytesMessage(b"last"), CloseConnection(4000, "enough")]
+    assert chat.transport.end is None, "the client has to answer"
+    chat.says(frame(8, b"\x0f\xa0"))
+    assert chat.transport.end == "closed"
+
+
+@pytest.mark.parametrize(
+    ("wrong", "code"),
+    [
+        (frame(1, b"\xff"), 1007),
+        (frame(1, b"a", masked=False), 1002),
+        (frame(1, b"a", reserved=4), 1002),
+        (frame(3, b"a"), 1002),
+        (frame(0, b"a"), 1002),
+        (frame(9, b"a", end=False), 1002),
+        (frame(8, b"a"), 1002),
+        (frame(8, b"\x03\xed"), 1002),
+    ],
+)
+def test_what_breaks_the_protocol_is_told_why(wrong, code):
+    chat = Chat()
+    chat.says(wrong, frame(1, b"more"))
+    (closed,) = chat.gets()
+    assert (closed.code, chat.transport.end) == (code, "half")
+    assert chat.worker.told[-1][:3] == ("forget", 1, code)
+
+
+def test_a_message_that_is_too_long_is_told_so():
+    chat = Chat()
+    piece = BytesMessage(bytes(1 << 20), message_finished=False)
+    for _ in range(20):
+        chat.sends(piece)
+    (closed,) = chat.gets()
+    assert (closed.code, chat.transport.end) == (1009, "half")
+
+
+def test_empty_messages_do_not_pile_up():
+    chat = Chat()
+    for _ in range(10_000):
+        chat.sends(TextMessage(""))
+        if not chat.transport.reading:
+            return
+    pytest.fail("it reads on, though the program takes nothing")
+
+
+def test_who_answers_no_ping_is_parted_from():
+    chat = Chat()
+    chat.waits(15)
+    chat.sends(TextMessage("here"))
+    chat.waits(22)
+    assert chat.gets() == [Ping()]
+    chat.sends(Pong())
+    chat.waits(22)
+    assert chat.gets() == [Ping()]
+    assert chat.transport.end is None
+    chat.waits(22)
+    assert chat.transport.end == "aborted"
+
+
+def test_a_client_whose_answer_is_not_read_is_not_blamed():
+    chat = Chat()
+    chat.sends(BytesMessage(bytes(1 << 20)))
+    assert not chat.transport.reading, "the program takes nothing"
+    chat.waits(100)
+    assert chat.transport.end is None

@@ -1,0 +1,60 @@
+"""Rules for the layout of the source. The import layers are in pyproject.toml, for import-linter."""
+
+import ast
+from collections import Counter
+from functools import cache
+from pathlib import Path
+
+SRC = Path(__file__).parent.parent / "src" / "wetware"
+
+TESTS = Path(__file__).parent
+MODULES = {str(path.relative_to(SRC)): path for path in sorted(SRC.rglob("*.py"))}
+
+FORBIDDEN = {"time", "random", "secrets", "socket", "asyncio", "threading", "os", "subprocess", "ctypes"}
+
+
+@cache
+def tree_of(name: str) -> ast.Module:
+    return ast.parse(MODULES[name].read_text())
+
+
+def imports_at_run_time(tree: ast.Module) -> set[str]:
+    """The top names of what is imported, without what is imported for types alone."""
+    found, pending = set(), list(ast.iter_child_nodes(tree))
+    while pending:
+        node = pending.pop()
+        if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING":
+            pending += node.orelse
+            continue
+        if isinstance(node, ast.Import):
+            found |= {alias.name.split(".")[0] for alias in node.names}
+        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
+            found.add(node.module.split(".")[0])
+        pending += ast.iter_child_nodes(node)
+    return found
+
+
+def test_cores_do_no_io():
+    """The cores read no clock, draw no randomness, open nothing."""
+    wrong = {}
+    for name in MODULES:
+        # every folder named `core` is free of I/O, and so is the whole package `process`
+        is_core = {"core", "process"} & set(name.split("/")[:-1])
+        if is_core and (found := imports_at_run_time(tree_of(name)) & FORBIDDEN):
+            wrong[name] = sorted(found)
+    assert not wrong, "these are cores"
+
+
+def test_files_are_short():
+    long = {
+        name: count
+        for name, path in MODULES.items()
+        if not name.endswith("_capnp.py") and (count := len(path.read_text().splitlines())) > 550
+    }
+    assert not long, f"one idea a file: {long}"
+
+
+def test_files_of_tests_have_names_of_their_own():
+    """Else pytest takes one for the other, and runs neither."""
+    names = Counter(path.name for path in TESTS.rglob("test_*.py"))
+    assert not [name for name, count in names.items() if count > 1]

@@ -1,0 +1,50 @@
+"""What the holders of a service's copies do, step by step."""
+
+from dataclasses import replace
+
+from wetware.work.core.copies import Copy, Service, Step, ended, next_step
+
+
+def steps(service, copies, versions=2):
+    return [next_step(service, copies, versions, number) for number in copies]
+
+
+def test_an_update():
+    """Each copy is replaced when those before it are ready."""
+    service = Service(copies=3, version=2, before=1, latest=2)
+    copies = {number: Copy(version=1, ready=True) for number in range(3)}
+    for number in range(3):
+        others = [Step.NOTHING] * 2
+        assert steps(service, copies) == [*others[:number], Step.REPLACE, *others[number:]]
+        copies[number] = Copy(version=2)
+        assert set(steps(service, copies)) == {Step.NOTHING}
+        copies[number] = Copy(version=2, ready=True)
+    assert steps(service, copies) == [Step.SETTLE, Step.NOTHING, Step.NOTHING]
+    assert set(steps(replace(service, before=0), copies, versions=1)) == {Step.NOTHING}
+
+
+def test_what_does_not_serve_is_updated_first():
+    copies = {0: Copy(ready=True), 1: Copy()}
+    assert steps(Service(copies=2, version=2, before=1), copies) == [Step.NOTHING, Step.REPLACE]
+
+
+def test_back():
+    service = Service(copies=2, version=2, before=1, latest=2)
+    copies = {0: Copy(version=2, holder=7, fence=5), 1: Copy(version=1, ready=True)}
+    copies[0], service = ended(service, copies[0], "exited with 3", "no such module", 100.0, 0.2)
+    assert service == Service(2, 1, 0, 2, "version 2 was taken back: exited with 3")
+    assert copies[0] == Copy(version=1, ends=1, why="exited with 3", said="no such module")
+    copies[0] = replace(copies[0], ready=True)
+    assert steps(service, copies) == [Step.SETTLE, Step.NOTHING]
+    copies[0], same = ended(service, copies[0], "killed", "", 100.0, 99.0)
+    assert (same, copies[0].version) == (service, 1)
+
+
+def test_ends():
+    service, copy, now, waits = Service(), Copy(), 100.0, []
+    for _ in range(9):
+        copy, _ = ended(service, copy, "exited with 3", "", now, 0.1)
+        waits.append(copy.due - now)
+    assert waits == [0.5, 1, 2, 4, 8, 16, 32, 60, 60]
+    copy, _ = ended(service, copy, "exited with 3", "", now, 3600.0)
+    assert (copy.ends, copy.due) == (1, 100.5)

@@ -1,0 +1,204 @@
+"""Functions that wait on a cluster, in virtual time: nodes die between saving, writing and answering."""
+
+import asyncio
+import contextlib
+import random
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+import virtual_time
+from simulated_store import SimulatedStore
+
+import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+from wetware.errors import BrokenError, LimitError
+from wetware.kv.client import Store
+from wetware.kv.own_records import OwnRecords
+from wetware.kv.server import StoreService
+from wetware.process.reasons import Exited
+from wetware.sandbox.result import Result
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.work.access import NodeAccess
+from wetware.work.core.functions import ENDED, number_of
+from wetware.work.core.records import Place
+from wetware.work.function_questions import FunctionQuestions
+from wetware.work.functions import Functions
+from wetware.work.node import function_runner, function_turn
+from wetware.work.node import worker as worker_module
+from wetware.work.node.function_runner import FunctionRunner
+from wetware.work.node.worker import Worker
+
+NODES = 3
+FUNCTIONS = 6
+WAITS = 4
+
+
+class Cluster:
+    """What outlives the nodes: saved sessions, and what the functions have done to the world."""
+
+    def __init__(self, chance):
+        self.chance = chance
+        self.saved = {}  # by the CID: the number of the turn, the name, the step and the answers so far
+        self.done = {}  # by the number of the call, what was done
+        self.calls = Counter()
+
+
+class Session:
+    """A function in its process: it pays, and waits for a time and for an answer by turns."""
+
+    def __init__(self, cluster, start):
+        self.cluster, self.start = cluster, start
+        self.turn, self.name, self.step, self.got = cluster.saved.get(start, (0, "", 0, ()))
+
+    async def __aenter__(self):
+        await asyncio.sleep(self.cluster.chance.expovariate(20))
+        if self.cluster.chance.random() < 0.05:
+            raise LimitError("no room", limit="processes")
+        return self
+
+    async def __aexit__(self, *_error):
+        pass
+
+    async def run(self, source, *, values=None, timeout):  # noqa: ASYNC109 - as of `Interpreter`
+        await asyncio.sleep(self.cluster.chance.expovariate(20))
+        values = values or {}
+        if source == function_turn.LAST:
+            return _result(list(self.got))
+        if "__arguments" in values:
+            [self.name] = values["__arguments"]
+        answers = values.get("__answers", {})
+        moved = "__arguments" in values
+        if self.step % 2 and answers:  # it has waited for an answer, with the number of its step
+            assert answers.keys() == {str(self.step)}
+            self.got = (*self.got, answers[str(self.step)])
+            moved = True
+        elif not self.step % 2 and self.step and self.cluster.now() >= self.until():
+            moved = True
+        if moved:
+            self.step += 1
+            self.pay()
+            await asyncio.sleep(self.cluster.chance.expovariate(20))
+        if self.step > WAITS:
+            return _result({"done": True})
+        asks = {str(self.step): ["ada", f"{self.name} {self.step}"]} if self.step % 2 else {}
+        until = None if asks else self.until()
+        return _result({"until": until, "asks": asks, "rests": True, "stays": [], "lines": ["line 1"]})
+
+    def until(self):
+        return 1e9 + 5 * self.step
+
+    def pay(self):
+        place = Place("work/ada/functions/", "function/", self.name)
+        number = number_of(place, self.turn, "shop", "pay", str(self.step).encode(), 0)
+        self.cluster.calls[self.name, self.step] += 1
+        assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
+
+    async def offered(self, _sessions, _account):
+        await asyncio.sleep(self.cluster.chance.expovariate(20))
+        cid = BlobCid.of(b"%d" % len(self.cluster.saved))
+        self.cluster.saved[str(cid)] = self.turn + 1, self.name, self.step, self.got
+        return cid
+
+
+def _result(value):
+    return Result(stdout_bytes=b"", stderr_bytes=b"", reason=Exited(0), value=value)
+
+
+async def history(seed, monkeypatch):
+    chance, loop = random.Random(seed), asyncio.get_running_loop()
+    engine = SimulatedStore(chance, trouble=0.02)
+    service = StoreService(lambda: engine)
+
+    async def named(_keys, _cids):
+        return {}
+
+    service.keep = named
+    cluster = Cluster(chance)
+    cluster.now = lambda: 1e9 + loop.time()
+    clock = SimpleNamespace(time=cluster.now)
+    for module in (function_turn, function_runner, worker_module):
+        monkeypatch.setattr(module, "time", clock)
+    monkeypatch.setattr(function_runner, "TRIES", 1000)
+    monkeypatch.setattr(function_turn, "AccountNode", lambda *_: None)
+    monkeypatch.setattr(function_turn, "Session", lambda _node, _idle, _spec, start: Session(cluster, start))
+
+    def node(number):
+        def runner(worker):
+            return FunctionRunner(worker, lambda _account: SimpleNamespace(), None, room=4)
+
+        worker = Worker(OwnRecords(service), f"node {number}", [runner])
+        worker._random = chance
+        return asyncio.create_task(worker.run())
+
+    nodes = [node(number) for number in range(NODES)]
+
+    async def disturb():
+        while True:
+            await asyncio.sleep(chance.expovariate(4))
+            which = chance.randrange(NODES)
+            if chance.random() < 0.5 and engine.leases:  # taken for dead, while it lives
+                await engine.end([chance.choice(sorted(engine.leases))])
+            else:
+                nodes[which].cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await nodes[which]
+                nodes[which] = node(which)
+
+    answered = {}
+
+    async def answer():
+        questions = FunctionQuestions(lambda: Store(service.own("")))
+        while True:
+            await asyncio.sleep(chance.expovariate(1))
+            with contextlib.suppress(BrokenError):
+                for question in await questions.list():
+                    said = chance.randrange(1000)
+                    answered.setdefault(question.what, set()).add(said)
+                    await questions.answer(question.id, said)
+
+    others = [asyncio.create_task(disturb()), asyncio.create_task(answer())]
+    service.home = "ada/1"
+    functions = Functions(NodeAccess(service, None))
+    names = [f"f{number}" for number in range(FUNCTIONS)]
+    for name in names:
+        await _until_done(functions.start, refund, name, name=name)
+    async with asyncio.timeout(36000):
+        results = {name: await _until_done(functions.wait, name) for name in names}
+    for task in (*others, *nodes):
+        task.cancel()
+    await asyncio.wait([*others, *nodes])
+    for name, result in results.items():
+        assert result.ok, result
+        expected = [answered[f"{name} {step}"] for step in range(1, WAITS + 1, 2)]
+        assert len(result.value) == len(expected)
+        assert all(said in given for said, given in zip(result.value, expected, strict=True))
+    # whoever drops the numbers that he knows has done each thing once
+    assert Counter(cluster.done.values()) == dict.fromkeys(cluster.calls, 1)
+    assert cluster.calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
+    written = Counter(key for key in engine.written if f"/{ENDED}" in key)
+    assert set(written.values()) == {1}, "a result was written over another"
+    assert not [key for key in engine.keyspace.page("\0work/", "", 1000)[0] if "/answer/" in key.key]
+    return cluster.calls
+
+
+async def refund(name):
+    return name
+
+
+async def _until_done(function, *arguments, **named):
+    while True:
+        try:
+            return await function(*arguments, **named)
+        except BrokenError:
+            await asyncio.sleep(0.1)
+
+
+def test_no_function_and_no_answer_is_lost(monkeypatch):
+    calls = virtual_time.run(history(1, monkeypatch))
+    assert max(calls.values()) > 1  # some turns were done again
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(100, 300))
+def test_many_clusters(seed, monkeypatch):
+    virtual_time.run(history(seed, monkeypatch))

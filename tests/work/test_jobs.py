@@ -1,0 +1,133 @@
+"""Jobs of a cluster: from what is added to each result, whatever becomes of the nodes."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Cluster, Node
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LimitError, LocalError
+from wetware.process.reasons import Exited
+from wetware.services.blobs.core.blob_cid import BlobCid
+
+pytestmark = PYTHON_GUESTS
+CAP = 60
+
+
+@pytest.fixture
+async def jobs(tmp_path):
+    """A queue of a node that is alone in its cluster."""
+    where = {"ns": "jobs", "runtime": RuntimeDirectory(tmp_path / "run")}
+    async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
+        yield await node.jobs("sums")
+
+
+async def all_of(results):
+    return {done.key: done async for done in results}
+
+
+def double(item):
+    print("doubling", item)
+    return 2 * item
+
+
+async def test_a_function(jobs):
+    await jobs.use(double)
+    assert await jobs.add({str(number): number for number in range(30)}) == 30
+    assert await jobs.add({"7": 0, "new": 50}) == 1
+    found = await all_of(jobs.results())
+    assert {key: done.value for key, done in found.items()} == {
+        **{str(number): 2 * number for number in range(30)},
+        "new": 100,
+    }
+    assert found["7"].stdout == "doubling 7\n"
+    assert {state async for state in jobs.states()} == {(key, "done", 1, Exited(0)) for key in found}
+    await jobs.remove("7")
+    assert await jobs.add({"7": 1}) == 1
+
+
+async def test_results_go_on(jobs):
+    await jobs.use("item")
+    await jobs.add({"a": 1, "b": 2, "c": 3})
+    first = [done async for done in jobs.results()]
+    assert [done.version for done in first] == sorted(done.version for done in first)
+    assert await all_of(jobs.results(first[0].version)) == {done.key: done for done in first[1:]}
+    await jobs.add({"d": 4})
+    assert (await all_of(jobs.results(first[-1].version))).keys() == {"d"}
+
+
+async def test_what_fails_is_tried_again_and_kept(jobs, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.job_runner.AGAIN", 0.01)
+    await jobs.use("print('tried')\n1 / item", tries=3)
+    await jobs.add({"bad": 0, "good": 1})
+    found = await all_of(jobs.results())
+    assert (found["good"].begun, found["good"].ok) == (1, True)
+    assert (found["bad"].begun, found["bad"].ok) == (3, False)
+    assert "ZeroDivisionError" in found["bad"].stderr
+    assert [state.key async for state in jobs.states() if state.state == "failed"] == ["bad"]
+    await jobs.use("'mended'")
+    assert await jobs.retry() == 1
+    assert [done.value async for done in jobs.results(max(done.version for done in found.values()))] == [
+        "mended"
+    ]
+
+
+async def test_a_program(jobs, tmp_path):
+    program = tmp_path / "say.py"
+    program.write_text("import sys\nprint(sys.argv[1:])\n")
+    await jobs.use(str(program))
+    await jobs.add({"a": ["x", "y"], "b": "z", "c": 3})
+    found = await all_of(jobs.results())
+    assert (found["a"].stdout, found["b"].stdout) == ("['x', 'y']\n", "['z']\n")
+    assert "arguments" in str(found["c"].reason)
+
+
+async def test_large_items_and_values_are_blobs(jobs):
+    await jobs.use("item * 2", tries=2)
+    await jobs.add({"large": "ab" * 200_000, "small": "ab"})
+    found = await all_of(jobs.results())
+    assert (found["small"].value, found["large"].value) == ("abab", "ab" * 400_000)
+    assert isinstance(found["large"].item, BlobCid)
+    await jobs.use("1 / (len(item) - 400_000)")
+    await jobs.remove("large")
+    await jobs.add({"large": "ab" * 200_000})
+    assert not (await all_of(jobs.results(found["large"].version)))["large"].ok
+    await jobs.use("len(item)")
+    assert await jobs.retry() == 1
+    assert (await all_of(jobs.results()))["large"].value == 400_000
+
+
+async def test_schedules_and_results_that_expire(jobs):
+    await jobs.schedule("beat", "x", every=1)
+    await jobs.schedule("never", cron="0 0 29 2 *", zone="Asia/Tokyo")
+    assert {key: each.item for key, each in (await jobs.schedules()).items()} == {"beat": "x", "never": None}
+    await jobs.use("item", keep=0.5)
+    async for done in jobs.results(follow=True):
+        assert (done.key.startswith("beat 20"), done.value) == (True, "x")
+        break
+    await jobs.unschedule("beat", "never")
+    while [state async for state in jobs.states()]:  # noqa: ASYNC110 - nobody tells
+        await asyncio.sleep(0.05)
+
+
+async def test_bounds_and_priorities(jobs):
+    """One job at a time, the most important one first."""
+    await jobs.add({"low": 1, "late": 2}, priority=-1)
+    await jobs.add({"high": 3}, priority=1)
+    await jobs.use("item", at_once=1, rate="100/s")
+    assert next(iter(await all_of(jobs.results()))) == "high"
+    with pytest.raises(LocalError, match="rate"):
+        await jobs.use("item", rate="fast")
+    with pytest.raises(LocalError, match="duration"):
+        await jobs.add(["x"], delay="soon")
+
+
+async def test_what_jobs_are_not_given(jobs, tmp_path):
+    for spec in ({"capabilities": {"f": print}}, {"http": "a.test"}, {"dirs": {"/d": tmp_path}}):
+        with pytest.raises(LocalError, match="when"):
+            await jobs.use("1", **spec)
+    with pytest.raises(LocalError, match="no plain data"):
+        await jobs.add({"a": object()})
+    with pytest.raises(LimitError, match="blob"):
+        await jobs.add({"a": "x" * 20_000_000})

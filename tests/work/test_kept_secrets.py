@@ -1,0 +1,122 @@
+"""Secrets that nodes keep: who gets their values, and what the disks have of them."""
+
+import asyncio
+import contextlib
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from web_server import WebServer
+
+from wetware import Cluster, Http, Node
+from wetware.cluster.core.policy import Grant, Policy
+from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.work.node import secret_store as kept_secrets
+from wetware.work.node.secret_store import Envelope
+
+CAP = 120
+VALUE = "correct horse battery staple"
+OLD, NEW = ClusterKey(b"o" * 32), ClusterKey(b"n" * 32)
+KEY = ephemeral_key()
+ME = KEY.peer
+
+
+@contextlib.asynccontextmanager
+async def started(folder, *keys, **more):
+    where = {"ns": "secrets", "runtime": False, "listen": "127.0.0.1:0", "multicast": False, "key": KEY}
+    async with (
+        asyncio.timeout(CAP),
+        Node(data=folder) as node,
+        Cluster(node, ring=KeyRing(keys), **where, **more) as cluster,
+    ):
+        yield node, cluster, node.guests.store.secrets
+
+
+async def test_no_disk_has_the_value(tmp_path):
+    async with started(tmp_path, OLD) as (node, _, kept):
+        await node.secrets.set("mail", VALUE)
+        assert await node.secrets.names() == ["mail"]
+        assert [item async for item in node.store.items()] == []
+        record = await kept.records(ME).get("mail")
+        await kept.records("eve").put("mail", record.value)
+        with pytest.raises(RemoteError, match="sealed"):
+            await kept.value("eve", "mail")
+    assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"horse" in path.read_bytes()]
+    async with started(tmp_path, NEW) as (_, _, kept):
+        with pytest.raises(RemoteError, match="a cluster key that this node does not have"):
+            await kept.value(ME, "mail")
+    async with started(tmp_path, OLD) as (node, _, kept):
+        assert await kept.value(ME, "mail") == VALUE
+        await node.secrets.remove("mail")
+        with pytest.raises(RemoteError, match="ww secret set mail"):
+            await kept.value(ME, "mail")
+
+
+async def test_a_rotation(tmp_path):
+    """The old key is dropped at once, and is not there at the next start."""
+    async with started(tmp_path, OLD) as (node, cluster, kept):
+        await node.secrets.set("mail", VALUE)
+        cluster.use_ring(KeyRing([NEW]))
+        async for event in kept.records(ME).watch("mail", since=0):
+            if Envelope.read(event.value).sealer == NEW.id:
+                break
+    async with started(tmp_path, NEW) as (_, _, kept):
+        assert await kept.value(ME, "mail") == VALUE
+
+
+async def test_what_is_refused(tmp_path, monkeypatch):
+    monkeypatch.setattr(kept_secrets, "MOST", 1)
+    async with started(tmp_path, OLD) as (node, _, _):
+        for name, value in (("a/b", "x"), ("", "x"), ("a", b"x"), ("a", "\0"), ("a", "\ud800")):
+            with pytest.raises(LocalError):
+                await node.secrets.set(name, value)
+        with pytest.raises(LimitError, match="at most 65536 bytes"):
+            await node.secrets.set("a", "x" * 70_000)
+        await node.secrets.set("a", "1")
+        await node.secrets.set("a", "2")
+        with pytest.raises(LimitError, match="at most 1 secrets"):
+            await node.secrets.set("b", "1")
+        jobs = await node.jobs("q")
+        with pytest.raises(LocalError) as refused:
+            await jobs.use("1", secrets={"TOKEN": f"Bearer {VALUE}"})
+        assert "horse" not in str(refused.value)
+        with pytest.raises(LocalError, match="network=True"):
+            await jobs.use("1", secret_headers={"a.test": {"Authorization": "a"}})
+        with pytest.raises(LocalError, match="is saved"):
+            await node.functions.start("async def f(): pass", secrets={"TOKEN": "a"})
+
+
+class TestWork:
+    pytestmark = PYTHON_GUESTS
+
+    async def test_variables_and_headers(self, tmp_path):
+        """The node's own secret header stays as it is, and the account's leash holds."""
+        leashed = Grant(everything=True, leashes={"http": {"most": 2}})
+        async with WebServer({"/": "hello"}) as server:
+            http = Http(server.at, secrets={server.at: {"X-Node": "of the node"}})
+            async with started(tmp_path, OLD, http=http, policy=Policy("allow", leashed)) as (node, _, _):
+                await node.secrets.set("mail", VALUE)
+                fetch = f"__import__('urllib.request').request.urlopen('http://{server.at}/').read()"
+                headers = {server.at: {"Authorization": "mail", "x-node": "mail"}}
+                given = {"network": True, "secret_headers": headers}
+                await node.functions.start(f"async def f(): return {fetch}", name="f", **given)
+                assert (await node.functions.wait("f")).value == b"hello"
+                jobs = await node.jobs("q")
+                source = f"import os\nos.environ['TOKEN'], {fetch}"
+                await jobs.use(source, secrets={"TOKEN": "mail"}, at_once=1, **given)
+                await jobs.add(["a", "b"])
+                first, second = [done async for done in jobs.results()]
+        assert (first.value, second.ok) == ([VALUE, b"hello"], False)
+        sent = [(asked.headers["authorization"], asked.headers["x-node"]) for asked in server.asked]
+        assert sent == [(VALUE, "of the node")] * 2
+
+    async def test_an_account_without_the_grant(self, tmp_path):
+        policy = Policy("allow", Grant(frozenset({"exec", "jobs"})))
+        async with started(tmp_path, OLD, policy=policy) as (node, _, _):
+            await node.secrets.set("mail", VALUE)
+            jobs = await node.jobs("q")
+            await jobs.use("1", secrets={"TOKEN": "mail"})
+            await jobs.add(["a"])
+            (done,) = [done async for done in jobs.results()]
+        assert "granted no 'secrets'" in str(done.reason)

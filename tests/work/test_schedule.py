@@ -1,0 +1,140 @@
+"""The choice of jobs, step by step."""
+
+from wetware.work.core.records import JOB, Job, Place
+from wetware.work.core.schedule import Bounds, Schedule
+
+
+def first(_count):
+    return 0
+
+
+def job(key, queue="mail", account="ada"):
+    return Place(f"work/{account}/{queue}/", JOB, key)
+
+
+def schedule(*jobs, **bounds):
+    made = Schedule()
+    for version, place in enumerate(jobs, 1):
+        made.use(place.queue, Bounds(**bounds))
+        made.put(place, Job(), version)
+    return made
+
+
+def keys(choices):
+    return [choice.place.key for choice in choices]
+
+
+def test_what_is_chosen():
+    jobs = Schedule()
+    jobs.put(job("no program"), Job(), 1)
+    assert jobs.next(0, 9, first) == []
+    jobs.use(job("").queue, Bounds())
+    jobs.lives(7)
+    jobs.put(job("held"), Job(holder=7, begun=1), 2)
+    jobs.put(job("later"), Job(due=50.0), 3)
+    assert keys(jobs.next(0, 9, first)) == ["no program"]
+    assert jobs.wakes_at == 50.0
+    assert keys(jobs.next(50, 9, first)) == ["later"]
+    jobs.lost(7)
+    (choice,) = jobs.next(50, 9, first)
+    assert (choice.place.key, choice.holder) == ("held", 7)
+
+
+def test_the_last_try():
+    jobs = Schedule()
+    jobs.use(job("").queue, Bounds(tries=2))
+    jobs.put(job("a"), Job(begun=1), 1)
+    jobs.put(job("b"), Job(begun=2), 2)
+    assert [choice.last for choice in jobs.next(0, 9, first)] == [False, True]
+
+
+def test_turns():
+    bobs = [job(str(number), account="bob") for number in range(4)]
+    jobs = schedule(*bobs, job("a"), job("b", "other"), job("c"))
+    assert keys(jobs.next(0, 5, first)) == ["0", "a", "1", "b", "2"]
+
+
+def test_nodes_choose_differently():
+    jobs = [job(str(number)) for number in range(10)]
+    assert keys(schedule(*jobs).next(0, 2, lambda count: count - 1)) == ["9", "8"]
+
+
+def test_chosen_once():
+    jobs = schedule(job("a"), job("b"))
+    (choice,) = jobs.next(0, 1, first)
+    assert keys(jobs.next(0, 9, first)) == ["b"]
+    jobs.give_back(choice)
+    assert jobs.next(0, 9, first) == [choice]
+    jobs.put(job("a"), Job(begun=1), 5)  # another node has claimed and lost it
+    jobs.give_back(choice)
+    assert [choice.version for choice in jobs.next(0, 9, first)] == [5]
+
+
+def test_what_is_gone_is_not_chosen():
+    jobs = schedule(job("a"), job("b"), job("c", "other"))
+    jobs.put(job("d"), Job(due=3.0), 9)
+    jobs.remove(job("a"))
+    jobs.remove(job("d"))
+    jobs.remove(job("never there"))
+    jobs.use(job("", "other").queue, None)
+    assert keys(jobs.next(9, 9, first)) == ["b"]
+    jobs.use(job("", "other").queue, Bounds())
+    assert keys(jobs.next(9, 9, first)) == ["c"]
+
+
+def test_priorities():
+    jobs = schedule(job("a"), job("b"))
+    jobs.put(job("urgent"), Job(priority=5), 3)
+    jobs.put(job("some day"), Job(priority=-1), 4)
+    assert keys(jobs.next(0, 9, first)) == ["urgent", "a", "b", "some day"]
+
+
+def test_at_once():
+    jobs = schedule(*(job(key) for key in "abcde"), at_once=3)
+    jobs.lives(7)
+    jobs.put(job("a"), Job(holder=7), 6)
+    jobs.turn(job("").queue, 0.0, 6)
+    chosen = jobs.next(0, 9, first)
+    assert (keys(chosen), {choice.turn.version for choice in chosen}) == (["b", "c"], {6})
+    assert jobs.next(0, 9, first) == []  # until the store tells of the turn
+    jobs.turn(job("").queue, 0.0, 8)  # another node was faster, with d
+    for choice in chosen:
+        jobs.give_back(choice)
+    jobs.put(job("d"), Job(holder=7), 8)
+    (choice,) = jobs.next(0, 9, first)
+    assert (choice.place.key, choice.turn.version) == ("e", 8)
+    jobs.turn(job("").queue, 0.0, 9)
+    jobs.put(job("e"), Job(holder=7), 9)
+    assert jobs.next(0, 9, first) == []
+    jobs.lost(7)
+    assert len(jobs.next(0, 9, first)) == 3
+
+
+def test_a_rate():
+    """Ten tasks at two in a second."""
+    jobs, now, begun = schedule(*(job(str(number)) for number in range(10)), rate=2.0), 100.0, []
+    while len(begun) < 10:
+        chosen = jobs.next(now, 9, first)
+        begun += [now] * len(chosen)
+        if chosen:
+            jobs.turn(job("").queue, max(choice.turn.until for choice in chosen), len(begun))
+        else:
+            now = jobs.wakes_at
+    assert len(set(begun)) == 10
+    assert 104.3 < now < 104.6
+
+
+def test_patience():
+    """A node with one copy leaves the others to a node that has none, which does not come."""
+    copies = schedule(*(job(str(number)) for number in range(4)), patience=0.5)
+    copies.me = 7
+    copies.lives(7)
+    copies.lives(8)
+    (choice,) = copies.next(100, 9, first)
+    copies.put(choice.place, Job(holder=7), 10)
+    assert (copies.next(100.5, 9, first), copies.wakes_at) == ([], 101)
+    (choice,) = copies.next(101, 9, first)
+    copies.put(choice.place, Job(holder=7), 11)
+    assert (copies.next(101, 9, first), copies.wakes_at) == ([], 101.5)
+    copies.lost(8)
+    assert len(copies.next(101, 9, first)) == 2

@@ -1,0 +1,82 @@
+"""Services of a cluster of one node, from their beginning to their end."""
+
+import asyncio
+
+import pytest
+from memory_cluster import CAP, EXIT_7, SLEEP
+
+from wetware import Cluster, Node
+from wetware.cluster.keys.identity import PeerId
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError, RemoteError
+from wetware.work.access import NodeAccess
+from wetware.work.services import Service, services
+
+
+@pytest.fixture
+async def node(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.copy_runner.LASTS", 0.05)
+    monkeypatch.setattr("wetware.work.node.copy_runner.PATIENCE", 0.01)
+    monkeypatch.setattr("wetware.work.core.copies.FIRST", 0.01)
+    where = {"ns": "services", "runtime": RuntimeDirectory(tmp_path / "run")}
+    async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
+        yield node
+
+
+async def test_the_life_of_a_service(node):
+    service = await node.service("sleepers")
+    await service.run(SLEEP, copies=2)
+    await service.run(SLEEP, copies=2)  # as it is
+    state = await service.ready()
+    assert (state.ready, str(state), {copy.version for copy in state.copies}) == (2, "ready", {1})
+    with pytest.raises(LocalError, match="update"):
+        await service.run(SLEEP, copies=3)
+    await service.update(EXIT_7)
+    with pytest.raises(RemoteError, match="version 2 was taken back: exited with code 7"):
+        await service.ready()
+    await service.scale(3)
+    state = await service.ready()
+    assert (state.ready, all(copy.fence for copy in state.copies)) == (3, True)
+    await service.update(SLEEP, args=["other"])
+    assert {copy.version for copy in (await service.ready()).copies} == {3}
+    assert {tuple(process.args) for process in node.ps()} == {("other",)}
+    await service.remove()
+    while node.ps():  # noqa: ASYNC110 - its end is not told here
+        await asyncio.sleep(0.01)
+    with pytest.raises(LocalError, match="no service"):
+        await service.state()
+
+
+async def test_one_that_does_not_stay(node):
+    service = await node.service("leavers")
+    await service.run(EXIT_7)
+    with pytest.raises(RemoteError, match=r"copy 0 has ended . times in a row: exited with code 7"):
+        await service.ready()
+    access = NodeAccess(node.guests.store.service, node.blobs)
+    assert [state.name for state in await services(access)] == ["leavers"]
+    jobs = await node.jobs("leavers")
+    with pytest.raises(LocalError, match="name of a service"):
+        await jobs.use("item")
+    far = Service(access, "far")
+    await far.run(SLEEP, where=["gpu=yes"])
+    assert str(await far.state()) == "waiting for a node where gpu=yes"
+
+
+async def test_revoking_an_account_ends_its_work(node):
+    service = await node.service("sleepers")
+    await service.run(SLEEP)
+    account = PeerId.parse((await service.ready()).copies[0].process.partition("@")[2])
+    node.guests.revoke(account, "ada has left")
+    async for state in service.states():
+        if "ada has left" in str(state):
+            break
+    assert node.ps() == []
+
+
+async def test_what_copies_are_not_given(node, tmp_path):
+    service = await node.service("none")
+    for spec in ({"capabilities": {"f": print}}, {"dirs": {"/d": tmp_path}}, {"copies": 101}):
+        with pytest.raises(LocalError):
+            await service.run(SLEEP, **spec)
+    with pytest.raises(LocalError, match="no service"):
+        await service.scale(2)

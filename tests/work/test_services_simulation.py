@@ -1,0 +1,177 @@
+"""Services of clusters in virtual time, whose nodes die, are cut off, and are taken for dead."""
+
+import asyncio
+import contextlib
+import random
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+import virtual_time
+from simulated_store import SimulatedStore
+
+import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+from wetware.client.core.placement import Candidate
+from wetware.errors import BrokenError
+from wetware.kv.own_records import OwnRecords
+from wetware.kv.server import StoreService
+from wetware.process.reasons import Exited, Killed
+from wetware.work.access import NodeAccess
+from wetware.work.node import copy_runner, worker
+from wetware.work.node.copy_runner import CopyRunner
+from wetware.work.node.worker import SECONDS, Worker
+from wetware.work.services import Service
+
+NODES, COPIES = 4, 5
+BOUND = 10.0
+"""Seconds after the loss of a node in which all copies run again."""
+
+
+class Process:
+    """A process that tells a log of its beginning and its end."""
+
+    site = None
+
+    def __init__(self, log, env, program):
+        self._log, self.program = log, program
+        self._copy, self._fence = env["WW_COPY"], int(env["WW_FENCE"])
+        self.address = f"{env['WW_FENCE']}@node"
+        self._end = asyncio.get_running_loop().create_future()
+        self._tell(1)
+
+    def _tell(self, change):
+        self._log.append((asyncio.get_running_loop().time(), change, self._copy, self._fence))
+
+    def ended(self, reason):
+        if not self._end.done():
+            self._end.set_result(reason)
+            self._tell(-1)
+
+    async def monitor(self):
+        return await asyncio.shield(self._end)
+
+    async def kill(self):
+        self.ended(Killed())
+
+    async def log(self, *, stderr, offset):
+        return 0, b"", True
+
+
+class Node:
+    """A node: its processes are gone when it is."""
+
+    def __init__(self, store, chance, log):
+        self.store, self._chance, self._log = store, chance, log
+        self.processes, self._working = [], None
+
+    async def spawn(self, program, *, env, **_spec):
+        await asyncio.sleep(self._chance.uniform(0.05, 0.5))
+        self.processes.append(Process(self._log, env, program))
+        if program == b"broken":
+            asyncio.get_running_loop().call_later(0.2, self.processes[-1].ended, Exited(3))
+        return self.processes[-1]
+
+    def start(self):
+        service = StoreService(lambda: self.store)
+        kinds = [partial(CopyRunner, session=lambda _account: self, me=lambda: Candidate("node"))]
+        worker = Worker(OwnRecords(service), "node", kinds)
+        worker._random = self._chance
+        self._working = asyncio.create_task(worker.run())
+
+    async def die(self):
+        for process in self.processes:
+            process.ended(Killed())
+        self._working.cancel()
+        await asyncio.wait([self._working])
+        await self.store.end(list(self.store.leases))
+
+
+async def disturb(nodes, chance):
+    """Lose one node after the other, in all the ways there are."""
+    node = chance.choice(nodes)
+    match chance.randrange(3):
+        case 0:
+            await node.die()
+            await asyncio.sleep(chance.uniform(0.0, 20.0))
+            node.start()
+        case 1:  # cut off: its leases end by their time, unless it comes back
+            node.store.cut = True
+            leases = list(node.store.leases)
+            node.store._tell()
+            if (seconds := chance.uniform(1.0, 20.0)) > SECONDS:
+                await asyncio.sleep(SECONDS)
+                await node.store.end(leases)
+                seconds -= SECONDS
+            await asyncio.sleep(seconds)
+            node.store.cut = False
+        case 2:  # taken for dead, while it lives
+            await node.store.end(list(node.store.leases))
+    await asyncio.sleep(BOUND)
+
+
+async def history(seed, monkeypatch):
+    chance, loop, log = random.Random(seed), asyncio.get_running_loop(), []
+    for module in (copy_runner, worker):
+        monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
+    monkeypatch.setattr(copy_runner, "ProgramSource", lambda content: content)
+    store = SimulatedStore(chance, trouble=0.01)
+    nodes = [Node(store.seen_by_one(), chance, log) for _ in range(NODES)]
+    for node in nodes:
+        node.start()
+    account = StoreService(lambda: store)
+    account.home = "ada/1"
+    service = Service(NodeAccess(account, None), "web")
+    await _until_done(service.run, b"first", copies=COPIES)
+    await _until_done(service.ready)
+    began = loop.time()
+    for _ in range(6):
+        await disturb(nodes, chance)
+    ended = loop.time()
+    check(log, began, ended)
+    await _until_done(service.update, b"broken")
+    await _settled(service)
+    await _until_done(service.update, b"second")
+    await _settled(service)
+    running = [process.program for node in nodes for process in node.processes if not process._end.done()]
+    assert running == [b"second"] * COPIES
+    for node in nodes:
+        await node.die()
+
+
+def check(log, began, ended):
+    """Never too many copies for longer than a lease, never too few for longer than the bound."""
+    running, since, fences = 0, None, {}
+    for time, change, copy, fence in [*log, (ended, 0, "", 0)]:
+        if since is not None and time > began and running != COPIES:
+            lasted = time - max(since, began)
+            assert lasted <= (SECONDS if running > COPIES else BOUND), f"{running} copies for {lasted:.1f} s"
+        if change > 0:
+            assert fence > fences.get(copy, 0), "a later run of a copy had a smaller number"
+            fences[copy] = fence
+        before, running = running, running + change
+        if (before > COPIES, before < COPIES) != (running > COPIES, running < COPIES):
+            since = time
+
+
+async def _settled(service):
+    async with asyncio.timeout(120):
+        while not (await _until_done(service.state)).settled:  # noqa: ASYNC110 - the store may be out of reach
+            await asyncio.sleep(0.5)
+
+
+async def _until_done(function, *arguments, **named):
+    while True:
+        with contextlib.suppress(BrokenError):
+            return await function(*arguments, **named)
+        await asyncio.sleep(0.1)
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_never_too_many_and_not_too_few_for_long(seed, monkeypatch):
+    virtual_time.run(history(seed, monkeypatch))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(100, 400))
+def test_many_clusters(seed, monkeypatch):
+    virtual_time.run(history(seed, monkeypatch))

@@ -1,0 +1,67 @@
+"""The times of schedules."""
+
+import datetime as dt
+
+import pytest
+
+from wetware.errors import LocalError
+from wetware.work.core.timetable import Times, begin
+
+
+def at(text):
+    return dt.datetime.fromisoformat(text).timestamp()
+
+
+def taken(times, until):
+    """The jobs of a schedule whose nodes never sleep."""
+    found = []
+    while times.due <= at(until):
+        told, job, times = times.take(times.due)
+        found.append((told, job.item))
+    return found
+
+
+def test_each_time_has_one_job():
+    times = begin(Times(every=300.0, item="x"), at("2026-01-01T00:00:01Z"))
+    assert taken(times, "2026-01-01T00:11Z") == [("2026-01-01T00:05:01Z", "x"), ("2026-01-01T00:10:01Z", "x")]
+    times = begin(Times(cron="30 3 * * mon"), at("2026-01-01T00:00Z"))
+    assert [told for told, _ in taken(times, "2026-01-12T04:00Z")] == [
+        "2026-01-05T03:30:00Z",
+        "2026-01-12T03:30:00Z",
+    ]
+
+
+@pytest.mark.parametrize("times", [Times(every=60.0), Times(cron="* * * * *")])
+def test_missed_times(times):
+    times = begin(times, at("2026-01-01T00:00Z"))
+    told, _, times = times.take(at("2026-03-01T12:00:30Z"))
+    assert (told, times.due) == ("2026-03-01T12:00:00Z", at("2026-03-01T12:01Z"))
+
+
+def test_clock_changes():
+    """In Berlin, 2026-03-29 has no 2:30, and 2026-10-25 has it twice."""
+    times = Times(cron="30 2 * * *", zone="Europe/Berlin")
+    spring = taken(begin(times, at("2026-03-28T00:00Z")), "2026-03-30T12:00Z")
+    assert [told for told, _ in spring] == [
+        "2026-03-28T01:30:00Z",
+        "2026-03-29T01:00:00Z",
+        "2026-03-30T00:30:00Z",
+    ]
+    autumn = taken(begin(times, at("2026-10-24T12:00Z")), "2026-10-26T12:00Z")
+    assert len(autumn) == 2
+
+
+@pytest.mark.parametrize(
+    ("times", "why"),
+    [
+        (Times(), "every="),
+        (Times(every=5.0, cron="* * * * *"), "every="),
+        (Times(every=0.1), "a second"),
+        (Times(cron="daily"), "no cron line"),
+        (Times(cron="0 0 * * *", zone="Mars/Olympus"), "time zone"),
+        (Times(cron="0 0 31 2 *"), "no cron line"),
+    ],
+)
+def test_what_is_no_schedule(times, why):
+    with pytest.raises(LocalError, match=why):
+        begin(times, 0.0)

@@ -1,0 +1,125 @@
+"""Schedules on clusters in virtual time: nodes die, are cut off, lose answers, and their clocks differ."""
+
+import asyncio
+import contextlib
+import contextvars
+import datetime as dt
+import random
+from collections import Counter
+from itertools import pairwise
+from types import SimpleNamespace
+
+import pytest
+import virtual_time
+from simulated_store import SimulatedStore
+
+import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+from wetware.kv.own_records import OwnRecords
+from wetware.kv.server import StoreService
+from wetware.work import jobs as jobs_module
+from wetware.work.access import NodeAccess
+from wetware.work.core.records import JOB
+from wetware.work.jobs import Jobs
+from wetware.work.node import chore_runner, clock_watch, worker
+from wetware.work.node.chore_runner import ScheduleRunner
+from wetware.work.node.worker import Worker
+
+NODES = 3
+START = 1_800_000_000.0
+PERIODS = {"every": 20, "cron": 60}
+TROUBLE, PAUSE, CALM = 600, 300, 130
+"""Seconds of a cluster in trouble, then without a node, then in peace."""
+ahead = contextvars.ContextVar("seconds that a node's clock is ahead", default=0.0)
+
+
+async def history(seed, monkeypatch):
+    """The times for which each schedule has added a job, in the order of the writes."""
+    chance, loop = random.Random(seed), asyncio.get_running_loop()
+    store = SimulatedStore(chance, trouble=0.05)
+    ways = [store.seen_by_one() for _ in range(NODES)]
+    began = loop.time()
+    clock = SimpleNamespace(time=lambda: START + loop.time() - began + ahead.get())
+    for module in (chore_runner, worker, jobs_module):
+        monkeypatch.setattr(module, "time", clock)
+
+    async def node(number):
+        ahead.set(chance.uniform(-3, 3))
+        working = Worker(OwnRecords(StoreService(lambda: ways[number])), f"node {number}", [ScheduleRunner])
+        working._random = chance
+        await working.run()
+
+    async def stop(task):
+        task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+
+    calm = SimulatedStore(chance, trouble=0, keyspace=store.keyspace)
+    service = StoreService(lambda: calm)
+    service.home = "ada/1"
+    jobs = Jobs(NodeAccess(service, None), "q")
+    await jobs.schedule("every", every=PERIODS["every"])
+    await jobs.schedule("cron", cron="* * * * *", zone="Europe/Berlin")
+    nodes = [asyncio.create_task(node(number)) for number in range(NODES)]
+    while loop.time() - began < TROUBLE:
+        await asyncio.sleep(chance.expovariate(0.3))
+        which = chance.randrange(NODES)
+        if chance.random() < 0.5:  # one at a time, so that some node reaches the store
+            for at, way in enumerate(ways):
+                way.cut = at == which and not way.cut
+        else:
+            await stop(nodes[which])
+            nodes[which] = asyncio.create_task(node(which))
+    for task, way in zip(nodes, ways, strict=True):
+        await stop(task)
+        way.cut = False
+    await asyncio.sleep(PAUSE)
+    last = asyncio.create_task(node(0))
+    await asyncio.sleep(CALM)
+    await stop(last)
+    added = [key.partition(f"/{JOB}")[2].split() for key in store.written if f"/{JOB}" in key]
+    return {
+        name: [dt.datetime.fromisoformat(at).timestamp() for each, at in added if each == name]
+        for name in PERIODS
+    }
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(100, 300))]
+)
+def test_each_time_has_one_job(seed, monkeypatch):
+    for name, times in virtual_time.run(history(seed, monkeypatch)).items():
+        period = PERIODS[name]
+        gaps = Counter(later - earlier for earlier, later in pairwise(times))
+        (without_nodes,) = gaps.keys() - {period}  # no time twice, none out of order, none left out
+        assert gaps[without_nodes] == 1
+        assert abs(without_nodes - PAUSE) <= 2 * period
+        assert times[0] <= START + period + 1
+        assert times[-1] >= START + TROUBLE + PAUSE + CALM - 2 * period
+
+
+def test_a_clock_that_jumps_by_a_year(monkeypatch, caplog):
+    """The schedule is not moved to next year, and goes on when the clock is right again."""
+
+    async def times():
+        loop, wrong = asyncio.get_running_loop(), [0.0]
+        began = loop.time()
+        clock = SimpleNamespace(time=lambda: START + loop.time() - began + wrong[0])
+        for module in (chore_runner, worker, jobs_module):
+            monkeypatch.setattr(module, "time", clock)
+        monkeypatch.setattr(clock_watch, "_offset", lambda: wrong[0])
+        store = SimulatedStore(random.Random(0), trouble=0)
+        service = StoreService(lambda: store)
+        service.home = "ada/1"
+        await Jobs(NodeAccess(service, None), "q").schedule("beat", every=20)
+        node = asyncio.create_task(Worker(OwnRecords(service), "node", [ScheduleRunner]).run())
+        for wrong[0] in (0.0, 365 * 86400.0, 0.0):
+            await asyncio.sleep(45)
+        node.cancel()
+        await asyncio.wait([node])
+        added = [key.split()[-1] for key in store.written if f"/{JOB}" in key]
+        return [dt.datetime.fromisoformat(at).timestamp() - START for at in added]
+
+    assert virtual_time.run(times()) == [20, 40, 80, 100, 120]
+    assert "jumped ahead" in caplog.messages[0]
+    assert "begins no work" in caplog.messages[0]
+    assert "jumped back" in caplog.messages[1]

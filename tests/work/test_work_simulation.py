@@ -1,0 +1,113 @@
+"""Clusters that do jobs, in virtual time: nodes die, are taken for dead, and lose answers of the store."""
+
+import asyncio
+import contextlib
+import random
+from collections import Counter
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+import virtual_time
+from simulated_store import SimulatedStore
+
+import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+from wetware.errors import BrokenError, LimitError
+from wetware.kv.own_records import OwnRecords
+from wetware.kv.server import StoreService
+from wetware.process.reasons import Exited
+from wetware.sandbox.result import Result
+from wetware.work.access import NodeAccess
+from wetware.work.core.records import DONE
+from wetware.work.jobs import Jobs
+from wetware.work.node import job_runner, worker
+from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.worker import Worker
+
+NODES = 4
+JOBS = 60
+TRIES = 50
+
+
+async def history(seed, monkeypatch):
+    chance, loop = random.Random(seed), asyncio.get_running_loop()
+    engine = SimulatedStore(chance, trouble=0.02)
+    service = StoreService(lambda: engine)
+    runs = Counter()
+
+    async def do(_node, _use, item):
+        runs[item] += 1
+        await asyncio.sleep(chance.expovariate(3))
+        if chance.random() < 0.1:
+            raise LimitError("no room", limit="processes")
+        reason = Exited(int(chance.random() < 0.1))
+        return Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason, value=item)
+
+    monkeypatch.setattr(job_runner, "_run", do)
+    for module in (job_runner, worker):
+        monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
+
+    def node(number):
+        kinds = [partial(JobRunner, session=lambda _account: None, room=4)]
+        worker = Worker(OwnRecords(service), f"node {number}", kinds)
+        worker._random = chance
+        return asyncio.create_task(worker.run())
+
+    nodes = [node(number) for number in range(NODES)]
+
+    async def disturb():
+        while True:
+            await asyncio.sleep(chance.expovariate(1))
+            which = chance.randrange(NODES)
+            if chance.random() < 0.5 and engine.leases:  # taken for dead, while it lives
+                await engine.end([chance.choice(sorted(engine.leases))])
+            else:
+                nodes[which].cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await nodes[which]
+                nodes[which] = node(which)
+
+    trouble = asyncio.create_task(disturb())
+    service.home = "ada/1"
+    jobs = Jobs(NodeAccess(service, None), "sums")
+    await _until_done(jobs.use, "item", tries=TRIES)
+    keys = [str(number) for number in range(JOBS)]
+    for first in range(0, JOBS, 7):
+        await _until_done(jobs.add, keys[first : first + 7])
+    found, last = {}, 0
+    async with asyncio.timeout(3600):
+        while len(found) < JOBS:
+            with contextlib.suppress(BrokenError):
+                async for done in jobs.results(last):
+                    assert done.key not in found, "a result was told twice"
+                    found[done.key], last = done, done.version
+    trouble.cancel()
+    for task in nodes:
+        task.cancel()
+    await asyncio.wait([trouble, *nodes])
+    assert found.keys() == set(keys)
+    assert {done.value for done in found.values() if done.ok} <= set(keys)
+    written = Counter(key for key in engine.written if f"/{DONE}" in key)
+    assert set(written.values()) == {1}, "a result was written over another"
+    return runs, found
+
+
+async def _until_done(function, *arguments, **named):
+    while True:
+        try:
+            return await function(*arguments, **named)
+        except BrokenError:
+            await asyncio.sleep(0.1)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_no_job_is_lost_and_each_has_one_result(seed, monkeypatch):
+    runs, found = virtual_time.run(history(seed, monkeypatch))
+    assert sum(runs.values()) > JOBS  # some were begun again
+    assert all(done.begun <= TRIES for done in found.values())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(100, 400))
+def test_many_clusters(seed, monkeypatch):
+    virtual_time.run(history(seed, monkeypatch))
