@@ -240,6 +240,7 @@ class Cluster:
                 self.extras[VOLUME + name] = _the_same(volume)
                 stack.callback(self.extras.pop, VOLUME + name)
             store = self.node.guests.store
+            self.node.guests.blobs.rights_of = self._sessions.blob_rights
             await store.open()
             self._voice = voice = KeyVoice(self.key, server=self.server, host=self.host, meta=self._said())
             membership = Membership(self.me, voice, ring, self.ns, *datagrams, settings=self._settings)

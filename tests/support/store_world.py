@@ -87,16 +87,13 @@ class Blobs:
     def private_to(self, _cid):
         return None
 
-    def pin_name(self, cid):
-        return self.host.disk.pins.get(cid)
+    def hold(self, cid, hold, limit):
+        self.host.disk.pins[cid] = hold
 
-    def pin(self, cid, name, *, owner, private):
-        self.host.disk.pins[cid] = name
+    def held(self):
+        return [(cid, [hold]) for cid, hold in self.host.disk.pins.items() if not isinstance(hold, str)]
 
-    def cids(self):
-        return list(self.host.disk.pins)
-
-    def unpin(self, cid):
+    def release(self, cid, _chosen):
         self.host.disk.pins.pop(cid, None)
 
 

@@ -93,7 +93,7 @@ class Session:
         self.cluster.calls[self.name, self.step] += 1
         assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
 
-    async def offered(self, _sessions, _account):
+    async def offered(self, _sessions, _account, _previous):
         await asyncio.sleep(self.cluster.chance.expovariate(20))
         cid = BlobCid.of(b"%d" % len(self.cluster.saved))
         self.cluster.saved[str(cid)] = self.turn + 1, self.name, self.step, self.got
@@ -109,7 +109,7 @@ async def history(seed, monkeypatch):
     engine = SimulatedStore(chance, trouble=0.02)
     service = StoreService(lambda: engine)
 
-    async def named(_keys, _cids):
+    async def named(_keys, _cids, _writer):
         return {}
 
     service.keep = named

@@ -8,14 +8,16 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from wetware.errors import RemoteError
+from wetware.cluster.keys.identity import PeerId
+from wetware.errors import RemoteError, WetwareError
 from wetware.host.cluster_peers import PEERING
 from wetware.host.peering import PeeringServer
 from wetware.kv.server import STORE
 from wetware.leashes.approvals.server import QUESTIONS
 from wetware.leashes.grants import LeashedGrants
 from wetware.schema.core_capnp import Session
-from wetware.services.blobs.server import BLOBS
+from wetware.services.blobs.core.access import Viewer
+from wetware.services.blobs.rights import BLOBS, BlobRights
 from wetware.spawn.wire import REVISION
 
 if TYPE_CHECKING:
@@ -24,7 +26,6 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
-    from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.view import ViewServer
     from wetware.host.guest_sessions import Guests
     from wetware.leashes.approvals.server import QuestionsServer
@@ -73,6 +74,8 @@ class AccountSessions:
             builder.view = self._view()
         if "exec" in grant:
             builder.exec = held("exec", guests.tenant(account, grant.limits))
+        elif grant.tenant:
+            builder.exec = held("exec", guests.tenant(account, grant.limits, own_only=True))
         builder.cap_store = held("capStore", guests.cap_store.granted(account, grant))
         named = {name: make for name, make in self._extras.items() if name in grant}
         if introduced:  # a program may have asked for it
@@ -87,6 +90,15 @@ class AccountSessions:
             for item, (name, make) in zip(extra, named.items(), strict=True):
                 item.name, item.client = name, held(name, make(account))
         return builder
+
+    def blob_rights(self, account: str) -> BlobRights:
+        """Return an account's rights to blobs now. One that may not log in reads only what it holds."""
+        try:
+            return BlobRights.of(account, self._policy.decide(PeerId.parse(account)))
+        except WetwareError:
+            return (
+                BlobRights.shared(account) if account == str(self._local[0]) else BlobRights(Viewer(account))
+            )
 
     def prepared(self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]) -> Any:
         """An extra capability of an account's session, passed to `prepare` before it is put on its leash.

@@ -4,8 +4,8 @@ Rules that hold here:
 
 1. A facade has a root: the process whose session it stands in. Through it `ps`, `ppid` and the calls by pid
    reach the root and the processes below it, and no others. A call through the facade is a call of the root,
-   and has no effect once the root is ending. A facade of the `whole` reaches every process; a facade without
-   a root and without a client session is the node's own.
+   and has no effect once the root is ending. A facade of the `whole` reaches every process, or with a
+   `tenant` every process of that account; a facade without a root and a client session is the node's own.
 2. A client, or a guest of another node, has a client session in the place of a root: the session owns the
    processes that are spawned through it (`client_session.py`), and a parent's pid from there is ignored.
 3. A child gets the capabilities that its spawner names. An executor among them is handed on as a facade of
@@ -21,22 +21,20 @@ Rules that hold here:
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import LocalError
 from wetware.host.bytecode_capability import BytecodeFacade
 from wetware.host.client_session import ClientSession
+from wetware.host.process_capability import ProcessFacade, own_process
 from wetware.host.spawn_limits import limits_of
 from wetware.process.entry import INIT_PID, Entry
-from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
 from wetware.schema.core_capnp import Executor_Server, Limits
-from wetware.schema.process_capnp import Process_Server
 from wetware.services.volumes import wanted
-from wetware.spawn.process_info import info_fields, reason_fields
+from wetware.spawn.process_info import info_fields
 from wetware.spawn.wire import arguments_of, session_arguments
 from wetware.wasm.limits import DEFAULT
 from wetware.wasm.loading.cid import Cid
@@ -46,11 +44,11 @@ from wetware.wasm.loading.loader import NotRunnableError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.host.executor import Executor
     from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
     from wetware.host.remote_nodes import RemoteNodes
     from wetware.host.spawn_plan import SpawnPlan
+    from wetware.process.owner import Owner
     from wetware.schema.core_capnp import MonitorHandler, Session, SpawnRequest
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
@@ -77,13 +75,14 @@ class ExecutorFacade(Executor_Server):
         root: the process in whose session the executor stands; None for a holder that is no process of this
             node.
         whole: whether the holder reaches every process of the node.
+        tenant: the account to whose processes `whole` is restricted; None for no restriction.
         client_session: the session of a holder that is a client or a guest of another node; else None.
         account: the account for which the executor acts towards other nodes; None for this node itself.
     """
 
     __slots__ = (
         *("_fetching", "_guests", "_loading", "_starting"),
-        *("account", "client_session", "root", "whole"),
+        *("account", "client_session", "root", "tenant", "whole"),
     )
 
     def __init__(
@@ -94,7 +93,9 @@ class ExecutorFacade(Executor_Server):
         whole: bool = False,
         client_session: ClientSession | None = None,
         account: PeerId | None = None,
+        tenant: Owner | None = None,
     ) -> None:
+        self.tenant = tenant
         self._guests = guests
         self._loading = asyncio.Semaphore(1)
         self._starting = asyncio.Lock()
@@ -149,7 +150,7 @@ class ExecutorFacade(Executor_Server):
         if entry is None or entry.pid == INIT_PID:
             return False
         if self.whole:
-            return True
+            return self.tenant is None or self._guests.owner_of(entry) is self.tenant
         if self.root is not None:
             return entry.is_within(self.root.entry)
         return self.client_session is not None and self.client_session.reaches(entry)
@@ -260,6 +261,9 @@ class ExecutorFacade(Executor_Server):
         executor, node = self._guests.executor, self._guests.remote_nodes.name
         if self.whole or self.client_session is None:
             rows = executor.ps(None if self.whole else self.by)
+            if self.tenant is not None:
+                own = {entry.pid for entry in self.tenant.entries}
+                rows = [row for row in rows if row.pid in own]
         else:
             found = {row.pid: row for process in self.client_session for row in executor.ps(process.entry)}
             rows = [found[pid] for pid in sorted(found)]
@@ -384,143 +388,6 @@ class ExecutorFacade(Executor_Server):
         return cast("Program", await state.program(self.limits_of(request.limits)))
 
 
-class ProcessFacade(Process_Server):
-    """A process as a capability, with the rights of its holder.
-
-    Attributes:
-        process: the process itself.
-    """
-
-    __slots__ = ("_view", "process")
-
-    SERIAL_STREAMS = False  # a process whose stdin is full can still be killed
-
-    def __init__(self, view: ExecutorFacade, process: Process) -> None:
-        self._view = view
-        self.process = process
-        if view.client_session is not None:
-            view.client_session.process_held(process)
-
-    def released(self) -> None:
-        """Tell the client session that this capability has no holder any more."""
-        if self._view.client_session is not None:
-            self._view.client_session.process_dropped(self.process)
-
-    @property
-    def by(self) -> Entry | None:
-        """The process that makes the calls; None for a holder that is no process of this node."""
-        return self._view.by
-
-    async def wait(self, *, context: Any) -> Any:
-        return {"exit_code": await self.process.wait()}
-
-    async def kill(self, *, context: Any) -> Any:
-        self._apply(Kill(self.process.entry, by=self.by))
-
-    async def link(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
-        theirs = await self._own(other)
-        if theirs is None:
-            await self._view.remote_nodes.links.link(self, other)
-        else:
-            self._apply(Link(self.process.entry, theirs.entry, self.by))
-
-    async def unlink(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
-        theirs = await self._own(other)
-        if theirs is None:
-            await self._view.remote_nodes.links.unlink(self, other)
-        else:
-            self._apply(Unlink(self.process.entry, theirs.entry, self.by))
-
-    async def link_local(self, *, other: int, context: Any) -> Any:
-        self._apply(Link(self.process.entry, self._by_pid(other), self.by))
-
-    async def unlink_local(self, *, other: int, context: Any) -> Any:
-        entry = self.process.executor.table.find(other)
-        if entry is not None and self._view.visible(
-            entry
-        ):  # unlinking one that is not linked, or a dead one, is no error
-            self._apply(Unlink(self.process.entry, entry, self.by))
-
-    async def monitor(self, *, context: Any) -> Any:
-        return {"event": str(await self.process.monitor())}
-
-    async def reason(self, *, context: Any) -> Any:
-        return {"reason": reason_fields(await self.process.monitor())}
-
-    async def pause(self, *, context: Any) -> Any:
-        self._apply(Pause(self.process.entry, force=False, by=self.by))
-
-    async def suspend(self, *, context: Any) -> Any:
-        self._apply(Pause(self.process.entry, force=True, by=self.by))
-
-    async def resume(self, *, context: Any) -> Any:
-        self._apply(Resume(self.process.entry, self.by))
-
-    async def id(self, *, context: Any) -> Any:
-        return {"id": self.process.id}
-
-    async def info(self, *, context: Any) -> Any:
-        return {"info": info_fields(self.process.info(), self._view.remote_nodes.name)}
-
-    async def write_stdin(self, *, content: Any, context: Any) -> Any:
-        if self.process.stdin is None:
-            raise LocalError("this process was not spawned with a pipe to its stdin")
-        await self.process.stdin.write(bytes(content))
-
-    async def close_stdin(self, *, context: Any) -> Any:
-        if self.process.stdin is not None:
-            self.process.stdin.write_eof()
-
-    async def read_stdout(self, *, limit: int, context: Any) -> Any:
-        return {"content": await _read(self.process.stdout, limit)}
-
-    async def read_stderr(self, *, limit: int, context: Any) -> Any:
-        return {"content": await _read(self.process.stderr, limit)}
-
-    async def bootstrap(self, *, context: Any) -> Any:
-        return {"capability": await self.process.capability()}
-
-    async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
-        stream = self.process.stderr if stderr else self.process.stdout
-        if stream is None:
-            raise LocalError("nothing is kept of what this process writes; detached ones are spawned so")
-        at, content, ended = await stream.look(offset, min(limit, 1 << 20), wait=wait)
-        return {"content": content, "offset": at, "ended": ended}
-
-    async def address(self, *, context: Any) -> Any:
-        self._view.check()
-        return self._view.remote_nodes.address_of(self)
-
-    def _apply(self, stimulus: Any) -> None:
-        self._view.check()
-        self.process.executor.apply(stimulus)
-
-    async def _own(self, other: ProcessClient) -> Process | None:
-        """The process behind a capability; None for a process of another node, or a lost one."""
-        self._view.check()
-        if not other:
-            raise LocalError("a process is linked with another one, and not with nothing")
-        return await own_process(other, self.process.executor)
-
-    def _by_pid(self, pid: int) -> Entry:
-        entry = self.process.executor.table.find(pid)
-        if entry is None or pid == INIT_PID or not self._view.visible(entry):
-            raise LocalError(f"process {pid} not found")
-        return entry
-
-
-async def own_process(capability: ProcessClient, executor: Executor) -> Process | None:
-    """The process behind a capability; None for a process of another executor."""
-    server = local(capability)
-    if server is None:
-        with contextlib.suppress(BrokenError):  # the process is lost: the next call on it says so
-            await capability.address()  # a promised capability shows its server only once it has answered
-        server = local(capability)
-    if isinstance(server, ProcessFacade) and server.process.executor is executor:
-        return server.process
-    return None
-
-
 async def _ends_soon(process: Process) -> bool:
     """Whether a process ends within `SOON`; it is killed where nobody waits for the answer any more."""
     try:
@@ -541,9 +408,3 @@ def _rest(stream: Any) -> bytes:
 def _nobody_holds(begun: asyncio.Task[ProcessFacade]) -> None:
     if not begun.cancelled() and begun.exception() is None:
         begun.result().released()
-
-
-async def _read(stream: Any, limit: int) -> bytes:
-    if stream is None:
-        raise LocalError("this process was not spawned with a capture of that stream")
-    return bytes(await stream.read(min(limit, 1 << 20) or 1))

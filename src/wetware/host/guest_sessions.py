@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.kv.cluster_names import ClusterNames
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.process.entry import Entry
     from wetware.schema.core_capnp import MonitorHandler
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.volumes import VolumeServer
@@ -65,8 +66,10 @@ T = TypeVar("T")
 
 log: Final = logging.getLogger("wetware.services")
 
+MAX_REMEMBERED_ACCOUNTS = 8
+"""All accounts together have at most so many times `REMEMBERED` ended processes."""
 REMEMBERED = 32
-"""The number of ended detached processes whose exit reason and output are kept."""
+"""The number of ended detached processes whose exit reason and output are kept, for each account."""
 
 Runs = Callable[[Callable[[], Coroutine[Any, Any, None]]], asyncio.Task[None]]
 """Runs a coroutine function as a task of `Guests`, which ends with that object."""
@@ -123,7 +126,7 @@ class Guests:
         self._owners: weakref.WeakValueDictionary[PeerId, Owner] = weakref.WeakValueDictionary()
         self._client_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._detached: dict[int, Process] = {}
+        self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._in_use = InUse()
         executor.deliver = self._deliver
 
@@ -140,12 +143,13 @@ class Guests:
         return ClusterNames(self.cap_store, self.store)
 
     # --- sessions ---
-    def tenant(self, account: PeerId, limits: AccountLimits) -> ExecutorFacade:
+    def tenant(self, account: PeerId, limits: AccountLimits, *, own_only: bool = False) -> ExecutorFacade:
         """The executor of the whole node for an account that has logged in; each login has one of its own.
 
         Args:
             account: the account.
             limits: the limits of the account from now on, for all its sessions together.
+            own_only: whether the executor reaches only the account's own processes.
         """
         owner = self._owners.get(account)
         if owner is None:
@@ -153,7 +157,9 @@ class Guests:
         owner.max_processes = limits.processes
         client_session = ClientSession(account, owner, most_of(limits), limits.blobs)
         self._client_sessions.add(client_session)
-        return ExecutorFacade(self, None, whole=True, client_session=client_session)
+        return ExecutorFacade(
+            self, None, whole=True, client_session=client_session, tenant=owner if own_only else None
+        )
 
     def revoke(self, account: PeerId, why: str) -> None:
         """End an account's processes here, detached ones included, and refuse all calls of its sessions.
@@ -187,7 +193,9 @@ class Guests:
         cap_store, executor = plan.get("cap_store"), cast("Any", plan.get("executor"))
         if executor is True or executor == "all":
             account = plan.get("account")
-            executor = ExecutorFacade(self, process, whole=executor == "all", account=account)
+            executor = ExecutorFacade(
+                self, process, whole=executor == "all", account=account, tenant=plan.get("tenant")
+            )
         return Session.new(
             local=cast("Any", plan.get("local") or {"host": self.host}),
             # a guest of the original would wait for ever for the records of a null view
@@ -232,6 +240,7 @@ class Guests:
         handed = local(executor) if executor else None
         if isinstance(handed, ExecutorFacade):  # in the plan, it would keep alive the processes spawned by it
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
+            plan["tenant"] = handed.tenant
         self._in_use.check(volume for _, volume in volumes)
         dirs = plan["dirs"] = [volume.opened(path) for path, volume in volumes]
         capabilities = dict(plan.get("capabilities") or {})
@@ -261,7 +270,7 @@ class Guests:
         if client_session is not None:
             client_session.spawned(process, detached=detached)
             if detached:
-                self._remember(process)
+                self._remember(process, client_session.owner)
         return process
 
     def _leave_out(self, process: Process, asking: Client) -> None:
@@ -282,21 +291,27 @@ class Guests:
 
         self._run(until_its_end)
 
-    def _remember(self, process: Process) -> None:
+    def _remember(self, process: Process, owner: Owner | None) -> None:
         """Keep a detached process after its end, for its exit reason and output; forget the oldest ones."""
         detached = self._detached
-        detached[process.pid] = process
-        ended = [pid for pid, kept in detached.items() if not kept.entry.live]
-        for pid in ended[: max(len(ended) - REMEMBERED, 0)]:
+        detached[process.pid] = process, owner
+        ended = [pid for pid, (kept, _) in detached.items() if not kept.entry.live]
+        own = [pid for pid in ended if detached[pid][1] is owner]
+        for pid in {*own[:-REMEMBERED], *ended[: -REMEMBERED * MAX_REMEMBERED_ACCOUNTS]}:
             del detached[pid]
 
     def remembered(self, pid: int) -> Process | None:
         """The detached process with this pid, ended or not; None where none is remembered."""
-        return self._detached.get(pid)
+        return self._detached.get(pid, (None, None))[0]
+
+    def owner_of(self, entry: Entry) -> Owner | None:
+        """Return the account of a live process, or of a detached one that is remembered."""
+        process, owner = self._detached.get(entry.pid, (None, None))
+        return owner if process is not None and process.entry is entry else entry.owner
 
     def ended(self) -> list[Process]:
         """The detached processes that have ended and are still remembered, by pid."""
-        return [process for _, process in sorted(self._detached.items()) if not process.entry.live]
+        return [process for _, (process, _) in sorted(self._detached.items()) if not process.entry.live]
 
     def inherited(self, spawner: Process | None) -> dict[str, Any]:
         """The outputs of a process that inherits them from its spawner; "null" without a spawner."""

@@ -90,6 +90,7 @@ class SpawnPlan(ProcessSpec, total=False):
         connect: called when the process begins to talk on its channel; None leaves that to the spawner.
         account: the account for which the executor in the process's session acts towards other nodes; None
             for the node itself.
+        tenant: the account to whose processes an executor of the whole node is restricted; None for all.
         view: the view of the cluster in the process's session.
         local: the description of the node in the process's session, in place of this host's name.
         requests: the channel that brings HTTP requests to a process that serves.
@@ -104,6 +105,7 @@ class SpawnPlan(ProcessSpec, total=False):
     isolated: WorkerCode | None
     connect: Callable[[Process], None] | None
     account: PeerId | None
+    tenant: Owner | None
     view: View | None
     local: Mapping[str, Any]
     requests: Channel

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.services.capstore.liveness import is_lost
-from wetware.services.capstore.shared_names import SHARED, Elsewhere
+from wetware.services.capstore.shared_names import Elsewhere
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
@@ -208,7 +208,7 @@ class ClusterNames:
             try:
                 if since is None:
                     since = (await self._store.get(()))[1]
-                    await self.refresh(SHARED)
+                    await self.refresh("")
                 events, since = await self._store.events(RECORDS, since)
             except CompactedError:
                 since = None

@@ -34,6 +34,7 @@ from wetware.kv.store_copy import StoreCopy
 from wetware.kv.store_neighbours import StoreNeighbours
 from wetware.sandbox.snapshots.session_copies import SessionCopies
 from wetware.schema.store_capnp import Member_Server
+from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.node.secret_store import KeptSecrets
 
@@ -432,12 +433,15 @@ class _MemberServer(Member_Server):
     async def named(self, *, number: int, context: Any) -> Any:
         return {"capability": self._store.named(number)}
 
-    async def keep(self, *, cid: Any, owner: str, session: bool, until: int, context: Any) -> None:
+    async def keep(
+        self, *, cid: Any, owner: str, session: bool, until: int, shared: bool, limited: bool, context: Any
+    ) -> None:
         name = BlobCid(bytes(cid))
         if session:
             await self._store.sessions.keep(name, owner, until)
         else:
-            await self._store.blobs.keep(name, owner)
+            await self._store.blobs.keep(name, Hold(owner, "named", private=not shared), limited=limited)
 
     async def forget(self, *, cid: Any, owner: str, context: Any) -> None:
         await self._store.sessions.forget(BlobCid(bytes(cid)), owner)
+        await self._store.blobs.forget(BlobCid(bytes(cid)), owner)

@@ -1,7 +1,7 @@
 """Blobs that the store names: several nodes keep them, as long as a value of the store says so.
 
     key of the store     .ww/blobs/KEY, written together with KEY
-    value                a line for each blob: its CID, and the account that alone may read it, if one does
+    value                a line for each blob: its CID, and the account that holds it (`blob_owners.py`)
 
 Rules that hold here:
 
@@ -13,6 +13,7 @@ Rules that hold here:
 4. A node lets go of what no value has named for `UNNAMED` seconds: until then, other nodes may still fetch
    it, and the value is not written yet. What an account has pinned itself stays
    (test_what_an_account_has_pinned_stays_its_own).
+5. An account names only blobs that it can read, and each replica counts them against the account's limit.
 
 The named tests are in `tests/kv/test_named_blobs.py`.
 """
@@ -25,12 +26,13 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import BrokenError, WetwareError
+from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.kv.blob_owners import hold_for
 from wetware.kv.core.group import MANY, MORE_VOTERS, VOTERS
 from wetware.kv.core.transaction import Transaction
+from wetware.services.blobs.core.access import UNCLAIMED, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.spreading import order, spread
-from wetware.services.blobs.store import NAMED
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -66,48 +68,90 @@ class NamedBlobs:
         self._store = store
         self._neighbours: StoreNeighbours | None = None
         self._seen: dict[str, float] = {}
-        self._unnamed: dict[BlobCid, float] = {}
+        self._unnamed: dict[tuple[BlobCid, Hold], float] = {}
         self._following: asyncio.Task[None] | None = None
 
     # --- before a value is written
-    async def reference(self, keys: Iterable[str], cids: Sequence[bytes]) -> dict[str, bytes]:
+    async def reference(
+        self, keys: Iterable[str], cids: Sequence[bytes], writer: str = ""
+    ) -> dict[str, bytes]:
         """Have nodes keep blobs; returns the records that say so, to be written with the keys that name them.
+
+        `writer` is the account that writes the keys; empty for the node itself, whose writes no limit stops.
 
         Raises:
             BrokenError: too few nodes could get one of the blobs.
+            LimitError: the account has no capacity for one of them.
         """
-        found = [BlobCid(cid) for cid in cids]
-        store = (await self._blobs.opened()).store
-        private = [await asyncio.to_thread(store.private_to, cid) for cid in found]
-        owners = [owner or "" for owner in private]
-        await asyncio.gather(*(self._copy(*each) for each in zip(found, owners, strict=True)))
-        lines = (f"{cid} {owner}".rstrip() for cid, owner in zip(found, owners, strict=True))
-        return dict.fromkeys((RECORDS + key for key in keys), "\n".join(lines).encode())
+        found = list(dict.fromkeys(map(BlobCid, cids)))
+        holds = {key: hold_for(key, writer) for key in keys}
+        lines: dict[Hold, bytes] = {}
+        for hold in set(holds.values()):
+            named = [each for cid in found if (each := await self._permitted(cid, hold, writer))]
+            await asyncio.gather(*(self._copy(*each, limited=bool(writer)) for each in named))
+            lines[hold] = "\n".join(f"{cid} {each.owner}".rstrip() for cid, each in named).encode()
+        return {RECORDS + key: lines[hold] for key, hold in holds.items()}
 
-    async def _copy(self, cid: BlobCid, owner: str) -> None:
+    async def _permitted(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
+        """Check that a blob may get a hold. Return None if the node's own write must leave the blob out."""
+        fetcher = await self._blobs.opened()
+        if not hold.owner:
+            owner = await asyncio.to_thread(fetcher.store.private_to, cid)
+            return cid, hold._replace(owner=owner or "")
+        readable = await fetcher.readable(cid, self._blobs.rights_of(writer or hold.owner).viewer)
+        if readable:
+            return cid, hold
+        if readable is None or writer:
+            raise BrokenError(f"no reachable node has the blob {cid}: send it again")
+        return None  # the node copied the CID from a record that the account can forge
+
+    async def _copy(self, cid: BlobCid, hold: Hold, *, limited: bool) -> None:
         if self._neighbours is None:
-            await self.keep(cid, owner)
+            await self.keep(cid, hold, limited=limited)
             return
         neighbours = self._neighbours
         places = order(cid, neighbours.copies())
         wanted = min(_copies(len(places)), len(places))
 
+        refusals: list[LimitError] = []
+
         async def ask(peer: str) -> None:
-            await (await neighbours.member(peer)).keep(cid=cid.binary, owner=owner)
+            member = await neighbours.member(peer)
+            try:
+                await member.keep(cid=cid.binary, owner=hold.owner, shared=not hold.private, limited=limited)
+            except LimitError as error:
+                refusals.append(error)
+                raise
 
         had, failure = await spread(places, wanted, ask)
         if had <= wanted // 2:
+            if limited and refusals:
+                raise refusals[0]
             raise BrokenError(f"only {had} of {wanted} nodes could get the blob {cid}: {failure}")
 
-    async def keep(self, cid: BlobCid, owner: str) -> None:
-        """Fetch a blob, and pin it, unless somebody has pinned it here."""
+    async def keep(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
+        """Fetch a blob, and add a hold on it. With `limited`, raise `LimitError` beyond the owner's limit."""
         fetcher = await self._blobs.opened()
+        limit = self._blobs.rights_of(hold.owner).limit if limited else None
+        self._unnamed.pop((cid, hold), None)  # a new value is about to name it
+        await fetcher.fetch(cid, pin=partial(fetcher.store.hold, hold=hold, limit=limit), private=True)
 
-        def pin(store: BlobStore, cid: BlobCid) -> None:
-            if store.pin_name(cid) is None or (owner and store.private_to(cid) == ""):
-                store.pin(cid, NAMED, owner=owner, private=bool(owner))
+    async def forget(self, cid: BlobCid, owner: str) -> None:
+        """Release an account's holds on a blob at once, unless it is a saved session."""
+        store = (await self._blobs.opened()).store
+        if await asyncio.to_thread(store.private_to, cid) is None:
+            await asyncio.to_thread(store.discard, cid, lambda hold: hold.owner == owner or hold == UNCLAIMED)
 
-        await fetcher.fetch(cid, pin=partial(pin, fetcher.store), private=True)
+    async def forget_everywhere(self, cid: BlobCid, owner: str) -> None:
+        """Run `forget` on all reachable nodes. The others release the blob once they see it unnamed."""
+        neighbours = self._neighbours
+
+        async def ask(peer: str) -> None:
+            assert neighbours is not None, "it has listed the peer"
+            with contextlib.suppress(WetwareError):
+                await (await neighbours.member(peer)).forget(cid=cid.binary, owner=owner)
+
+        await asyncio.gather(self.forget(cid, owner), *map(ask, neighbours.others() if neighbours else ()))
 
     # --- as long as a value names it
     def follow(self, neighbours: StoreNeighbours) -> None:
@@ -142,20 +186,25 @@ class NamedBlobs:
             cid for cid in named if self._neighbours.me in order(cid, self._seen)[: _copies(len(self._seen))]
         }
         fetcher = await self._blobs.opened()
-        for cid in mine:
+        held = await asyncio.to_thread(_named_holds, fetcher.store)
+        # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
+        for cid in mine | {cid for cid, _ in held if cid in named}:
             try:
-                await self.keep(cid, named[cid])
+                for hold in named[cid]:
+                    if cid in mine or (cid, hold) not in held:
+                        await self.keep(cid, hold)
             except (WetwareError, OSError) as error:
                 log.warning("this node could not get the blob %s, which the store names: %s", cid, error)
-        unnamed = [cid for cid in await asyncio.to_thread(_pinned, fetcher.store) if cid not in named]
-        self._unnamed = {cid: self._unnamed.get(cid, now) for cid in unnamed}
-        for cid, since in self._unnamed.items():
-            if now - since >= UNNAMED:
-                await asyncio.to_thread(fetcher.store.unpin, cid)
+        unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
+        self._unnamed = {each: self._unnamed.get(each, now) for each in unnamed}
+        for (cid, hold), since in list(self._unnamed.items()):
+            if now - since >= UNNAMED and (cid, hold) in self._unnamed:
+                release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
+                await asyncio.to_thread(release, cid, hold.__eq__)
 
-    async def _named(self) -> dict[BlobCid, str]:
-        """The blobs that values name, with their owners; records that do not hold any more are deleted."""
-        named: dict[BlobCid, str] = {}
+    async def _named(self) -> dict[BlobCid, set[Hold]]:
+        """The blobs that values name, with their holds; records that do not hold any more are deleted."""
+        named: dict[BlobCid, set[Hold]] = {}
         after, more = "", True
         while more:
             records, more, _ = await self._store.page(RECORDS, after, 100)
@@ -167,7 +216,7 @@ class NamedBlobs:
                     for line in record.value.decode(errors="replace").splitlines():
                         cid, _, owner = line.partition(" ")
                         with contextlib.suppress(WetwareError):
-                            named[BlobCid.parse(cid)] = owner
+                            named.setdefault(BlobCid.parse(cid), set()).add(hold_for(key, owner))
                 else:
                     gone = Transaction({record.key: record.version}, {}, (record.key,))
                     await self._store.commit(gone)
@@ -179,5 +228,5 @@ def _copies(nodes: int) -> int:
     return MORE_VOTERS if nodes >= MANY else VOTERS
 
 
-def _pinned(store: BlobStore) -> list[BlobCid]:
-    return [cid for cid in store.cids() if store.pin_name(cid) == NAMED]
+def _named_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
+    return {(cid, hold) for cid, holds in store.held() for hold in holds if hold.kind == "named"}

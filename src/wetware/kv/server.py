@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
+from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
 from wetware.kv.core.transaction import PAGE, CompactedError, Lease
 from wetware.kv.embedded import committed
@@ -109,7 +110,7 @@ class StoreService(Generic[K]):
         self._recover = recover
         self.home = ""
         self.at_hand: Callable[[], EmbeddedEngine | None] = lambda: None
-        self.keep: Callable[[Iterable[str], Sequence[bytes]], Awaitable[dict[str, bytes]]] | None = None
+        self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
         self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
         self._ending: set[asyncio.Task[None]] = set()
@@ -153,6 +154,12 @@ class StoreService(Generic[K]):
         if STORE in grant:
             return self.handle(account, grant.limits.store)
         parts = [name.removeprefix(f"{STORE}:") for name in grant.names if name.startswith(f"{STORE}:")]
+        if grant.tenant:
+            own = tenant_prefix(account)
+            if not parts:  # its prefix is then the root of all that it sees, also for its limits
+                limits = {prefix and own + prefix: limit for prefix, limit in grant.limits.store.items()}
+                return self.handle(account, limits).narrowed(own)
+            parts.append(own)
         if not parts:
             return None
         rules = [_rule(part) for part in parts]
@@ -350,7 +357,7 @@ class StoreHandle(Store_Server):
         if blobs:
             if self._service.keep is None:
                 raise LocalError("this store keeps no blobs")
-            named = await self._service.keep(wanted.puts, blobs)
+            named = await self._service.keep(wanted.puts, blobs, str(self.holder.account or ""))
             wanted = wanted._replace(puts={**wanted.puts, **named})
             wanted.check()
         if limits := self.holder.limits:

@@ -40,6 +40,7 @@ __all__ = ["Usage"]
 
 IDLE: Final = 60.0
 """Seconds after an account's last write in which its records are still followed."""
+_NAMED_BLOBS: Final = ".ww/blobs/"
 _PAUSE: Final = 1.0
 """Seconds before the store is asked again after a failure."""
 
@@ -102,6 +103,8 @@ class Usage:
             )
         await self._follow()
         sizes = {key: key_size(key) + len(puts[key]) for key in own} | dict.fromkeys(deletes, 0)
+        for key in own if more else ():  # the record of the blobs that a value names counts with its key
+            sizes[key] += len(puts.get(_NAMED_BLOBS + key, b""))
         if self._excess(sizes, limits) is not None:
             await self._drop_stale()
             if (excess := self._excess(sizes, limits)) is not None:

@@ -30,9 +30,10 @@ interface BlobSource {
   manifest @0 (cid :Data) -> (manifest :Data);
   # The canonical form of a blob's manifest; null where it is not known.
 
-  held @1 (cid :Data) -> (all :Bool, pieces :Data, owner :Text);
+  held @1 (cid :Data) -> (all :Bool, pieces :Data, owner :Text, holders :List(Text), private :Bool, unclaimed :Bool);
   # Which pieces are here: all, or those whose bits are set, the lowest bit of each byte first. `owner`: the account
-  # whose saved session it is.
+  # whose saved session it is. Between nodes, `holders` are the accounts that hold the blob, `private` means that other
+  # accounts cannot read it, and `unclaimed` that an earlier version pinned it without an owner.
 
   pieces @2 (cid :Data, first :UInt32, count :UInt32) -> (content :Data);
   # Pieces that follow each other, counted through all files of the manifest. At most 1 MiB, or one piece. Fails where

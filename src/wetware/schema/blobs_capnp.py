@@ -71,16 +71,21 @@ class BlobSource_HeldParams(_rt.StructReader, size=(0, 1), id=0xd5587e38b801acae
         return _rt.new_message(BlobSource_HeldParams_Builder, fields)
 class BlobSource_HeldParams_Builder(BlobSource_HeldParams, _rt.StructBuilder): __slots__ = ()
 
-class BlobSource_HeldResults(_rt.StructReader, size=(1, 2), id=0x9a2a37d595bd6508):
+class BlobSource_HeldResults(_rt.StructReader, size=(1, 3), id=0x9a2a37d595bd6508):
     __slots__ = ()
     Builder: _rt.TypeAlias = "BlobSource_HeldResults_Builder"
     all: _rt.Bool = _rt.at(0)
     pieces: _rt.Data = _rt.at(0)
     owner: _rt.Text = _rt.at(1)
+    holders: _rt.TextList = _rt.at(2)
+    private: _rt.Bool = _rt.at(1)
+    unclaimed: _rt.Bool = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[BlobSource_HeldResults_Fields]) -> BlobSource_HeldResults_Builder:
         return _rt.new_message(BlobSource_HeldResults_Builder, fields)
-class BlobSource_HeldResults_Builder(BlobSource_HeldResults, _rt.StructBuilder): __slots__ = ()
+class BlobSource_HeldResults_Builder(BlobSource_HeldResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_holders: _rt.InitList[str] = _rt.init("holders")
 class BlobSource_HeldResults_Promise(_rt.PendingCall[BlobSource_HeldResults]): __slots__ = ()
 
 class BlobSource_PiecesParams(_rt.StructReader, size=(1, 1), id=0xf3fe6aae54f24f4f):
@@ -121,7 +126,8 @@ class BlobSource(_rt.Client, id=0x87983952b5f85d45):
     @_rt.method(1)
     def held(self, **params: _rt.Unpack[BlobSource_HeldParams_Fields]) -> BlobSource_HeldResults_Promise:
         """Which pieces are here: all, or those whose bits are set, the lowest bit of each byte first. `owner`: the account
-        whose saved session it is.
+        whose saved session it is. Between nodes, `holders` are the accounts that hold the blob, `private` means that other
+        accounts cannot read it, and `unclaimed` that an earlier version pinned it without an owner.
         """
         ...
     @_rt.method(2)
@@ -581,7 +587,8 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "cid": "_rt.Bytes | None",
     }, total=False)
     BlobSource_HeldResults_Fields = _rt.TypedDict("BlobSource_HeldResults_Fields", {
-        "all": "bool", "pieces": "_rt.Bytes", "owner": "str",
+        "all": "bool", "pieces": "_rt.Bytes", "owner": "str", "holders": "_rt.Iterable[str]",
+        "private": "bool", "unclaimed": "bool",
     }, total=False)
     BlobSource_PiecesParams_Fields = _rt.TypedDict("BlobSource_PiecesParams_Fields", {
         "cid": "_rt.Bytes | None", "first": "int", "count": "int",

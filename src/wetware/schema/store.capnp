@@ -106,10 +106,11 @@ interface Member {
   # What is kept here under a name that the whole cluster knows, by the number in the name's record in the store. Fails
   # where it is not kept any more, and as `disconnected` where its provider is gone.
 
-  keep @6 (cid :Data, owner :Text, session :Bool, until :Int64) -> ();
-  # Fetch a blob, and keep it for as long as the store names it. `owner`: the account that alone may read it; empty: all.
+  keep @6 (cid :Data, owner :Text, session :Bool, until :Int64, shared :Bool, limited :Bool) -> ();
+  # Fetch a blob, and keep it for as long as the store names it. `owner`: the account that holds it.
+  # `shared`: other accounts can read it. `limited`: refuse it if the owner would exceed its limit on this node.
   # `session`: keep it as a saved session, until that moment (seconds from the epoch; 0: for ever) or `forget`.
 
   forget @7 (cid :Data, owner :Text) -> ();
-  # Remove a session that was kept so. No effect where there is none.
+  # Remove a session that was kept so, or release the owner's hold on a blob that the store no longer names. No effect where there is none.
 }

@@ -453,6 +453,8 @@ class Member_KeepParams(_rt.StructReader, size=(2, 2), id=0xd2e916e9f5e09d98):
     owner: _rt.Text = _rt.at(1)
     session: _rt.Bool = _rt.at(0)
     until: _rt.Int64 = _rt.at(1)
+    shared: _rt.Bool = _rt.at(1)
+    limited: _rt.Bool = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Member_KeepParams_Fields]) -> Member_KeepParams_Builder:
         return _rt.new_message(Member_KeepParams_Builder, fields)
@@ -522,13 +524,14 @@ class Member(_rt.Client, id=0x897d988b975c0865):
         ...
     @_rt.method(6)
     def keep(self, **params: _rt.Unpack[Member_KeepParams_Fields]) -> _rt.Empty_Promise:
-        """Fetch a blob, and keep it for as long as the store names it. `owner`: the account that alone may read it; empty: all.
+        """Fetch a blob, and keep it for as long as the store names it. `owner`: the account that holds it.
+        `shared`: other accounts can read it. `limited`: refuse it if the owner would exceed its limit on this node.
         `session`: keep it as a saved session, until that moment (seconds from the epoch; 0: for ever) or `forget`.
         """
         ...
     @_rt.method(7)
     def forget(self, **params: _rt.Unpack[Member_ForgetParams_Fields]) -> _rt.Empty_Promise:
-        """Remove a session that was kept so. No effect where there is none."""
+        """Remove a session that was kept so, or release the owner's hold on a blob that the store no longer names. No effect where there is none."""
         ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()
@@ -558,7 +561,8 @@ class Member_Server(_rt.Server, client=Member):
     ) -> _rt.Returns[Member_NamedResults, Member_NamedResults_Fields]: ...
     @_rt.abstractmethod
     async def keep(
-        self, *, cid: memoryview, owner: str, session: bool, until: int, context: _rt.CallContext,
+        self, *, cid: memoryview, owner: str, session: bool, until: int, shared: bool, limited: bool,
+        context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
     async def forget(
@@ -643,7 +647,8 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "capability": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
     Member_KeepParams_Fields = _rt.TypedDict("Member_KeepParams_Fields", {
-        "cid": "_rt.Bytes | None", "owner": "str | None", "session": "bool", "until": "int",
+        "cid": "_rt.Bytes | None", "owner": "str | None", "session": "bool", "until": "int", "shared": "bool",
+        "limited": "bool",
     }, total=False)
     Member_ForgetParams_Fields = _rt.TypedDict("Member_ForgetParams_Fields", {
         "cid": "_rt.Bytes | None", "owner": "str | None",

@@ -99,8 +99,8 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
         raise LocalError(f"no stdin of kind {stdin!r} here; choose 'closed', 'pipe', or give bytes")
     request.isolated = is_isolated(given.get("isolation", "shared"))
     if executor := given.get("executor"):
-        held = spawner.executor  # a guest hands on its own executor, whose reach the guest's spawner chose
-        request.session.exec = held if inherits or executor == "all" else held.narrowed().executor
+        held = spawner.executor
+        request.session.exec = held if executor == "all" else held.narrowed().executor
     if given.get("view"):
         if not own.view:
             raise LocalError("this spawner was granted no view of the cluster, and so it can hand on none")

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
 __all__ = ["GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
+__all__ += ["TENANT", "TENANTS", "tenant_prefix"]
 
 GRANTS: Final = frozenset(
     {
@@ -61,6 +62,12 @@ GRANTS: Final = frozenset(
 LEASHED: Final = {"exec", "capStore", "channels", "pubsub", "http", "tcp", "blobs", "store", "jobs"}
 """The capabilities that can be granted on a leash."""
 _LEASH_RULES: Final = {"only", "most", "ask", "dry_run"}
+TENANT: Final = "tenant"
+"""The grant for customers: their own processes, data and work, and nothing of other accounts."""
+TENANTS: Final = "tenants/"
+"""The prefix of all tenants' keys and capability names."""
+_PER_ACCOUNT: Final = frozenset({"view", "jobs", "secrets", "questions"})
+"""The grants that `tenant` includes unchanged. Features that need a narrower form check `Grant.tenant`."""
 _RULES: Final = ("allow", "only", "deny")
 
 
@@ -119,7 +126,17 @@ class Grant:
     leashes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def __contains__(self, name: str) -> bool:
-        return self.everything or name in self.names
+        return self.everything or name in self.names or (name in _PER_ACCOUNT and self.tenant)
+
+    @property
+    def tenant(self) -> bool:
+        """Whether the grant includes `tenant`."""
+        return TENANT in self.names
+
+
+def tenant_prefix(account: object) -> str:
+    """Return the prefix of a tenant's keys and capability names."""
+    return f"{TENANTS}{account}/"
 
 
 @dataclass(frozen=True, slots=True)
@@ -274,11 +291,14 @@ def _limit(where: str, name: str, most: Any) -> int | float:
 def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
     if value == "all":
         return Grant(everything=True)
+    if value == TENANT:
+        value = [TENANT]
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
-        raise LocalError(f'{where}: a grant is "all" or a list of names')
+        raise LocalError(f'{where}: a grant is "all" or a list of names, or "tenant"')
     if "all" in value:
         raise LocalError(f'{where}: "all" stands alone, not in a list')
     if grants is not None:
+        grants = {*grants, TENANT}
         unknown = [name for name in value if not _is_granted(name, grants)]
         if unknown:
             raise LocalError(f"{where} grants what is unknown: {_meant(unknown, grants)}")

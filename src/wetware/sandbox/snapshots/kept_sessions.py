@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.locks import lock, one_at_a_time
 from wetware.base.secret_files import write_private
 from wetware.errors import LocalError
+from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
@@ -154,7 +155,7 @@ class KeptSessions:
             before = self._read(path)
             if new and before is not None:
                 raise LocalError(f"there is a session {name!r} already: remove it, or choose another name")
-            self._store.pin(cid, _FOLDER, owner=self._owner, most=self._most, private=True)
+            self._store.hold(cid, Hold(self._owner, "session", private=True), self._most)
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
             write_private(path, json.dumps(content).encode(), replace=True)
             if before is not None and before.cid != cid:
@@ -185,6 +186,5 @@ class KeptSessions:
         """Remove a session without a name; False for one that has another."""
         if any(each.cid == cid for each in self.all()):
             return False
-        with contextlib.suppress(LocalError):  # a program reads it: it goes when room is needed
-            self._store.remove(cid)
+        self._store.discard(cid, lambda hold: hold.owner == self._owner and hold.kind != "named")
         return True

@@ -75,7 +75,7 @@ class SessionCopies:
     async def keep(self, cid: BlobCid, owner: str, expires: float) -> None:
         """Keep a session that another node has saved."""
         fetcher = await self._blobs.opened()
-        kept = await asyncio.to_thread(KeptSessions, fetcher.store, owner)
+        kept = await asyncio.to_thread(KeptSessions, fetcher.store, owner, self._blobs.rights_of(owner).limit)
         await fetcher.fetch(cid, pin=partial(kept.put, expires=expires), private=True)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:

@@ -28,11 +28,12 @@ from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.sandbox.snapshots.session_files import SessionFiles
 from wetware.sandbox.snapshots.shared_pages import SharedPages
 from wetware.schema.blobs_capnp import BlobSource
+from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
 from wetware.services.blobs.core.manifest import PIECE
 from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
-from wetware.services.blobs.store import NAMED, NoBlobError
+from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, laid_over
 from wetware.wasm.python import session_format as layout
@@ -59,6 +60,8 @@ __all__ = ["SessionBlob", "SessionHere", "SessionStore"]
 _NAME: Final = "session"
 MOST_SOUND: Final = 10_000
 """Files whose check is remembered."""
+MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
+"""How much the state of a function may grow in one turn while its account is over its blob limit."""
 PATIENCE: Final = 15.0
 """Seconds that an interpreter has to come to rest."""
 
@@ -162,12 +165,20 @@ class SessionStore:
             await self._copies().spread(saved.cid, self._account, copies, expires)
         return saved
 
-    async def offer(self, saved: SavedSession, account: str) -> BlobCid:
+    async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
         """Keep the session of an account until the cluster's store names it (`kv/named_blobs.py`).
 
-        It is kept with pages of other sessions that were offered (`shared_pages.py`). Raises as `keep`.
+        It is kept with pages of other sessions that were offered (`shared_pages.py`). A session that replaces
+        the one with the CID `previous` is not an addition: the account's limit only bounds its growth.
+        Raises as `keep`.
         """
-        pin = partial((await self._blobs.opened()).store.pin, name=NAMED, owner=account, private=True)
+        store, limit = (await self._blobs.opened()).store, self._blobs.rights_of(account).limit
+
+        def pin(cid: BlobCid) -> None:
+            old, new = store.stored(BlobCid.parse(previous)) if previous else None, store.stored(cid)
+            replaces = old and new and new.size <= old.size + MAX_GROWTH_OVER_LIMIT_BYTES
+            store.hold(cid, Hold(account, "named", private=True), None if replaces else limit)
+
         return (await self._put(saved, pin, account)).cid
 
     async def _put(

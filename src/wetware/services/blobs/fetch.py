@@ -10,6 +10,8 @@ Rules that hold here:
    pieces.
 4. A manifest is accepted if its hash is the blob's CID, and a piece if its hash is in the manifest. So a
    holder that sends wrong bytes is detected at once, and costs only those (test_a_liar_costs_its_pieces).
+5. Each account has transfers of its own, and gets pieces only from nodes at which it can read the blob. A
+   blob that is hidden from it is fetched as if it were not here.
 
 The named tests are in `tests/services/test_blob_fetch.py`.
 """
@@ -17,11 +19,13 @@ The named tests are in `tests/services/test_blob_fetch.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, WetwareError
+from wetware.services.blobs.core.access import NODE, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.incoming import BusyError, Incoming, WrongPieceError
@@ -70,7 +74,7 @@ class BlobFetcher:
     def __init__(self, store: BlobStore) -> None:
         self.store = store
         self.peers: BlobPeers | None = None
-        self._under_way: dict[BlobCid, _Fetch] = {}
+        self._under_way: dict[tuple[BlobCid, Viewer], _Fetch] = {}
         self._closed = False
 
     async def fetch(
@@ -82,6 +86,7 @@ class BlobFetcher:
         slots: asyncio.Semaphore | None = None,
         pin: Callable[[BlobCid], None] | None = None,
         private: bool = False,
+        viewer: Viewer = NODE,
     ) -> None:
         """Fetch a blob into the store, unless it is there already.
 
@@ -92,7 +97,8 @@ class BlobFetcher:
             slots: limits the caller's transfers; a transfer counts for the caller that began it.
             pin: called in a thread to pin the blob once it is here; raises `NoBlobError` if it was removed
                 again.
-            private: whether the node itself fetches a saved session (`Incoming`).
+            private: whether the node itself fetches an account's blob (`Incoming`).
+            viewer: the account that fetches.
 
         Raises:
             NoBlobError: no holder gave the blob; the message says which ones were asked.
@@ -101,8 +107,8 @@ class BlobFetcher:
         while True:
             if self._closed:
                 raise ClosedError("this node is closing and fetches nothing any more")
-            if await asyncio.to_thread(self.store.manifest, cid) is None:
-                await self._join(cid, source, told, slots, private=private)
+            if not await asyncio.to_thread(self.has, cid, viewer, claim=source is not None):
+                await self._join(cid, source, told, slots, viewer, private=private)
             if pin is None:
                 return
             try:
@@ -111,18 +117,54 @@ class BlobFetcher:
                 continue  # the blob was removed at once, to make room for another one
             return
 
+    def has(self, cid: BlobCid, viewer: Viewer, *, claim: bool = False) -> bool:
+        """Return True if a blob is here and not hidden from the viewer. With `claim`, give it a hold.
+
+        Waits for the disk.
+        """
+        manifest = self.store.manifest(cid)
+        if manifest is None or not viewer.account:
+            return manifest is not None
+        with self.store.locked():
+            access = self.store.access(cid)
+            if access is None or not viewer.can_fetch(access):
+                return False
+            if claim and not access.unclaimed:
+                self.store.add_hold(cid, Hold(viewer.account, "cached", viewer.private), manifest.size)
+            return True
+
+    async def readable(self, cid: BlobCid, viewer: Viewer) -> bool | None:
+        """Return True if the viewer can read a blob at some node; None if no reachable node has it."""
+        here = await asyncio.to_thread(self.store.access, cid)
+        found = [] if here is None else [viewer.can_read(here)]
+
+        async def ask(holder: Holder) -> None:
+            with contextlib.suppress(WetwareError, TimeoutError):
+                async with asyncio.timeout(QUICK):
+                    answer = await (await holder.source()).held(cid=cid.binary)
+                if answer.all:
+                    found.append(viewer.can_read(_access_in(answer)))
+
+        if not any(found) and self.peers is not None:
+            await ask_nodes(self.peers, ask)
+        return any(found) if found else None
+
     async def _join(
         self,
         cid: BlobCid,
         source: BlobSource | None,
         told: Callable[[int, int], None] | None,
         slots: asyncio.Semaphore | None,
+        viewer: Viewer,
         *,
         private: bool,
     ) -> None:
-        fetch = self._under_way.get(cid)
+        key = cid, viewer
+        fetch = self._under_way.get(key)
         if fetch is None or fetch.task.done():
-            fetch = self._under_way[cid] = _Fetch(cid, self, slots or asyncio.Semaphore(), private=private)
+            fetch = self._under_way[key] = _Fetch(
+                cid, self, slots or asyncio.Semaphore(), viewer, private=private
+            )
         if source is not None:
             fetch.offer(Holder("whoever sends it", source))
         if told is not None:
@@ -136,8 +178,8 @@ class BlobFetcher:
                 fetch.told.remove(told)
             if not fetch.waiting:
                 fetch.task.cancel()
-                if self._under_way.get(cid) is fetch:
-                    del self._under_way[cid]
+                if self._under_way.get(key) is fetch:
+                    del self._under_way[key]
 
     async def close(self) -> None:
         """End the transfers that are under way."""
@@ -153,8 +195,9 @@ class _Fetch:
     """The fetching of one blob, for all callers that wait for it."""
 
     def __init__(
-        self, cid: BlobCid, fetcher: BlobFetcher, slots: asyncio.Semaphore, *, private: bool
+        self, cid: BlobCid, fetcher: BlobFetcher, slots: asyncio.Semaphore, viewer: Viewer, *, private: bool
     ) -> None:
+        self._viewer = viewer
         self.cid = cid
         self._private = private
         self.waiting = 0
@@ -200,12 +243,14 @@ class _Fetch:
         store = self._fetcher.store
         while True:
             try:
-                claiming = asyncio.to_thread(Incoming, store, self.cid, manifest, private=self._private)
+                claiming = asyncio.to_thread(
+                    Incoming, store, self.cid, manifest, private=self._private, viewer=self._viewer
+                )
                 # a cancellation waits: else an `Incoming` could be lost in the thread, with its folder locked
                 return await uninterrupted(claiming, Incoming.close)
             except BusyError:
                 await asyncio.sleep(LOOK_AGAIN)
-            if await asyncio.to_thread(store.manifest, self.cid) is not None:
+            if await asyncio.to_thread(self._fetcher.has, self.cid, self._viewer, claim=True):
                 return None
 
     async def _receive(self, incoming: Incoming) -> None:
@@ -245,7 +290,10 @@ class _Fetch:
         except WetwareError as error:
             self._missed[holder.name] = f"could not be asked ({error})"
         else:
-            if answer.all or len(answer.pieces):
+            access = _access_in(answer)
+            if (answer.all or len(answer.pieces)) and self._viewer.can_fetch(access):
+                if access.private and self._viewer.account:  # the copy must be as private as the original
+                    self._viewer = self._viewer._replace(private=True)
                 self.offer(holder, None if answer.all else bytes(answer.pieces))
             else:
                 self._missed[holder.name] = "does not have it"
@@ -275,6 +323,15 @@ class _Fetch:
         more = f"; and {len(told) - TOLD} more" if len(told) > TOLD else ""
         asked = "; ".join(told[:TOLD]) or "there is nobody to ask"
         return NoBlobError(f"the blob {self.cid} is not here, and nobody gave it: {asked}{more}")
+
+
+def _access_in(answer: Any) -> Access:
+    """Read the access to a blob from a node's answer to `held`."""
+    if answer.owner:
+        return Access(frozenset((answer.owner,)), private=True, session=True)
+    holders = frozenset(answer.holders)
+    # Private without any holder: the saved session of a node.
+    return Access(holders, answer.private, answer.private and not holders, answer.unclaimed)
 
 
 async def ask_nodes(peers: BlobPeers, ask: Callable[[Holder], Awaitable[object]]) -> None:

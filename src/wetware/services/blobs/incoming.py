@@ -12,8 +12,8 @@ Rules that hold here:
 3. Files, and pieces of large files, that any blob of the store has already are not fetched. Nor are pieces of
    zeros, which take no room on the disk either (test_only_what_is_missing).
 4. The contents and the manifest move to their places in the store when the whole blob is on the disk.
-5. Contents that only saved sessions have are found for `private` transfers alone. For others they are fetched
-   again: whoever sends a blob would learn what is in sessions of others (test_guesses_at_sessions).
+5. Contents that the sending account cannot read are fetched again. Otherwise it could confirm a guess at
+   another account's data, or get that data for its hashes (test_guesses_at_sessions).
 
 Every method waits for the disk, and may be called from any thread. The named tests are in
 `tests/services/test_blob_store.py`.
@@ -31,6 +31,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.locks import lock
 from wetware.base.secret_files import write_private
 from wetware.errors import LimitError, RemoteError
+from wetware.services.blobs.core.access import NODE, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import PIECE
 from wetware.services.blobs.space import ROOM, room_for
@@ -65,20 +66,34 @@ class Incoming:
         store: the store.
         cid: the blob's CID.
         manifest: the blob's manifest.
-        private: whether the node itself fetches a saved session.
+        private: whether the node itself fetches an account's blob, and so may use all contents.
+        viewer: the account that sends or fetches the blob, and gets a hold on it.
 
     Attributes:
         here: a byte for each piece: 1 where the piece need not be fetched.
+        access: who can read the pieces while the transfer runs.
 
     Raises:
         BusyError: another process fetches the blob.
         LimitError: the store has no room for the blob.
     """
 
-    def __init__(self, store: BlobStore, cid: BlobCid, manifest: Manifest, *, private: bool = False) -> None:
+    def __init__(
+        self,
+        store: BlobStore,
+        cid: BlobCid,
+        manifest: Manifest,
+        *,
+        private: bool = False,
+        viewer: Viewer = NODE,
+    ) -> None:
         self.manifest = manifest
         self._store = store
         self._private = private
+        self._viewer = viewer
+        self._hidden: set[str] = set()
+        holders = frozenset(() if manifest.session else (viewer.account,))
+        self.access = Access(holders, private or viewer.private or manifest.session, manifest.session)
         self._cid = cid
         self._folder = store.root / "incoming" / cid.hex
         self._contents = manifest.contents()
@@ -105,7 +120,8 @@ class Incoming:
                 raise BusyError(f"another process fetches the blob {self._cid}")
             write_private(self._folder / "manifest", self.manifest.encode(), replace=True)
             contents = str(self._store.root / "contents")
-            hidden = set() if self._private else self._store.space.of_sessions_alone()
+            self._hidden = set() if self._private else self._store.hidden_from(self._viewer)
+            hidden = self._store.space.only_in(self._hidden)
             self._missing = {
                 key: len(self.manifest.pieces_of(entry))
                 for key, entry in self._contents.items()
@@ -172,7 +188,7 @@ class Incoming:
             return
         seen = set()
         with self._store.locked():
-            others = self._store.space.with_larger_files(PIECE, sessions=self._private)
+            others = self._store.space.with_larger_files(PIECE, self._hidden)
         for cid in others:
             other = self._store.read_manifest(cid, self._store.root / "manifests" / cid.hex)
             for key, entry in {} if other is None else other.contents().items():
@@ -266,6 +282,9 @@ class Incoming:
                         changes.append(room_for(self.manifest.entries[self._contents[key]].size))
                     os.replace(f"{folder}/{key}", f"{contents}/{key}")  # noqa: PTH105 - as above
                 _sync(self._store.root / "contents")
+                if self._viewer.account:  # before the manifest: a blob without holds is not private
+                    hold = Hold(self._viewer.account, "cached", self._viewer.private)
+                    self._store.add_hold(self._cid, hold, self.manifest.size)
                 encoded = self.manifest.encode()
                 if not manifest.exists():
                     changes.append(room_for(len(encoded)))

@@ -8,9 +8,8 @@ Rules that hold here:
    guessed.
 3. A revoked account's handles refuse every call.
 4. The store is opened at the first use: most nodes never use it.
-5. A saved session is its account's (`BlobStore.private_to`): no handle lists it, and those of other accounts
-   do not know it. They can have it kept, since it travels from node to node, and read nothing of it
-   (test_sessions_of_others).
+5. A handle answers for a blob that its account cannot read (`core/access.py`) as if the blob were not here.
+   It unpins and removes only the account's own holds (test_sessions_of_others).
 6. Transfers, uploads and directories are limited for each account by itself: an account whose sources hang
    does not delay the others (test_what_an_account_may_hold).
 
@@ -28,12 +27,14 @@ from wetware.base.quota import AccountQuotas, Quota
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LimitError, WetwareError
-from wetware.schema.blobs_capnp import Blobs_Server, BlobSource_Server, Upload_Server
+from wetware.schema.blobs_capnp import Blobs_Server, Upload_Server
+from wetware.services.blobs.core.access import NODE, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
-from wetware.services.blobs.fetch import BlobFetcher
+from wetware.services.blobs.fetch import BlobFetcher, received_manifest
+from wetware.services.blobs.rights import BLOBS, BlobRights, InFlight, release_blob
+from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore, NoBlobError
-from wetware.services.blobs.thread_turns import ThreadTurns
 from wetware.services.blobs.trees import open_tree
 from wetware.services.blobs.upload import Upload
 from wetware.services.volumes import VolumeServer
@@ -50,8 +51,6 @@ __all__ = ["BLOBS", "BlobsServer", "NodeBlobs", "SourceServer"]
 
 K = TypeVar("K")
 
-BLOBS: Final = "blobs"
-"""The name of the blobs in a session, and in a policy's grants; there, `blobs:read` grants only reading."""
 MAX_READ: Final = 1 << 20
 PAGE: Final = 1000
 TRANSFERS: Final = 4
@@ -69,10 +68,15 @@ class NodeBlobs(Generic[K]):
 
     Args:
         open_store: opens the store.
+
+    Attributes:
+        rights_of: returns the rights that the node's policy gives to an account now.
     """
 
     def __init__(self, open_store: Callable[[], BlobStore]) -> None:
         self._open = open_store
+        self.rights_of: Callable[[str], BlobRights] = BlobRights.shared
+        self._in_flight: weakref.WeakValueDictionary[K | None, InFlight] = weakref.WeakValueDictionary()
         self._opening: asyncio.Task[BlobFetcher] | None = None
         self._peers: BlobPeers | None = None
         self._handles: weakref.WeakSet[_Holder] = weakref.WeakSet()
@@ -98,21 +102,22 @@ class NodeBlobs(Generic[K]):
         if self._opening is not None and self._opening.done() and self._opening.exception() is None:
             self._opening.result().peers = peers
 
-    def handle(self, account: K | None = None, *, write: bool = True, most: int | None = None) -> BlobsServer:
-        """A handle of all blobs for an account, which may pin `most` bytes; None is the node itself."""
+    def handle(self, account: K | None = None, rights: BlobRights | None = None) -> BlobsServer:
+        """Return a handle for an account; None is the node itself. By default it reaches shared blobs."""
+        if rights is None:
+            rights = BlobRights(NODE) if account is None else BlobRights.shared(str(account))
         transfers = self._transfers.get(account)
         if transfers is None:
             transfers = self._transfers[account] = asyncio.Semaphore(TRANSFERS)
         quota = self._quotas.node if account is None else self._quotas.of(account)
-        holder = _Holder(account, quota, transfers, most)
+        holder = _Holder(account, quota, transfers, rights, self._in_flight.setdefault(account, InFlight()))
         self._handles.add(holder)
-        return BlobsServer(self, holder, write=write)
+        return BlobsServer(self, holder, write=rights.write)
 
     def granted(self, account: K, grant: Grant) -> BlobsServer | None:
         """The handle that a grant gives to an account; None for a grant without blobs."""
-        if BLOBS in grant:
-            return self.handle(account, most=grant.limits.blobs)
-        return self.handle(account, write=False) if f"{BLOBS}:read" in grant else None
+        granted = grant.tenant or BLOBS in grant or f"{BLOBS}:read" in grant
+        return self.handle(account, BlobRights.of(str(account), grant)) if granted else None
 
     def revoke(self, account: K, why: str) -> None:
         """Refuse all calls of an account's handles; the blobs that it has sent stay."""
@@ -131,11 +136,19 @@ class NodeBlobs(Generic[K]):
 class _Holder:
     """An account that holds handles: its quota, its transfers, and the reason if it was revoked."""
 
-    __slots__ = ("__weakref__", "account", "most", "quota", "revoked", "transfers")
+    __slots__ = ("__weakref__", "account", "in_flight", "limit", "quota", "revoked", "transfers", "viewer")
 
-    def __init__(self, account: object, quota: Quota, transfers: asyncio.Semaphore, most: int | None) -> None:
+    def __init__(
+        self,
+        account: object,
+        quota: Quota,
+        transfers: asyncio.Semaphore,
+        rights: BlobRights,
+        in_flight: InFlight,
+    ) -> None:
         self.account = account
-        self.most = most
+        self.viewer, self.limit = rights.viewer, rights.limit
+        self.in_flight = in_flight
         self.quota = quota
         self.transfers = transfers
         self.revoked = ""
@@ -144,51 +157,6 @@ class _Holder:
         """Count an object in the quota until it is freed. Raises `LimitError` where the quota is used up."""
         self.quota.take(kind)
         weakref.finalize(what, self.quota.add, kind, -1).atexit = False
-
-
-class SourceServer(BlobSource_Server):
-    """The source of blobs for other nodes, which have to know the blobs' CIDs."""
-
-    __slots__ = ("_blobs", "_reads")
-
-    def __init__(self, blobs: NodeBlobs[Any]) -> None:
-        self._blobs = blobs
-        self._reads = ThreadTurns()
-
-    def _check(self, cid: BlobCid, *, write: bool = False) -> None:
-        """Raise `FailedError` where the holder may not read, or write, a blob."""
-
-    def _check_private(self, store: BlobStore, cid: BlobCid) -> None:
-        """Raise `NoBlobError` where the blob is another account's alone. Nodes trust each other."""
-
-    async def _found(self, cid: Any) -> tuple[BlobCid, BlobFetcher, Manifest | None, bytes | None]:
-        """A blob, complete or on its way here: CID, fetcher, manifest, and the pieces here; None for all."""
-        name = BlobCid(bytes(cid))
-        self._check(name)
-        fetcher = await self._blobs.opened()
-        self._check_private(fetcher.store, name)
-        arriving = fetcher.store.incoming.get(name)
-        if arriving is not None:
-            return name, fetcher, arriving.manifest, bytes(arriving.here)
-        return name, fetcher, await asyncio.to_thread(fetcher.store.manifest, name), None
-
-    async def manifest(self, *, cid: Any, context: Any) -> Any:
-        *_, manifest, _ = await self._found(cid)
-        return {} if manifest is None else {"manifest": await asyncio.to_thread(manifest.encode)}
-
-    async def held(self, *, cid: Any, context: Any) -> Any:
-        name, fetcher, manifest, here = await self._found(cid)
-        if manifest is None:
-            return {}
-        owner = (fetcher.store.private_to(name) or "") if manifest.session else ""
-        return {"owner": owner, **({"all": True} if here is None else {"pieces": _bits(here)})}
-
-    async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
-        name = BlobCid(bytes(cid))
-        self._check(name)
-        fetcher = await self._blobs.opened()
-        self._check_private(fetcher.store, name)
-        return {"content": await self._reads.run(partial(fetcher.store.read_pieces, name, first, count))}
 
 
 class BlobsServer(SourceServer, Blobs_Server):
@@ -212,9 +180,9 @@ class BlobsServer(SourceServer, Blobs_Server):
         if self._only is not None and cid != self._only:
             raise FailedError(f"this handle is of the blob {self._only} alone")
 
-    def _check_private(self, store: BlobStore, cid: BlobCid) -> None:
-        if self._holder.account is not None and store.private_to(cid) not in (None, self._owner):
-            raise NoBlobError(f"the blob {cid} is not here")
+    @property
+    def _viewer(self) -> Viewer:
+        return self._holder.viewer
 
     async def fetch(
         self, *, cid: Any, source: BlobSource, progress: Progress, pin: bool, name: str, context: Any
@@ -222,20 +190,11 @@ class BlobsServer(SourceServer, Blobs_Server):
         blob = BlobCid(bytes(cid))
         self._check(blob, write=True)
         store = (await self._blobs.opened()).store
-        if pin and source and self._holder.most is not None:
-            # refuse before the transfer, not after it; `pin` checks again, as the source may be wrong
-            told = bytes((await source.manifest(cid=cid)).manifest)
-            if told:
-                size = Manifest.parse(told).size
-                await asyncio.to_thread(store.check_owner, self._owner, blob, size, self._holder.most)
         await self._fetch(blob, source, progress, self._pinning(store, name) if pin else None)
 
-    @property
-    def _owner(self) -> str:
-        return "" if self._holder.account is None else str(self._holder.account)
-
     def _pinning(self, store: BlobStore, name: str) -> Callable[[BlobCid], None]:
-        return partial(store.pin, name=name, owner=self._owner, most=self._holder.most)
+        hold = Hold(self._viewer.account, "pin", self._viewer.private, name)
+        return partial(store.hold, hold=hold, limit=self._holder.limit)
 
     async def _fetch(
         self,
@@ -247,7 +206,20 @@ class BlobsServer(SourceServer, Blobs_Server):
         self._check(cid, write=True)
         fetcher = await self._blobs.opened()
         told = _Teller(progress) if progress else None
-        await fetcher.fetch(cid, source or None, told, slots=self._holder.transfers, pin=pin)
+        holder, size = self._holder, 0
+        if source and holder.limit is not None:  # refuse before the transfer, not after it
+            manifest = await received_manifest(source, cid)
+            await asyncio.to_thread(
+                fetcher.store.check_limit, self._viewer.account, cid, manifest, holder.limit
+            )
+            size = manifest.size
+        holder.in_flight.add(size, holder.limit)
+        try:
+            await fetcher.fetch(
+                cid, source or None, told, slots=holder.transfers, pin=pin, viewer=self._viewer
+            )
+        finally:
+            holder.in_flight.remove(size)
 
     async def list(self, *, after: Any, limit: int, context: Any) -> Any:
         self._check(self._only)
@@ -255,13 +227,16 @@ class BlobsServer(SourceServer, Blobs_Server):
         behind, most = bytes(after), min(limit or PAGE, PAGE)
 
         def look() -> tuple[list[Any], bool]:
-            hidden = store.sessions()
+            hidden, holds = store.sessions(), dict(store.held())
             cids = [
                 cid
                 for cid in store.cids()
-                if cid.binary > behind and self._only in (None, cid) and cid.hex not in hidden
+                if cid.binary > behind
+                and self._only in (None, cid)
+                and cid.hex not in hidden
+                and self._viewer.can_list(holds.get(cid, ()))
             ]
-            found = (store.stored(cid) for cid in cids[:most])
+            found = (store.stored(cid, self._viewer) for cid in cids[:most])
             return [blob for blob in found if blob is not None], len(cids) > most
 
         blobs, more = await asyncio.to_thread(look)
@@ -285,62 +260,70 @@ class BlobsServer(SourceServer, Blobs_Server):
         blob = BlobCid(bytes(cid))
         self._check(blob, write=True)
         store = (await self._blobs.opened()).store
-        self._check_private(store, blob)
+        await self._check_readable(store, blob)
         await asyncio.to_thread(self._pinning(store, name), blob)
 
     async def unpin(self, *, cid: Any, context: Any) -> Any:
-        blob = BlobCid(bytes(cid))
-        self._check(blob, write=True)
-        store = (await self._blobs.opened()).store
-        self._check_private(store, blob)
-        return {"unpinned": await asyncio.to_thread(store.unpin, blob)}
+        return {"unpinned": await self._release(BlobCid(bytes(cid)), remove=False)}
 
     async def remove(self, *, cid: Any, context: Any) -> Any:
-        blob = BlobCid(bytes(cid))
-        self._check(blob, write=True)
+        return {"removed": await self._release(BlobCid(bytes(cid)), remove=True)}
+
+    async def _release(self, cid: BlobCid, *, remove: bool) -> bool:
+        self._check(cid, write=True)
         store = (await self._blobs.opened()).store
-        self._check_private(store, blob)
-        return {"removed": await asyncio.to_thread(store.remove, blob)}
+        return await asyncio.to_thread(release_blob, store, cid, self._viewer, remove=remove)
 
     async def read(self, *, cid: Any, path: str, offset: int, limit: int, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
         self._check(blob)
         store = (await self._blobs.opened()).store
-        self._check_private(store, blob)
+        await self._check_readable(store, blob)
         size = min(limit or MAX_READ, MAX_READ)
         return {"content": await self._reads.run(partial(store.read, blob, path, offset, size))}
 
     async def upload(self, *, context: Any) -> Any:
         self._check(None, write=True)
         fetcher = await self._blobs.opened()
-        upload = await uninterrupted(asyncio.to_thread(Upload, fetcher.store), Upload.close)
+        upload = await uninterrupted(
+            asyncio.to_thread(Upload, fetcher.store, self._viewer, self._holder.limit), Upload.close
+        )
         try:
             self._holder.take(_UPLOADS, upload)
         except LimitError:
             upload.close()
             raise
-        return {"upload": UploadServer(self, upload)}
+        return {"upload": UploadServer(self, self._holder, upload)}
 
     async def directory(self, *, cid: Any, source: BlobSource, progress: Progress, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
         self._check(blob)
         store = (await self._blobs.opened()).store
         for _ in range(3):
-            self._check_private(store, blob)  # which is known when it is here
             try:
+                await self._check_readable(store, blob)
                 tree = await asyncio.to_thread(open_tree, store, blob)
             except NoBlobError:
                 # the blob is not here yet, or was removed right after it had come
                 await self._fetch(blob, source, progress)
             else:
                 self._holder.take(_DIRECTORIES, tree)
+                await self._count_unpinned(store, blob, tree)
                 return {"volume": BlobVolume(tree)}
+        await self._check_readable(store, blob)
         raise NoBlobError(f"there is no room for the blob {blob} beside what else comes here")
+
+    async def _count_unpinned(self, store: BlobStore, cid: BlobCid, tree: Tree) -> None:
+        """Count an open directory that is not pinned: it cannot be evicted either."""
+        if self._holder.limit is not None:
+            stored = await asyncio.to_thread(store.stored, cid, self._viewer)
+            if stored is not None and not stored.pinned:
+                self._holder.in_flight.add_while_alive(tree, cid, stored.size, self._holder.limit)
 
     async def missing(self, *, manifest: Any, context: Any) -> Any:
         self._check(self._only)
         store, content = (await self._blobs.opened()).store, bytes(manifest)
-        return {"size": await self._reads.run(lambda: store.missing(Manifest.parse(content)))}
+        return {"size": await self._reads.run(lambda: store.missing(Manifest.parse(content), self._viewer))}
 
     async def read_only(self, *, context: Any) -> Any:
         return {"blobs": BlobsServer(self._blobs, self._holder, write=False, only=self._only)}
@@ -354,15 +337,22 @@ class BlobsServer(SourceServer, Blobs_Server):
 class UploadServer(Upload_Server):
     """An upload as a capability, for the program that writes the blob."""
 
-    __slots__ = ("_handle", "_upload")
+    __slots__ = ("_handle", "_holder", "_size", "_upload")
 
-    def __init__(self, handle: BlobsServer, upload: Upload) -> None:
+    def __init__(self, handle: BlobsServer, holder: _Holder, upload: Upload) -> None:
+        self._holder = holder
+        self._size = 0
         self._handle = handle
         self._upload = upload
 
     def released(self) -> None:
         """Drop an unfinished upload: its capability has no holder any more."""
         self._upload.close()
+        self._uncount()
+
+    def _uncount(self) -> None:
+        self._holder.in_flight.remove(self._size)
+        self._size = 0
 
     async def file(self, *, path: str, executable: bool, context: Any) -> None:
         self._handle._check(None, write=True)  # noqa: SLF001 - a part of the handle
@@ -370,11 +360,16 @@ class UploadServer(Upload_Server):
 
     async def write(self, *, content: Any, context: Any) -> None:
         self._handle._check(None, write=True)  # noqa: SLF001 - as above
+        self._holder.in_flight.add(len(content), self._holder.limit, strict=True)
+        self._size += len(content)
         await asyncio.to_thread(self._upload.write, content)
 
     async def finish(self, *, context: Any) -> Any:
         self._handle._check(None, write=True)  # noqa: SLF001 - as above
-        return {"cid": (await asyncio.to_thread(self._upload.finish)).binary}
+        try:
+            return {"cid": (await asyncio.to_thread(self._upload.finish)).binary}
+        finally:
+            self.released()
 
 
 class BlobVolume(VolumeServer):
@@ -415,12 +410,3 @@ class _Teller:
             self._last = float("inf")  # the receiver is gone: report no more
         finally:
             self._telling = False
-
-
-def _bits(here: bytes) -> bytes:
-    """Pack flags, a byte each, into bits: the first flag is the lowest bit of the first byte."""
-    number = int(here[::-1].translate(_DIGITS) or b"0", 2)
-    return number.to_bytes(-(-len(here) // 8), "little")
-
-
-_DIGITS: Final = bytes((ord("0"), *[ord("1")] * 255))

@@ -30,13 +30,13 @@ from wetware.errors import LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterable, Iterator
     from pathlib import Path
 
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["ROOM", "Space", "room_for"]
+__all__ = ["ROOM", "Space", "charged_sizes", "room_for"]
 
 ROOM: Final = "room"
 """The file whose size is the room that a transfer has reserved; it is sparse, and takes none itself."""
@@ -55,6 +55,14 @@ def room_for(size: int) -> int:
     return -(-size // BLOCK) * BLOCK
 
 
+def charged_sizes(name: str, manifest: Manifest) -> dict[str, int]:
+    """Return the sizes that a blob adds to a quota, by content key; a large manifest counts as content."""
+    sizes = {key: manifest.entries[number].size for key, number in manifest.contents().items()}
+    if (size := len(manifest.encode())) > BLOCK:
+        sizes[name] = size
+    return sizes
+
+
 class Space:
     """The room of one store.
 
@@ -68,6 +76,7 @@ class Space:
         self._root = store.root
         self.max_bytes = max_bytes
         self._named: dict[str, dict[str, int]] = {}  # manifest -> the contents that it names, and their sizes
+        self._large: dict[str, int] = {}  # the sizes of those manifests that exceed a block
         self._references: Counter[str] = Counter()  # content -> the number of these manifests that name it
         self._sessions: set[str] = set()  # those of these manifests that are of saved sessions
 
@@ -173,7 +182,6 @@ class Space:
         if self._in_use(cid):
             raise LocalError(f"a program uses the blob {cid}: it can be removed when that has ended")
         arriving = self._survey()
-        (self._root / "pins" / cid.hex).unlink(missing_ok=True)
         with self.changing() as changes:
             changes.append(-self._unname(cid))
             for key in self._named.get(cid.hex, ()):
@@ -183,17 +191,21 @@ class Space:
     def _unname(self, cid: BlobCid) -> int:
         """Remove a blob's manifest and its directory; returns the bytes of the manifest."""
         shutil.rmtree(self._root / "trees" / cid.hex, ignore_errors=True)
-        return _unlink(self._root / "manifests" / cid.hex)
+        size = _unlink(self._root / "manifests" / cid.hex)
+        self._store.holds.write(cid.hex, ())  # last: a blob without holds is not private
+        return size
 
     def _survey(self) -> set[str]:
         """Read the manifests that are new; returns the contents that transfers under way need."""
         if len(self._references) > _MOST_KNOWN:
             self._named.clear()
+            self._large.clear()
             self._references.clear()
             self._sessions.clear()
         there = set(os.listdir(self._root / "manifests"))  # noqa: PTH208 - there may be many
         self._sessions &= there
         for name in self._named.keys() - there:
+            self._large.pop(name, None)
             for key in self._named.pop(name):
                 self._references[key] -= 1
                 if not self._references[key]:
@@ -220,6 +232,8 @@ class Space:
         if name not in self._named:
             self._named[name] = {key: manifest.entries[n].size for key, n in manifest.contents().items()}
             self._references.update(self._named[name].keys())
+            if (size := len(manifest.encode())) > BLOCK:
+                self._large[name] = size
             if manifest.session:
                 self._sessions.add(name)
 
@@ -228,18 +242,32 @@ class Space:
         self._survey()
         return frozenset(self._sessions)
 
-    def of_sessions_alone(self) -> set[str]:
-        """The contents that no other blob than saved sessions has."""
-        named = Counter(key for name in self.sessions() for key in self._named[name])
+    def names(self) -> Collection[str]:
+        """Return the names of all manifests, as of the last call of `sessions`."""
+        return self._named.keys()
+
+    def sizes(self, names: Iterable[str]) -> dict[str, int]:
+        """Return the `charged_sizes` of several blobs together."""
+        self._survey()
+        sizes: dict[str, int] = {}
+        for name in names:
+            sizes.update(self._named.get(name, {}))
+            if name in self._large:
+                sizes[name] = self._large[name]
+        return sizes
+
+    def only_in(self, names: Iterable[str]) -> set[str]:
+        """Return the contents that no other blobs than these have."""
+        named = Counter(key for name in names for key in self._named.get(name, ()))
         return {key for key, count in named.items() if count == self._references[key]}
 
-    def with_larger_files(self, size: int, *, sessions: bool) -> list[BlobCid]:
-        """The blobs that have a file of more than `size` bytes; `sessions`: saved ones, too."""
+    def with_larger_files(self, size: int, excluded: Collection[str]) -> list[BlobCid]:
+        """Return the blobs that have a file of more than `size` bytes, except the excluded ones."""
         self._survey()
         return [
             BlobCid.from_hex(name)
             for name, sizes in self._named.items()
-            if max(sizes.values(), default=0) > size and (sessions or name not in self._sessions)
+            if max(sizes.values(), default=0) > size and name not in excluded
         ]
 
     def _by_use(self) -> list[BlobCid]:

@@ -3,7 +3,8 @@
     ROOT/format              the version of this layout
     ROOT/manifests/DIGEST    the manifest of each complete blob
     ROOT/contents/KEY        the files that blobs consist of, each once (`Content.key`)
-    ROOT/pins/DIGEST         the pin of a blob, with its name and owner
+    ROOT/pins/DIGEST         the accounts that keep a blob (`holds.py`)
+    ROOT/cached/DIGEST       the accounts that sent or fetched a blob without pinning it
     ROOT/incoming/DIGEST/    a blob on its way here (`incoming.py`)
     ROOT/trees/DIGEST/       a directory as programs see it: links to contents (`trees.py`)
     ROOT/used                the number of used bytes, valid while no folder has changed (`space.py`)
@@ -25,12 +26,10 @@ The named tests are in `tests/services/test_blob_store.py`.
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 from collections import OrderedDict
 from dataclasses import dataclass
 from itertools import groupby
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.locks import one_at_a_time
@@ -38,12 +37,15 @@ from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError, WetwareError
-from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.core.access import NODE, UNCLAIMED, Access, Hold, Viewer
+from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
 from wetware.services.blobs.core.manifest import AT_ONCE, Manifest
-from wetware.services.blobs.space import Space
+from wetware.services.blobs.holds import NAMED, HoldFiles
+from wetware.services.blobs.space import BLOCK, Space, charged_sizes
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator, Sequence
+    from pathlib import Path
 
     from wetware.services.blobs.incoming import Incoming
 
@@ -51,14 +53,12 @@ __all__ = ["DEFAULT_MAX_BYTES", "NAMED", "BlobStore", "NoBlobError", "Stored"]
 
 FORMAT: Final = b"wetware blobs 1\n"
 DEFAULT_MAX_BYTES: Final = 20 << 30
-_PARTS: Final = ("manifests", "contents", "pins", "incoming", "trees")
+_PARTS: Final = ("manifests", "contents", "pins", "cached", "incoming", "trees")
 _PARSED: Final = 16
 """The number of parsed manifests that are kept in memory."""
 _LONGEST_NAME: Final = 255
-
-
-NAMED: Final = "named by the store"
-"""The name of the pins of blobs that a cluster's store names (`kv/named_blobs.py`)."""
+_MIN_BLOB_COUNT: Final = 1024
+"""The number of blobs that any limit allows; larger limits allow one per block."""
 
 
 class NoBlobError(LocalError):
@@ -108,7 +108,7 @@ class BlobStore:
         self.root = private_directory(root, variable="WW_DATA", readable=False)
         self.incoming: dict[BlobCid, Incoming] = {}
         self._parsed: OrderedDict[BlobCid, Manifest] = OrderedDict()
-        self._pins: dict[str, tuple[tuple[int, int], str, int]] = {}  # (inode, time), owner, the blob's size
+        self.holds = HoldFiles(self.root)
         with self.locked():
             self._check_format()
         self.space = Space(self, max_bytes)
@@ -170,7 +170,11 @@ class BlobStore:
             NoBlobError: a piece is not here.
         """
         arriving = self.incoming.get(cid)
-        manifest = self.manifest(cid) if arriving is None else arriving.manifest
+        manifest = self.manifest(cid)
+        if manifest is not None:  # an account that cannot read the blob may be sending it again
+            arriving = None
+        elif arriving is not None:
+            manifest = arriving.manifest
         if manifest is None or not 0 < count <= manifest.count - first:
             raise NoBlobError(f"the pieces from {first} on of the blob {cid} are not here")
         pieces = list(manifest.run(first, count))
@@ -210,15 +214,26 @@ class BlobStore:
             raise NoBlobError(f"the blob {cid} is not here any more")
         return content
 
-    def missing(self, manifest: Manifest) -> int:
-        """The bytes of a manifest's files that the store lacks, or has in saved sessions alone."""
+    def missing(self, manifest: Manifest, viewer: Viewer = NODE) -> int:
+        """Return the bytes of a manifest's files that the store lacks, or hides from the viewer."""
         with self.locked():
-            hidden = self.space.of_sessions_alone()
+            hidden = self.space.only_in(self.hidden_from(viewer))
         return sum(
             manifest.entries[entry].size
             for key, entry in manifest.contents().items()
             if key in hidden or not self.content_path(key).exists()
         )
+
+    def hidden_from(self, viewer: Viewer) -> set[str]:
+        """Return the digests of the blobs whose contents the viewer must not find. Needs the lock."""
+        hidden = set(self.space.sessions())
+        if viewer.account:
+            holds = self.holds.all()
+            for name in holds if viewer.shared else self.space.names():
+                access = Access.of(holds.get(name, ()), session=False)
+                if not viewer.can_read(access._replace(unclaimed=False)):
+                    hidden.add(name)
+        return hidden
 
     def sessions(self) -> frozenset[str]:
         """The digests of the saved sessions among the blobs, in hexadecimal digits."""
@@ -233,7 +248,7 @@ class BlobStore:
                 found.append(BlobCid.from_hex(name))
         return found
 
-    def stored(self, cid: BlobCid) -> Stored | None:
+    def stored(self, cid: BlobCid, viewer: Viewer = NODE) -> Stored | None:
         """The description of a blob; None where the blob is not here. The call does not count as a use."""
         path = self.root / "manifests" / cid.hex
         manifest = self._parsed.get(cid) or self.read_manifest(cid, path)
@@ -243,99 +258,151 @@ class BlobStore:
             used = path.stat().st_mtime
         except OSError:
             return None
-        name = self.pin_name(cid)
+        name = self.pin_name(cid, viewer)
         return Stored(
             cid, manifest.size, manifest.files, manifest.directory, name is not None, name or "", used
         )
 
-    # --- keeping ---
-    def pin_name(self, cid: BlobCid) -> str | None:
-        """The name with which a blob is pinned; None where it is not."""
-        try:
-            content = (self.root / "pins" / cid.hex).read_bytes()
-        except OSError:
+    # --- ownership ---
+    def pin_name(self, cid: BlobCid, viewer: Viewer = NODE) -> str | None:
+        """Return the name under which a blob is pinned, as the viewer sees it; None if it is not pinned."""
+        holds = [hold for hold in self.holds.of(cid.hex) if hold.kind != "cached"]
+        seen = [hold for hold in holds if hold.owner == viewer.account]
+        seen += [hold for hold in holds if not viewer.account or (viewer.shared and not hold.private)]
+        if not seen:
             return None
-        with contextlib.suppress(ValueError, AttributeError):
-            return str(json.loads(content).get("name", ""))
-        return ""  # the blob of a damaged pin stays pinned: it must not be lost
+        return next((hold.name for hold in seen if hold.kind != "named"), NAMED)
+
+    def access(self, cid: BlobCid) -> Access | None:
+        """Return who can read a complete blob; None if it is not here."""
+        path = self.root / "manifests" / cid.hex
+        holds = self.holds.of(cid.hex)  # first: removal drops the holds after the manifest
+        manifest = self._parsed.get(cid) if path.exists() else None
+        manifest = manifest or self.read_manifest(cid, path)
+        return None if manifest is None else Access.of(holds, session=manifest.session)
 
     def private_to(self, cid: BlobCid) -> str | None:
-        """The account whose saved session a blob is, which nobody else may read; None for another blob.
+        """Return the account whose saved session a blob is; empty for the node's, None for another blob."""
+        access = self.access(cid)
+        return max(access.holders, default="") if access is not None and access.session else None
 
-        Without a pin that names the account, it is empty: the session is the node's own.
-        """
-        manifest = self._parsed.get(cid)
-        if manifest is None:
-            arriving = self.incoming.get(cid)
-            found = None if arriving is None else arriving.manifest
-            manifest = found or self.read_manifest(cid, self.root / "manifests" / cid.hex)
-        if manifest is None or not manifest.session:
-            return None
-        try:
-            return str(json.loads((self.root / "pins" / cid.hex).read_bytes())["owner"])
-        except (OSError, ValueError, KeyError, TypeError):
-            return ""
+    def pin(self, cid: BlobCid, name: str = "") -> None:
+        """Pin a blob for the node itself. Raises `NoBlobError` if it is not here."""
+        self.hold(cid, Hold("", "pin", name=name))
 
-    def pin(
-        self,
-        cid: BlobCid,
-        name: str = "",
-        *,
-        owner: str = "",
-        most: int | None = None,
-        private: bool = False,
-    ) -> None:
-        """Keep a blob until it is unpinned.
-
-        Args:
-            cid: the blob.
-            name: the name of the blob in lists.
-            owner: the account for which the blob counts, in place of an earlier one.
-            most: the most bytes that the owner may have pinned; None for no limit.
-            private: whether the owner may read a saved session; else that one stays whose it is.
+    def hold(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
+        """Add a hold on a blob, in place of the owner's earlier hold of that kind.
 
         Raises:
             NoBlobError: the blob is not here.
-            LimitError: the owner would have more than `most` bytes pinned.
+            LimitError: the owner would keep more than `limit` bytes.
         """
         with self.locked():
             manifest = self.manifest(cid)
             if manifest is None:
                 raise NoBlobError(f"the blob {cid} is not here: fetch it first")
-            if most is not None:
-                self.check_owner(owner, cid, manifest.size, most)
-            pin = {"name": name[:_LONGEST_NAME], "owner": owner, "size": manifest.size}
-            if manifest.session:
-                pin["private"] = True  # for nodes of earlier versions
-                if not private:
-                    pin["owner"] = self.private_to(cid)
-            write_private(self.root / "pins" / cid.hex, json.dumps(pin).encode(), replace=True)
+            if limit is not None:
+                self._check_limit(hold.owner, cid, manifest, limit)
+            self.add_hold(cid, hold._replace(name=hold.name[:_LONGEST_NAME]), manifest.size)
 
-    def check_owner(self, owner: str, cid: BlobCid, size: int, most: int) -> None:
-        """Raise `LimitError` where an owner would have more than `most` bytes pinned with this blob."""
-        held = 0
-        with os.scandir(self.root / "pins") as found:
-            for entry in found:
-                with contextlib.suppress(OSError, ValueError, AttributeError, TypeError, KeyError):
-                    state = entry.stat()
-                    written = state.st_ino, state.st_mtime_ns
-                    if self._pins.get(entry.name, ())[:1] != (written,):  # a pin is read once
-                        pin = json.loads(Path(entry.path).read_bytes())
-                        self._pins[entry.name] = written, pin.get("owner"), int(pin["size"])
-                    _, its_owner, its_size = self._pins[entry.name]
-                    if its_owner == owner and entry.name != cid.hex:
-                        held += its_size
-        if held + size > most:
+    def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
+        """Add a hold without any check. Needs the lock."""
+        holds = self.holds.of(cid.hex)
+        if hold in holds or (hold.kind == "cached" and any(each.owner == hold.owner for each in holds)):
+            return
+
+        def replaced(old: Hold) -> bool:
+            if hold.kind == "named":  # a private key and a shared one can name the same blob
+                return old == UNCLAIMED or (old.owner, old.kind) == (hold.owner, "cached")
+            return old.owner == hold.owner and old.kind in (hold.kind, "cached")
+
+        self.holds.write(cid.hex, [*(old for old in holds if not replaced(old)), hold], size)
+
+    def release(self, cid: BlobCid, chosen: Callable[[Hold], bool], *, remove: bool = False) -> list[Hold]:
+        """Release the chosen holds on a blob, and return them.
+
+        Without `remove`, their owners can read the blob until it is evicted. With it they cannot, and the
+        blob is removed unless another hold remains.
+
+        Raises:
+            LocalError: the blob is to be removed, and a program uses it.
+        """
+        with self.locked():
+            holds = self.holds.of(cid.hex)
+            gone, rest = [hold for hold in holds if chosen(hold)], [h for h in holds if not chosen(h)]
+            stored = self.stored(cid)
+            if remove and not rest and stored is not None:
+                self.space.remove(cid)
+                self._parsed.pop(cid, None)
+            elif gone:
+                if not remove:
+                    cached = {hold.owner: Hold(hold.owner, "cached", hold.private) for hold in gone}
+                    owners = {hold.owner for hold in rest}
+                    rest += [h for h in cached.values() if (h.owner or h.private) and h.owner not in owners]
+                self.holds.write(cid.hex, rest, 0 if stored is None else stored.size)
+            return gone
+
+    def discard(self, cid: BlobCid, chosen: Callable[[Hold], bool]) -> None:
+        """Release holds as `release` with `remove` does; a blob that a program uses is evicted later."""
+        try:
+            self.release(cid, chosen, remove=True)
+        except LocalError:
+            self.release(cid, chosen)
+
+    def held(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
+        """Return all blobs that have holds, with those holds."""
+        with self.locked():
+            return [
+                (BlobCid.from_hex(name), holds)
+                for name, holds in self.holds.all().items()
+                if len(name) == 2 * DIGEST_SIZE
+            ]
+
+    def usage(self) -> dict[str, int]:
+        """Return the bytes that each account keeps. Content that its blobs share counts once."""
+        with self.locked():
+            owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
+            return {owner: sum(self.space.sizes(self._kept_by(owner)).values()) for owner in owners}
+
+    def _kept_by(self, owner: str) -> list[str]:
+        return [
+            name
+            for name, holds in self.holds.all().items()
+            if any(hold.owner == owner and hold.kind != "cached" for hold in holds)
+        ]
+
+    def check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
+        """Raise `LimitError` if keeping this blob would take the owner beyond `limit` bytes."""
+        with self.locked():
+            self._check_limit(owner, cid, manifest, limit)
+
+    def _check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
+        kept = self._kept_by(owner)
+        if cid.hex in kept:  # not an addition, even if the account is over its limit
+            return
+        sizes = self.space.sizes(kept)
+        used = sum(sizes.values())
+        added = sum(size for key, size in charged_sizes(cid.hex, manifest).items() if key not in sizes)
+        if used + added > limit:
             raise LimitError(
-                f"an account may have {format_size(most)} of blobs pinned on this node; yours has "
-                f"{format_size(held)}, and this blob has {format_size(size)}: unpin or remove others first"
+                f"an account may keep {format_size(limit)} of blobs on this node; yours has "
+                f"{format_size(used)}, and this blob has {format_size(added)}: unpin or remove blobs, saved "
+                "sessions, jobs or functions first",
+                limit="blobs",
+                used=used + added,
+                allowed=limit,
+            )
+        if len(kept) >= (count := max(limit // BLOCK, _MIN_BLOB_COUNT)):
+            raise LimitError(
+                f"a limit of {format_size(limit)} allows {count} blobs on this node: remove some first",
+                limit="blobs",
+                used=len(kept),
+                allowed=count,
             )
 
     def unpin(self, cid: BlobCid) -> bool:
-        """Let a blob be removed when room is needed; returns whether it was pinned."""
-        with self.locked():
-            self._pins.pop(cid.hex, None)
-            return _unlink(self.root / "pins" / cid.hex)
+        """Release all holds that protect a blob from eviction. Return True if there were any."""
+        return bool(self.release(cid, lambda hold: hold.kind != "cached"))
 
     def remove(self, cid: BlobCid) -> bool:
         """Unpin and remove a blob; returns whether it was here. Raises `LocalError` if a program uses it."""
@@ -351,14 +418,6 @@ class BlobStore:
         for path in sorted((self.root / "incoming").iterdir()):
             with contextlib.suppress(LocalError):
                 yield BlobCid.from_hex(path.name), path
-
-
-def _unlink(path: Path) -> bool:
-    try:
-        path.unlink()
-    except FileNotFoundError:
-        return False
-    return True
 
 
 def _part(paths: tuple[Path, ...], offset: int, size: int) -> bytes:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.locks import lock
 from wetware.errors import ClosedError, LimitError, LocalError
+from wetware.services.blobs.core.access import NODE, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import MAX_FILES, PIECE, Entry, Manifest
 from wetware.services.blobs.incoming import Incoming
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["Upload"]
 
 _STEP: Final = 64 << 20
-"""The bytes that are reserved at a time."""
+"""The maximum reservation at a time. Reservations start small, since they evict other blobs."""
 
 
 class Upload:
@@ -34,9 +35,13 @@ class Upload:
 
     Args:
         store: the store that gets the blob.
+        viewer: the account that uploads, and gets a hold on the blob.
+        limit: the maximum bytes that the account may keep; None for no limit.
     """
 
-    def __init__(self, store: BlobStore) -> None:
+    def __init__(self, store: BlobStore, viewer: Viewer = NODE, limit: int | None = None) -> None:
+        self._viewer = viewer
+        self._limit = limit
         self._store = store
         self._folder = store.root / "incoming" / secrets.token_hex(DIGEST_SIZE)
         self._turn = threading.Lock()
@@ -87,7 +92,9 @@ class Upload:
             self._end_file()
             manifest = Manifest(self._entries, directory=directory)
             cid = manifest.cid
-            if self._store.manifest(cid) is None:
+            if self._limit is not None:
+                self._store.check_limit(self._viewer.account, cid, manifest, self._limit)
+            if not self._claim_existing(cid):
                 for number, entry in enumerate(self._entries):
                     if entry.size:
                         (self._folder / f"-{number}").replace(self._folder / entry.content.key)
@@ -98,7 +105,7 @@ class Upload:
                         self._folder.rename(place)
                     os.close(self._descriptor)
                     self._descriptor = -1
-                incoming = Incoming(self._store, cid, manifest)
+                incoming = Incoming(self._store, cid, manifest, viewer=self._viewer)
                 try:
                     if not all(incoming.here):
                         raise LimitError("there is no room for the blob beside what else comes here")
@@ -107,6 +114,16 @@ class Upload:
                     incoming.close()
         self.close()
         return cid
+
+    def _claim_existing(self, cid: BlobCid) -> bool:
+        """Give the account a hold on the blob if the store has it already. Return True if so."""
+        with self._store.locked():
+            manifest = self._store.manifest(cid)
+            if manifest is not None and self._viewer.account:
+                self._store.add_hold(
+                    cid, Hold(self._viewer.account, "cached", self._viewer.private), manifest.size
+                )
+            return manifest is not None
 
     def close(self) -> None:
         """Remove the files of an unfinished upload."""
@@ -132,8 +149,9 @@ class Upload:
         self._used += room_for(len(piece))
         if self._used > self._room:
             with self._store.locked():
-                self._store.space.make(_STEP)
-                self._room += max(_STEP, len(piece))
+                step = min(_STEP, self._used)
+                self._store.space.make(step)
+                self._room += step
                 with (self._folder / ROOM).open("ab") as file:
                     file.truncate(self._room)
         self._hashes.append(digest_of(piece))

@@ -37,7 +37,7 @@ from wetware.schema.capstore_capnp import (
 )
 from wetware.services.capstore.core.table import ENTRIES, NAMES, PAGE, Change, Table
 from wetware.services.capstore.liveness import is_lost, is_remote, probe
-from wetware.services.capstore.shared_names import SHARED, Elsewhere
+from wetware.services.capstore.shared_names import Elsewhere, is_shared
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -133,7 +133,7 @@ class NodeStore(Generic[K]):
             return self.handle(account)
         named = [rights for name, rights in _RIGHTS.items() if f"{CAP_STORE}:{name}" in grant]
         if not named:
-            return None
+            return self.handle(account).narrowed(f"tenants/{account}/") if grant.tenant else None
         rights = set.union(*named)
         return self.handle(account).narrowed(
             read="read" in rights, write="write" in rights, cluster="cluster" in rights
@@ -149,9 +149,9 @@ class NodeStore(Generic[K]):
 
     def shared(self, name: str) -> SharedNames | None:
         """The names of the cluster, if this name, or beginning of names, is one of them."""
-        if self._shared is None and name.startswith(SHARED) and self._make_shared is not None:
+        if self._shared is None and is_shared(name) and self._make_shared is not None:
             self._shared = self._make_shared()
-        return self._shared if name.startswith(SHARED) else None
+        return self._shared if is_shared(name) else None
 
     async def leave(self) -> None:
         """End the part of this node in the names of its cluster."""
@@ -162,7 +162,7 @@ class NodeStore(Generic[K]):
     # --- changes ---
     def changed(self, name: str) -> None:
         """An entry was changed here: tell the cluster, where it knows the name, and as `told`."""
-        if self._shared is not None and name.startswith(SHARED):
+        if self._shared is not None and is_shared(name):
             self._shared.changed(name)
         self.told(name)
 
@@ -276,7 +276,7 @@ class CapStoreServer(VersionedStore_Server):
         """Check the right to write a name."""
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
-        shared = name.startswith(SHARED)
+        shared = is_shared(name)
         if not (self._cluster if shared else self._write):
             what = f"names of the whole cluster, as {name!r} is" if shared else "to the capability store"
             right = "cluster" if shared else "node"

@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from wetware.base.quota import Quota
     from wetware.capnp.client import Client
 
-__all__ = ["SHARED", "Elsewhere", "SharedNames"]
+__all__ = ["SHARED", "Elsewhere", "SharedNames", "is_shared"]
 
 SHARED: Final = "cluster/"
 """The beginning of the names that the whole cluster knows."""
+
+
+_SHARED_NAME: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED}")
+
+
+def is_shared(name: str) -> bool:
+    """Return True if the whole cluster knows a name: it starts with `SHARED`, also in a tenant's prefix."""
+    return _SHARED_NAME.match(name) is not None
 
 
 class Elsewhere(NamedTuple):

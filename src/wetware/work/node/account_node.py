@@ -23,9 +23,12 @@ class AccountNode:
     Args:
         session: the account's session on this very node.
         store: the saved sessions of the node.
+        account: the account.
     """
 
-    def __init__(self, session: RemoteNode, store: SessionStore) -> None:
+    def __init__(self, session: RemoteNode, store: SessionStore, account: str) -> None:
+        # An account can write any CID into its records: it must resume only its own sessions.
+        store = store.of(account, None)
         self._session = session
         self._store = store
         self.find, self.rest, self.taken, self.keep = store.find, store.rest, store.taken, store.keep

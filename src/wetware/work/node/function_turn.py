@@ -61,9 +61,9 @@ class Session(Interpreter):
         if self._start is not None:
             self._count = 1  # the first snippet has the function: its name leads tracebacks to the source
 
-    async def offered(self, sessions: SessionStore, account: str) -> BlobCid:
+    async def offered(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
         """Save the session as it is now, until the cluster's store names it. Raises as `save`."""
-        return await sessions.offer(await self._take_state(), account)
+        return await sessions.offer(await self._take_state(), account, previous)
 
     def place(self) -> str:
         """The line at which the function sleeps below a call that has not returned; empty for none."""
@@ -101,7 +101,7 @@ class Turn:
         left_out = FOR_BEGINNING if start else ()
         given = {name: what for name, what in self._given.spec.items() if name not in left_out}
         spec: Any = await resolved(node, given, partial(number_of, place, task.turn))
-        async with Session(AccountNode(node, runner.sessions), FOREVER, spec, start) as python:
+        async with Session(AccountNode(node, runner.sessions, place.account), FOREVER, spec, start) as python:
             first = not start
             while True:
                 result = await self._go_on(python, first=first)
@@ -176,7 +176,7 @@ class Turn:
     # --- what becomes of it
     async def _save(self, python: Session, told: dict[str, Any]) -> None:
         """Save the session, and write what it waits for."""
-        cid = await python.offered(self._runner.sessions, self._place.account)
+        cid = await python.offered(self._runner.sessions, self._place.account, self._state.cid)
         state = replace(self._state, cid=str(cid))
         task = self._task.at_rest(told, time.time())
         put = {str(self._place): task.content(), str(self._place._replace(kind=STATE)): state.content()}

@@ -1,0 +1,164 @@
+"""A process as a capability: `process.capnp:Process`. The rules are in `executor_capability.py`."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING, Any
+
+from wetware.capnp.rpc.vat import local
+from wetware.errors import BrokenError, LocalError
+from wetware.process.entry import INIT_PID, Entry
+from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
+from wetware.schema.process_capnp import Process_Server
+from wetware.spawn.process_info import info_fields, reason_fields
+
+if TYPE_CHECKING:
+    from wetware.host.executor import Executor
+    from wetware.host.executor_capability import ExecutorFacade
+    from wetware.host.process import Process
+    from wetware.schema.process_capnp import Process as ProcessClient
+
+__all__ = ["ProcessFacade", "own_process"]
+
+
+class ProcessFacade(Process_Server):
+    """A process as a capability, with the rights of its holder.
+
+    Attributes:
+        process: the process itself.
+    """
+
+    __slots__ = ("_view", "process")
+
+    SERIAL_STREAMS = False  # a process whose stdin is full can still be killed
+
+    def __init__(self, view: ExecutorFacade, process: Process) -> None:
+        self._view = view
+        self.process = process
+        if view.client_session is not None:
+            view.client_session.process_held(process)
+
+    def released(self) -> None:
+        """Tell the client session that this capability has no holder any more."""
+        if self._view.client_session is not None:
+            self._view.client_session.process_dropped(self.process)
+
+    @property
+    def by(self) -> Entry | None:
+        """The process that makes the calls; None for a holder that is no process of this node."""
+        return self._view.by
+
+    async def wait(self, *, context: Any) -> Any:
+        return {"exit_code": await self.process.wait()}
+
+    async def kill(self, *, context: Any) -> Any:
+        self._apply(Kill(self.process.entry, by=self.by))
+
+    async def link(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
+        theirs = await self._own(other)
+        if theirs is None:
+            await self._view.remote_nodes.links.link(self, other)
+        else:
+            self._apply(Link(self.process.entry, theirs.entry, self.by))
+
+    async def unlink(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
+        theirs = await self._own(other)
+        if theirs is None:
+            await self._view.remote_nodes.links.unlink(self, other)
+        else:
+            self._apply(Unlink(self.process.entry, theirs.entry, self.by))
+
+    async def link_local(self, *, other: int, context: Any) -> Any:
+        self._apply(Link(self.process.entry, self._by_pid(other), self.by))
+
+    async def unlink_local(self, *, other: int, context: Any) -> Any:
+        entry = self.process.executor.table.find(other)
+        if entry is not None and self._view.visible(
+            entry
+        ):  # unlinking one that is not linked, or a dead one, is no error
+            self._apply(Unlink(self.process.entry, entry, self.by))
+
+    async def monitor(self, *, context: Any) -> Any:
+        return {"event": str(await self.process.monitor())}
+
+    async def reason(self, *, context: Any) -> Any:
+        return {"reason": reason_fields(await self.process.monitor())}
+
+    async def pause(self, *, context: Any) -> Any:
+        self._apply(Pause(self.process.entry, force=False, by=self.by))
+
+    async def suspend(self, *, context: Any) -> Any:
+        self._apply(Pause(self.process.entry, force=True, by=self.by))
+
+    async def resume(self, *, context: Any) -> Any:
+        self._apply(Resume(self.process.entry, self.by))
+
+    async def id(self, *, context: Any) -> Any:
+        return {"id": self.process.id}
+
+    async def info(self, *, context: Any) -> Any:
+        return {"info": info_fields(self.process.info(), self._view.remote_nodes.name)}
+
+    async def write_stdin(self, *, content: Any, context: Any) -> Any:
+        if self.process.stdin is None:
+            raise LocalError("this process was not spawned with a pipe to its stdin")
+        await self.process.stdin.write(bytes(content))
+
+    async def close_stdin(self, *, context: Any) -> Any:
+        if self.process.stdin is not None:
+            self.process.stdin.write_eof()
+
+    async def read_stdout(self, *, limit: int, context: Any) -> Any:
+        return {"content": await _read(self.process.stdout, limit)}
+
+    async def read_stderr(self, *, limit: int, context: Any) -> Any:
+        return {"content": await _read(self.process.stderr, limit)}
+
+    async def bootstrap(self, *, context: Any) -> Any:
+        return {"capability": await self.process.capability()}
+
+    async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
+        stream = self.process.stderr if stderr else self.process.stdout
+        if stream is None:
+            raise LocalError("nothing is kept of what this process writes; detached ones are spawned so")
+        at, content, ended = await stream.look(offset, min(limit, 1 << 20), wait=wait)
+        return {"content": content, "offset": at, "ended": ended}
+
+    async def address(self, *, context: Any) -> Any:
+        self._view.check()
+        return self._view.remote_nodes.address_of(self)
+
+    def _apply(self, stimulus: Any) -> None:
+        self._view.check()
+        self.process.executor.apply(stimulus)
+
+    async def _own(self, other: ProcessClient) -> Process | None:
+        """The process behind a capability; None for a process of another node, or a lost one."""
+        self._view.check()
+        if not other:
+            raise LocalError("a process is linked with another one, and not with nothing")
+        return await own_process(other, self.process.executor)
+
+    def _by_pid(self, pid: int) -> Entry:
+        entry = self.process.executor.table.find(pid)
+        if entry is None or pid == INIT_PID or not self._view.visible(entry):
+            raise LocalError(f"process {pid} not found")
+        return entry
+
+
+async def own_process(capability: ProcessClient, executor: Executor) -> Process | None:
+    """The process behind a capability; None for a process of another executor."""
+    server = local(capability)
+    if server is None:
+        with contextlib.suppress(BrokenError):  # the process is lost: the next call on it says so
+            await capability.address()  # a promised capability shows its server only once it has answered
+        server = local(capability)
+    if isinstance(server, ProcessFacade) and server.process.executor is executor:
+        return server.process
+    return None
+
+
+async def _read(stream: Any, limit: int) -> bytes:
+    if stream is None:
+        raise LocalError("this process was not spawned with a capture of that stream")
+    return bytes(await stream.read(min(limit, 1 << 20) or 1))

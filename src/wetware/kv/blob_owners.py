@@ -1,0 +1,25 @@
+"""Decides which account owns the blobs that a key of the key-value store names. No I/O."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from wetware.cluster.core.policy import TENANTS
+from wetware.services.blobs.core.access import Hold
+
+__all__ = ["hold_for", "key_owner"]
+
+_OWNED: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANTS}(\w{{46,}})/")
+
+
+def key_owner(key: str) -> str:
+    """Return the account whose work, secrets or tenant prefix contain a key; empty for a shared key."""
+    found = _OWNED.match(key)
+    return "" if found is None else found[1] or found[2]
+
+
+def hold_for(key: str, writer: str) -> Hold:
+    """Return the hold on the blobs that a key names: private unless the key is shared between accounts."""
+    owner = key_owner(key)
+    return Hold(owner or writer, "named", private=bool(owner))

@@ -1,0 +1,99 @@
+"""Decides which accounts can read and list a blob, from the holds on it. No I/O.
+
+Rules that hold here:
+
+1. An account can read every blob that it holds. It gets a hold only by sending the content, or by being able
+   to read the blob already: knowing a CID is not enough.
+2. A blob is private if it has a private hold and no account has published it with a shared pin or value.
+3. A tenant can read only the blobs that it holds. Other accounts can also read blobs that are not private.
+4. A saved session can be read only by the account that saved it.
+
+Tests: `tests/accounts/test_blob_ownership.py`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+__all__ = ["NODE", "UNCLAIMED", "Access", "Hold", "Viewer"]
+
+
+class Hold(NamedTuple):
+    """One account's claim on a blob.
+
+    Attributes:
+        owner: the account; empty for the node itself.
+        kind: "pin" was requested by the account; "named" exists while a value of the key-value store names
+            the blob; "session" is a saved session; "cached" does not protect the blob from eviction.
+        private: whether the hold hides the blob from other accounts.
+        name: the name of a pin in listings.
+    """
+
+    owner: str
+    kind: Literal["pin", "named", "session", "cached"]
+    private: bool = False
+    name: str = ""
+
+
+UNCLAIMED: Final = Hold("", "named", private=True)
+"""The hold that earlier versions put on named blobs. Until its owner is known, the CID gives read access."""
+
+
+class Access(NamedTuple):
+    """The accounts that can read a blob."""
+
+    holders: frozenset[str] = frozenset()
+    private: bool = False
+    session: bool = False
+    unclaimed: bool = False
+
+    @classmethod
+    def of(cls, holds: Sequence[Hold], *, session: bool) -> Access:
+        """Derive the access to a blob from its holds."""
+        if session:
+            owners = frozenset(hold.owner for hold in holds if hold.kind in ("session", "named"))
+            return cls(owners, private=True, session=True)
+        published = any(not hold.private and hold.kind != "cached" for hold in holds)
+        private = not published and any(hold.private for hold in holds)
+        return cls(frozenset(hold.owner for hold in holds), private, unclaimed=UNCLAIMED in holds)
+
+
+class Viewer(NamedTuple):
+    """An account, with the rights to blobs that its grant gives.
+
+    Attributes:
+        account: the account; empty for the node itself, which can read everything.
+        shared: whether it can read other accounts' blobs that are not private.
+        private: whether the blobs that it sends or pins are private.
+        operator: whether it also lists other accounts' unpinned blobs, and can remove their shared pins.
+    """
+
+    account: str
+    shared: bool = False
+    private: bool = True
+    operator: bool = False
+
+    def can_read(self, access: Access) -> bool:
+        """Return True if this account can read the blob."""
+        if not self.account or self.account in access.holders:
+            return True
+        return access.unclaimed or (self.shared and not access.private)
+
+    def can_fetch(self, access: Access) -> bool:
+        """Return True if this account can have the blob copied between nodes, which it may not read."""
+        return self.can_read(access) or (self.shared and access.session)
+
+    def can_list(self, holds: Sequence[Hold]) -> bool:
+        """Return True if listings show the blob, which is not a saved session, to this account."""
+        if not self.account or any(hold.owner == self.account for hold in holds):
+            return True
+        if self.operator:
+            return not Access.of(holds, session=False).private
+        # An unpinned upload may be a job item whose record is not written yet.
+        return self.shared and any(not hold.private and hold.kind != "cached" for hold in holds)
+
+
+NODE: Final = Viewer("", shared=True, private=False, operator=True)

@@ -1,0 +1,102 @@
+"""Stores the holds on blobs (`core/access.py`).
+
+    ROOT/pins/DIGEST      the holds that protect the blob from eviction
+    ROOT/cached/DIGEST    the other holds
+
+A pin file also has the fields of the single pin that earlier versions read and write.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.base.secret_files import write_private
+from wetware.services.blobs.core.access import UNCLAIMED, Hold
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from pathlib import Path
+
+__all__ = ["NAMED", "HoldFiles"]
+
+NAMED: Final = "named by the store"
+"""The name that listings show for a blob that the key-value store names (`kv/named_blobs.py`)."""
+_SESSION_NAME: Final = "sessions"
+_FOLDERS: Final = ("pins", "cached")
+_PRECEDENCE: Final = ("session", "pin", "named", "cached")
+
+
+class HoldFiles:
+    """The holds of one blob store. Callers of `write` and `all` hold the store's lock."""
+
+    def __init__(self, root: Path) -> None:
+        self._folders = [root / name for name in _FOLDERS]
+        self._index: dict[str, list[Hold]] = {}
+        self._indexed_at: list[int] = []
+
+    def of(self, digest: str) -> list[Hold]:
+        """Read the holds on a blob from the disk."""
+        return [hold for folder in self._folders for hold in _read(folder / digest)]
+
+    def all(self) -> Mapping[str, Sequence[Hold]]:
+        """Return the holds on all blobs by digest. They are read again if another process changed any."""
+        if (changed := self._changed()) != self._indexed_at:
+            names = {name for folder in self._folders for name in os.listdir(folder)}  # noqa: PTH208 - many
+            self._index = {name: self.of(name) for name in names if not name.startswith(".")}
+            self._indexed_at = changed
+        return self._index
+
+    def write(self, digest: str, holds: Sequence[Hold], size: int = 0) -> None:
+        """Replace the holds on a blob of `size` bytes."""
+        current = self._changed() == self._indexed_at
+        holds = sorted(holds, key=lambda hold: _PRECEDENCE.index(hold.kind))
+        kept = [hold for hold in holds if hold.kind != "cached"]
+        parts = list(zip(self._folders, (kept, holds[len(kept) :]), strict=True))
+        # Write before removing: a blob without any hold is not private.
+        for folder, part in sorted(parts, key=lambda each: not each[1]):
+            if not part:
+                (folder / digest).unlink(missing_ok=True)
+            elif part != _read(folder / digest):
+                write_private(folder / digest, _encode(part, size), replace=True)
+        if holds:
+            self._index[digest] = holds
+        else:
+            self._index.pop(digest, None)
+        self._indexed_at = self._changed() if current else []
+
+    def _changed(self) -> list[int]:
+        return [folder.stat().st_mtime_ns for folder in self._folders]
+
+
+def _encode(holds: Sequence[Hold], size: int) -> bytes:
+    first = holds[0]
+    name = {"named": NAMED, "session": _SESSION_NAME}.get(first.kind, first.name)
+    fields: dict[str, Any] = {"name": name, "owner": first.owner, "size": size, "holds": holds}
+    if first.kind == "session":
+        fields["private"] = True
+    return json.dumps(fields).encode()
+
+
+def _read(path: Path) -> list[Hold]:
+    try:
+        content = path.read_bytes()
+    except FileNotFoundError:
+        return []
+    with contextlib.suppress(ValueError, AttributeError, TypeError):
+        fields = json.loads(content)
+        if "holds" in fields:
+            holds = [Hold(*hold) for hold in fields["holds"]]
+            if all(hold.kind in _PRECEDENCE for hold in holds):
+                return holds
+        else:
+            name, owner = str(fields.get("name", "")), str(fields.get("owner") or "")
+            if name == NAMED:
+                return [UNCLAIMED._replace(owner=owner)]
+            if fields.get("private") or name == _SESSION_NAME:
+                return [Hold(owner, "session", private=True)]
+            return [Hold(owner, "pin", name=name)]
+    # A damaged file must neither lose the blob nor publish it.
+    return [Hold("", "cached" if path.parent.name == "cached" else "pin", private=True)]

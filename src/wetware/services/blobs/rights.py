@@ -1,0 +1,122 @@
+"""What an account may do with the blobs of a node: its rights, its limit, and releasing its holds."""
+
+from __future__ import annotations
+
+import weakref
+from collections import Counter
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.base.units import format_size
+from wetware.errors import LimitError, LocalError
+from wetware.services.blobs.core.access import Hold, Viewer
+from wetware.services.blobs.store import NoBlobError
+
+if TYPE_CHECKING:
+    from wetware.cluster.core.policy import Grant
+    from wetware.services.blobs.core.blob_cid import BlobCid
+    from wetware.services.blobs.store import BlobStore
+
+__all__ = ["BLOBS", "BlobRights", "InFlight", "release_blob"]
+
+BLOBS: Final = "blobs"
+"""The name of the blobs in a session, and in a policy's grants; there, `blobs:read` grants only reading."""
+
+
+class BlobRights(NamedTuple):
+    """An account's view of the blobs, the maximum bytes that it may keep, and whether it may write."""
+
+    viewer: Viewer
+    limit: int | None = None
+    write: bool = True
+
+    @classmethod
+    def shared(cls, account: str) -> BlobRights:
+        """Return the rights of the grant `blobs` without a limit."""
+        return cls(Viewer(account, shared=True, private=False))
+
+    @classmethod
+    def of(cls, account: str, grant: Grant) -> BlobRights:
+        """Return the rights that a grant gives."""
+        publishes = BLOBS in grant
+        reads_shared = publishes or f"{BLOBS}:read" in grant or not grant.tenant
+        viewer = Viewer(account, reads_shared, grant.tenant and not publishes, grant.everything)
+        return cls(viewer, grant.limits.blobs, publishes or grant.tenant)
+
+
+class InFlight:
+    """The bytes of an account that are not pinned and cannot be evicted: transfers and open directories."""
+
+    __slots__ = ("__weakref__", "_open", "_size")
+
+    def __init__(self) -> None:
+        self._size = 0
+        self._open: Counter[BlobCid] = Counter()
+
+    def add(self, size: int, limit: int | None, *, strict: bool = False) -> None:
+        """Count bytes. Unless `strict`, the first use passes: an account over its limit can use its data.
+
+        Raises:
+            LimitError: the sum would exceed the limit.
+        """
+        if limit is not None and size and (strict or self._size) and self._size + size > limit:
+            raise LimitError(
+                f"an account may have {format_size(limit)} of blobs in transfer, or in use without a pin, on "
+                "this node: send less at a time, or ask the operator to raise the limit 'blobs'",
+                limit=BLOBS,
+                used=self._size + size,
+                allowed=limit,
+            )
+        self._size += size
+
+    def remove(self, size: int) -> None:
+        """Stop counting bytes."""
+        self._size -= size
+
+    def add_while_alive(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
+        """Count a blob once, until all its users are garbage. Raises as `add`."""
+        if not self._open[cid]:
+            self.add(size, limit)
+        self._open[cid] += 1
+        weakref.finalize(user, self._close, cid, size).atexit = False
+
+    def _close(self, cid: BlobCid, size: int) -> None:
+        self._open[cid] -= 1
+        if not self._open[cid]:
+            del self._open[cid]
+            self.remove(size)
+
+
+def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool) -> bool:
+    """Unpin or remove a blob for an account. Return False if there was nothing to do. Waits for the disk.
+
+    The content stays while another account, or a value of the key-value store, holds it.
+
+    Raises:
+        LocalError: only holds that the account cannot release keep the blob, or a program uses it.
+    """
+    access, holds = store.access(cid), store.holds.of(cid.hex)
+    if access is None:
+        return False
+    if access.session and not viewer.account:
+        return store.remove(cid) if remove else store.unpin(cid)
+    kinds = ("pin", "cached") if remove else ("pin",)
+    chosen: list[Hold] = [hold for hold in holds if hold.owner == viewer.account and hold.kind in kinds]
+    if not viewer.can_read(access):
+        if chosen:  # its pin on another account's saved session
+            store.release(cid, chosen.__contains__)
+        if viewer.can_fetch(access):
+            raise NoBlobError(f"the blob {cid} is not here")
+        return False
+    if viewer.operator and not any(hold.kind == "pin" for hold in chosen):
+        chosen += [hold for hold in holds if hold.kind in kinds and not (hold.private and viewer.account)]
+    if chosen or (viewer.operator and remove and not holds):
+        store.release(cid, chosen.__contains__, remove=remove)
+        return True
+    if not remove:
+        return False
+    if any(hold.owner == viewer.account or not viewer.account for hold in holds):
+        raise LocalError(
+            f"cannot remove the blob {cid}: a job, function, secret, saved session or key needs it; remove "
+            "that instead"
+        )
+    raise LocalError(f"cannot remove the blob {cid}: it belongs to another account")

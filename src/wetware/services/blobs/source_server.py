@@ -1,0 +1,98 @@
+"""Serves the manifests and pieces of a node's blobs: `blobs.capnp:BlobSource`."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.schema.blobs_capnp import BlobSource_Server
+from wetware.services.blobs.core.access import NODE, Access, Viewer
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.store import NoBlobError
+from wetware.services.blobs.thread_turns import ThreadTurns
+
+if TYPE_CHECKING:
+    from wetware.services.blobs.core.manifest import Manifest
+    from wetware.services.blobs.server import NodeBlobs
+    from wetware.services.blobs.store import BlobStore
+
+__all__ = ["SourceServer"]
+
+
+class SourceServer(BlobSource_Server):
+    """The source of blobs for other nodes, which have to know the blobs' CIDs."""
+
+    __slots__ = ("_blobs", "_reads")
+
+    def __init__(self, blobs: NodeBlobs[Any]) -> None:
+        self._blobs = blobs
+        self._reads = ThreadTurns()
+
+    @property
+    def _viewer(self) -> Viewer:
+        return NODE  # nodes trust each other
+
+    def _check(self, cid: BlobCid, *, write: bool = False) -> None:
+        """Raise `FailedError` if the handle may not read, or write, a blob."""
+
+    async def _check_readable(self, store: BlobStore, cid: BlobCid) -> None:
+        """Raise `NoBlobError` unless the blob is complete and the account can read it."""
+        if self._viewer.account:
+            access = await asyncio.to_thread(store.access, cid)
+            if access is None or not self._viewer.can_read(access):
+                raise NoBlobError(f"the blob {cid} is not here")
+
+    async def _found(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
+        """Find a blob that the account can read: its manifest, access, and pieces here (None for all)."""
+        name = BlobCid(bytes(cid))
+        self._check(name)
+        store = (await self._blobs.opened()).store
+        arriving = store.incoming.get(name)
+        manifest, access = await asyncio.to_thread(lambda: (store.manifest(name), store.access(name)))
+        if manifest is None or access is None:
+            if arriving is None or self._viewer.account:
+                return None
+            return arriving.manifest, arriving.access, bytes(arriving.here)
+        if self._viewer.can_read(access):
+            return manifest, access, None
+        if self._viewer.can_fetch(access):
+            raise NoBlobError(f"the blob {name} is not here")
+        return None
+
+    async def manifest(self, *, cid: Any, context: Any) -> Any:
+        found = await self._found(cid)
+        return {} if found is None else {"manifest": await asyncio.to_thread(found[0].encode)}
+
+    async def held(self, *, cid: Any, context: Any) -> Any:
+        found = await self._found(cid)
+        if found is None:
+            return {}
+        _, access, here = found
+        answer: dict[str, Any] = {"all": True} if here is None else {"pieces": _bits(here)}
+        if access.session:
+            return {**answer, "owner": max(access.holders, default=""), "private": True}
+        if self._viewer.account:  # it must not learn which other accounts have the same content
+            return answer
+        return {
+            **answer,
+            "holders": sorted(access.holders),
+            "private": access.private,
+            "unclaimed": access.unclaimed,
+        }
+
+    async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
+        name = BlobCid(bytes(cid))
+        self._check(name)
+        store = (await self._blobs.opened()).store
+        await self._check_readable(store, name)
+        return {"content": await self._reads.run(partial(store.read_pieces, name, first, count))}
+
+
+def _bits(here: bytes) -> bytes:
+    """Pack flags, a byte each, into bits: the first flag is the lowest bit of the first byte."""
+    number = int(here[::-1].translate(_DIGITS) or b"0", 2)
+    return number.to_bytes(-(-len(here) // 8), "little")
+
+
+_DIGITS: Final = bytes((ord("0"), *[ord("1")] * 255))
