@@ -39,6 +39,17 @@ WITHOUT_MODULE = {
     ("wetware.services.topic", "router_of"),
 }
 """What the documents name without telling where it is; the paths are those of commit 6cadd7c."""
+RETURNED = {
+    "wetware.client.functions": ["Functions", "FunctionState"],
+    "wetware.client.jobs": ["Jobs", "JobResult", "JobState"],
+    "wetware.client.pool": ["Pool"],
+    "wetware.client.secrets": ["Secrets"],
+    "wetware.client.services": ["Service", "ServiceState", "CopyState"],
+    "wetware.sandbox.interpreter": ["Interpreter"],
+    "wetware.services.blobs.client": ["Blobs"],
+    "wetware.services.store.client": ["Store"],
+}
+"""Classes that documented methods return, and that users never import; the paths are those of format 4."""
 NOT_MEANT = {
     "Process": {"connection", "entry", "executor", "offer"},
     "Program": {
@@ -97,6 +108,7 @@ def documented(root):
     texts = sources(root)
     words = set(re.findall(r"\w+", "\n".join(texts.values())))
     found = {(module, name) for module, name in WITHOUT_MODULE if not name or name in words}
+    found |= {(module, name) for module, names in RETURNED.items() for name in names}
     for path, text in texts.items():
         if path.suffix == ".md":
             for block in FENCE.findall(text):
@@ -167,7 +179,8 @@ def spread(function, parameters):
     """Put the keys of a `TypedDict` in the place of `**name: Unpack[Type]`, which stands for them."""
     for parameter in parameters:
         unpacked = re.fullmatch(r"(?:\w+\.)?Unpack\[(\w+)\]", str(parameter.annotation))
-        declared = unpacked and inspect.unwrap(function).__globals__.get(unpacked[1])
+        owner = function.__init__ if inspect.isclass(function) else function
+        declared = unpacked and inspect.unwrap(owner).__globals__.get(unpacked[1])
         if not declared:
             yield parameter
             continue

@@ -1,6 +1,6 @@
 """Makes files as a version of wetware writes them, for the tests of all later versions to open.
 
-    python tests/compat/versions.py 3 tests/compat/make_data.py tests/compat/data_v3
+    python tests/compat/versions.py 4 tests/compat/make_data.py tests/compat/data_v4
 
 The folder gets
 
@@ -10,6 +10,7 @@ The folder gets
     node, volume        the directory of `ww start --data`, and what a program wrote to its volume
     node/blobs          since format 2: a directory, and half of another one, whose transfer was interrupted
     node/store          since format 3: the node's copy of the cluster's store, and one that it has replaced
+    work                since format 4: another node's directory, with a secret, jobs, schedules and a service
     cache               of compiled programs: one, of which only the name is right
     sent                messages and tokens, as bytes
     programs            a C program, a Python program with a generated module, both made by `ww build`
@@ -22,6 +23,7 @@ Every key in it was made for these tests and is used nowhere else.
 import asyncio
 import hashlib
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -29,7 +31,7 @@ import tempfile
 from importlib import import_module
 from pathlib import Path
 
-from versions import NodeProcess, environment, ww
+from versions import LOOPBACK, NodeProcess, environment, run_program, ww
 
 import wetware
 from wetware.capnp import Sealer, SturdyRefs, Vat, frame
@@ -198,6 +200,21 @@ def make_node(folder):
     }
 
 
+def make_work(folder):
+    """Write the directory of a node that has unfinished work; return facts for `expected.json`."""
+    env = environment(TREE, folder)
+    with tempfile.TemporaryDirectory() as name:
+        # With the clock set back, every delay and schedule is overdue for tests from the first day on.
+        Path(name, "sitecustomize.py").write_text(
+            "import time\nreal = time.time\ntime.time = lambda: real() - 400 * 86400\n"
+        )
+        env["PYTHONPATH"] += os.pathsep + name
+        with NodeProcess(env, "--data", folder / "work", *LOOPBACK) as node:
+            facts = json.loads(run_program(env, "write_work.py"))
+            assert node.stop() == 0
+    return facts
+
+
 def make_programs(folder):
     """A C program and a Python one, each from its sources in `programs`."""
     env = environment(TREE, folder)
@@ -251,6 +268,7 @@ def main(folder):
     folder.mkdir(parents=True)
     expected = {"programs": make_programs(folder / "programs")}
     expected["node"] = make_node(folder)
+    expected["work"] = make_work(folder)
     (folder / "raft").mkdir()
     with tempfile.TemporaryDirectory() as name:
         expected["group"] = asyncio.run(make_group(Path(name)))

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from versions import FORMATS, PATIENCE, ROOT, NodeProcess, VersionMissing, checkout, environment, packages, ww
+from versions import LATEST_FIRST, PATIENCE, ROOT, NodeProcess, checkout_or_skip, environment, ww
 
 from wetware import connect
 from wetware.capnp.rpc.vat import Vat
@@ -24,15 +24,10 @@ PROGRAMS = Path(__file__).parent / "programs"
 HELLO, SPIN = ROOT / "examples" / "hello.wat", ROOT / "examples" / "spin.wat"
 
 
-@pytest.fixture(scope="module", params=FORMATS)
+@pytest.fixture(scope="module", params=LATEST_FIRST)
 def trees(request):
     """The source trees: that of an earlier version, and today's."""
-    try:
-        found = {"before": checkout(request.param), "today": ROOT}
-        packages(found["before"])
-    except VersionMissing as missing:
-        pytest.skip(str(missing))
-    return found
+    return {"before": checkout_or_skip(request.param), "today": ROOT}
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,6 @@
 """Programs written against an earlier version find what its documents name: names, arguments, flags, schemas.
 
-`interface_v1.json` to `interface_v3.json` say what the commits of `versions.FORMATS` offered; `collect.py`
+The files `interface_v*.json` say what the commits of `versions.FORMATS` offered; `collect.py`
 says, in a process of its own, what became of it. What has moved may warn (DeprecationWarning); what is new is
 nobody's loss.
 """

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 import pytest
-from versions import FORMATS, PATIENCE, ROOT, START, VersionMissing, checkout, environment, ww
+from versions import LATEST_FIRST, PATIENCE, ROOT, START, checkout_or_skip, environment, ww
 
 pytestmark = pytest.mark.slow
 RUNNABLE = re.compile(r"^```(python|sh) run\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -19,13 +19,10 @@ QUIET = ["-W", "error", "-W", "ignore::DeprecationWarning"]
 OFFLINE = ("dial tcp", "lookup ", "module lookup disabled")
 
 
-@pytest.fixture(scope="module", params=FORMATS)
+@pytest.fixture(scope="module", params=LATEST_FIRST)
 def before(request):
     """The checkout."""
-    try:
-        return checkout(request.param)
-    except VersionMissing as missing:
-        pytest.skip(str(missing))
+    return checkout_or_skip(request.param)
 
 
 @pytest.fixture
@@ -91,7 +88,7 @@ def test_a_python_guest_that_supervises(run):
     assert said[-1] == "still there: ['one']"
 
 
-@pytest.mark.parametrize("language", ["python", "c", "go"])
+@pytest.mark.parametrize("language", ["python", "c", pytest.param("go", marks=pytest.mark.nightly)])
 def test_projects_are_built_and_tested(before, run, tmp_path, language):
     ww(environment(before, tmp_path), "new", language, tmp_path / "greeter")
     project = tmp_path / "greeter"
@@ -107,6 +104,7 @@ def test_projects_are_built_and_tested(before, run, tmp_path, language):
         run(sys.executable, "-m", "unittest", *tests, folder=project)
 
 
+@pytest.mark.nightly
 def test_a_go_guest_that_supervises(run, tmp_path):
     program = tmp_path / "supervisor.wasm"
     run("ww", "build", "examples/go/supervisor", "--output", program)

@@ -1,6 +1,6 @@
 """What earlier versions have stored and sent opens whole: logs, keys, directories, blobs, messages, tokens.
 
-`data_v1`, `data_v2` and `data_v3` were written by the code of the commits in `versions.FORMATS`
+The folders `data_v*` were written by the code of the commits in `versions.FORMATS`
 (`make_data.py`), and `expected.json` says what was in them.
 """
 
@@ -8,11 +8,10 @@ import base64
 import contextlib
 import hashlib
 import json
-import shutil
 from pathlib import Path
 
 import pytest
-from versions import FORMATS, ROOT, NodeProcess, environment, ww
+from versions import FORMATS, ROOT, NodeProcess, environment, restore, ww
 
 from wetware import Node
 from wetware.capnp.rpc.sturdy import Sealer, SturdyRef, SturdyRefs
@@ -56,13 +55,7 @@ def expected(written):
 @pytest.fixture
 def stored(written, tmp_path):
     """The files as they were written: with their modes, and with empty directories."""
-    for name, mode in json.loads((written / "modes.json").read_text(encoding="utf-8")).items():
-        path = tmp_path / name
-        if mode.endswith("/"):
-            path.mkdir()
-        else:
-            shutil.copyfile(written / name, path)
-        path.chmod(int(mode.rstrip("/"), 8))
+    restore(written, tmp_path)
     return tmp_path
 
 

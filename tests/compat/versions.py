@@ -22,10 +22,20 @@ import zipfile
 from importlib import metadata
 from pathlib import Path
 
+import pytest
 from packaging.requirements import Requirement
 
-FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4"}
+FORMATS = {1: "6cadd7c", 2: "fc700e6", 3: "af3b5cd4", 4: "2bbbf80b"}
+WORK_FORMATS = [version for version in FORMATS if version >= 4]
+"""The formats that have jobs, services, durable functions and secrets."""
+LATEST_FIRST = [
+    pytest.param(version, marks=() if version == max(FORMATS) else pytest.mark.nightly)
+    for version in sorted(FORMATS, reverse=True)
+]
+"""Fixture parameters: the integration suite tests the latest format, the nightly suite all of them."""
 ROOT = Path(__file__).parents[2]
+PROGRAMS = Path(__file__).parent / "programs"
+LOOPBACK = ["--listen", "127.0.0.1:0", "--no-multicast"]
 START = "from wetware.cli.main import main; main()"
 PATIENCE = 60.0
 """Seconds after which what should happen has failed to."""
@@ -78,6 +88,27 @@ def packages(tree):
     return folder if others else None
 
 
+def checkout_or_skip(version):
+    """Return the source tree of a format with its packages installed, or skip the test with the reason."""
+    try:
+        tree = checkout(version)
+        packages(tree)
+    except VersionMissing as missing:
+        pytest.skip(str(missing))
+    return tree
+
+
+def restore(written, target):
+    """Copy recorded data with its modes and empty directories, which git does not store."""
+    for name, mode in json.loads((written / "modes.json").read_text(encoding="utf-8")).items():
+        path = target / name
+        if mode.endswith("/"):
+            path.mkdir()
+        else:
+            shutil.copyfile(written / name, path)
+        path.chmod(int(mode.rstrip("/"), 8))
+
+
 def python_path(tree):
     """What `PYTHONPATH` has to be for a source tree."""
     return os.pathsep.join(str(folder) for folder in (tree / "src", packages(tree)) if folder)
@@ -111,6 +142,32 @@ def ww(env, *words, code=0, stdin=b""):
     said = f"{done.stdout.decode()}{done.stderr.decode()}"
     assert done.returncode == code, f"ww {' '.join(map(str, words))} ended with {done.returncode}\n{said}"
     return done.stdout.decode()
+
+
+def run_program(env, name, *arguments):
+    """Run a file of `programs/` in an empty directory; return its stdout."""
+    with tempfile.TemporaryDirectory() as scratch:
+        done = subprocess.run(
+            [sys.executable, PROGRAMS / name, *arguments],
+            env=env,
+            cwd=scratch,
+            capture_output=True,
+            text=True,
+            timeout=10 * PATIENCE,
+            check=False,
+        )
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def client_of(node, folder):
+    """Connect the current version's client to a node, as the user of `environment(tree, folder)`."""
+    from wetware import connect
+    from wetware.cluster.keys.key_file import load_key
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+    account = load_key(folder / "home" / "account.key")
+    return connect([node.address], key=account, runtime=RuntimeDirectory(folder / "run"), timeout=PATIENCE)
 
 
 class NodeProcess:

@@ -1,0 +1,37 @@
+"""Writes secrets, jobs, schedules and a service through the local node, with the API of format 4.
+
+python write_work.py
+"""
+
+import asyncio
+import json
+
+import wetware
+
+JOB = "import os\n[item.upper(), os.environ['TOKEN']]"
+SERVICE = b"import os, time\nassert os.environ['TOKEN'] == 'sesame'\ntime.sleep(1e6)\n"
+
+
+async def main():
+    async with wetware.connect() as client:
+        await client.secrets.set("mail", "sesame")
+        jobs = await client.jobs("mails")
+        await jobs.use(JOB, tries=2, at_once=2, secrets={"TOKEN": "mail"})
+        await jobs.add({"done": "ada", "failed": 7})
+        results = {done.key: done.version async for done in jobs.results()}
+        await jobs.add({"waiting": "bob"}, delay="1h", priority=3)
+
+        reports = await client.jobs("reports")
+        await reports.use("f'report {item}'")
+        await reports.schedule("hourly", "shops", every="1h")
+        await reports.schedule("weekly", "stock", cron="0 3 * * mon", zone="Europe/Berlin")
+
+        with open("mailer.py", "wb") as file:  # noqa: ASYNC230, PTH123 - nothing else runs
+            file.write(SERVICE)
+        service = await client.service("mailer")
+        await service.run("mailer.py", secrets={"TOKEN": "mail"})
+        [replica] = (await service.ready()).copies
+        print(json.dumps({"results": results, "fence": replica.fence}))
+
+
+asyncio.run(main())

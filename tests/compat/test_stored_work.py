@@ -1,0 +1,120 @@
+"""Secrets, jobs, schedules, services, durable functions and sessions of earlier formats keep working.
+
+`data_v*/work` is a node's directory as `programs/write_work.py` left it. Suspended functions and saved
+sessions contain an interpreter of 50 MB, so the old commit's code writes those during the test.
+"""
+
+import asyncio
+import contextlib
+import json
+import time
+from pathlib import Path
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from versions import (
+    LOOPBACK,
+    ROOT,
+    WORK_FORMATS,
+    NodeProcess,
+    checkout_or_skip,
+    client_of,
+    environment,
+    restore,
+    run_program,
+)
+
+from wetware import Cluster, Node, connect
+from wetware.cluster.keys.key_file import load_key
+from wetware.cluster.keys.key_paths import load_ring
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+pytestmark = PYTHON_GUESTS
+
+
+@pytest.fixture(params=WORK_FORMATS)
+def written(request):
+    return Path(__file__).parent / f"data_v{request.param}"
+
+
+@pytest.fixture
+def expected(written):
+    return json.loads((written / "expected.json").read_text(encoding="utf-8"))["work"]
+
+
+@contextlib.asynccontextmanager
+async def opened(folder):
+    """Start a node on the stored directory, and connect with the stored account."""
+    ring, runtime = load_ring(folder / "home" / "cluster.key"), RuntimeDirectory(folder / "run")
+    node_key, account = load_key(folder / "work" / "node.key"), load_key(folder / "home" / "account.key")
+    options = {"listen": "127.0.0.1:0", "multicast": False, "ring": ring, "runtime": runtime}
+    async with (
+        Node(data=folder / "work") as node,
+        Cluster(node, key=node_key, **options),
+        connect(key=account, ring=ring, runtime=runtime) as client,
+    ):
+        yield client
+
+
+async def test_stored_jobs_run_with_their_secret_and_schedules_fire(written, expected, tmp_path):
+    restore(written, tmp_path)
+    async with opened(tmp_path) as client:
+        assert await client.secrets.names() == ["mail"]
+        jobs = await client.jobs("mails")
+        results = {done.key: done async for done in jobs.results()}
+        assert results.keys() == {"done", "failed", "waiting"}
+        assert results["done"].value == ["ADA", "sesame"]
+        assert (results["failed"].ok, results["failed"].begun) == (False, 2)
+        assert results["waiting"].value == ["BOB", "sesame"]
+        assert {key: results[key].version for key in expected["results"]} == expected["results"]
+        saved_cursor = max(expected["results"].values())
+        assert [done.key async for done in jobs.results(after=saved_cursor)] == ["waiting"]
+
+        reports, fired = await client.jobs("reports"), {}
+        async with contextlib.aclosing(reports.results(follow=True)) as following:
+            while len(fired) < 2:
+                done = await anext(following)
+                fired[done.key.split()[0]] = done.value
+        assert fired == {"hourly": "report shops", "weekly": "report stock"}
+        weekly = (await reports.schedules())["weekly"]
+        assert (weekly.cron, weekly.zone) == ("0 3 * * mon", "Europe/Berlin")
+        assert weekly.due > time.time() - 600
+
+
+@pytest.mark.slow
+async def test_a_stored_service_restarts_with_its_secret(written, expected, tmp_path):
+    restore(written, tmp_path)
+    for _ in range(2):  # the second start reads what the current version wrote
+        async with opened(tmp_path) as client:
+            service = await client.service("mailer")
+            # The stored record may still say "ready" for the run that ended with the old node.
+            async with contextlib.aclosing(service.states()) as states:
+                async for state in states:
+                    [replica] = state.copies
+                    assert replica.state != "failing", replica
+                    if replica.state == "ready" and replica.fence > expected["fence"]:
+                        break
+            expected["fence"] = replica.fence
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)  # the old commit builds its own interpreter
+@pytest.mark.parametrize("version", WORK_FORMATS)
+async def test_suspended_functions_and_saved_sessions_resume(version, tmp_path):
+    old, words = environment(checkout_or_skip(version), tmp_path), ["--data", tmp_path / "node", *LOOPBACK]
+    with NodeProcess(old, *words) as node:
+        saved = await asyncio.to_thread(run_program, old, "write_suspended.py", tmp_path / "blobs")
+        assert node.stop() == 0
+
+    with NodeProcess(environment(ROOT, tmp_path), *words) as node:
+        async with client_of(node, tmp_path) as client:
+            assert (await client.functions.result("finished")).value == [9, 1, 16]
+            await client.functions.answer("suspended/1", 2)
+            resumed = await client.functions.wait("suspended")
+            assert (resumed.value, resumed.stdout) == ([9, 2, 16], "before\n"), resumed
+            async with client.interpreter(start=saved.strip()) as python:
+                assert (await python.run("kept")).value == {"answer": 42}
+
+    for visit in (2, 3):  # the second one resumes what the current version saved
+        async with Node(blob_dir=tmp_path / "blobs") as node, node.interpreter(keep="ada") as python:
+            assert (await python.run("next(visits)")).value == visit
