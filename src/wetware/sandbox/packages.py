@@ -24,6 +24,7 @@ from blake3 import blake3
 from wetware.base.locks import one_at_a_time
 from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.text import decoded
+from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import LocalError
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
@@ -124,7 +125,13 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
 
 async def compile_modules(node: Any, packages: Iterable[str | Path]) -> None:
     """Compile the packages' modules on a `Node` or `RemoteNode`, which keeps the code for later runs."""
-    await node.run(_IMPORT_ALL, packages=packages, limits=_IMPORTING)
+    packages = list(packages)
+    try:
+        await node.run(_IMPORT_ALL, packages=packages, limits=_IMPORTING)
+    except OverloadedError:
+        # A remote node's policy may allow less. The caller never asked for these limits, so they must not
+        # be the reason that its run is refused.
+        await node.run(_IMPORT_ALL, packages=packages)
 
 
 def _obtain(
