@@ -18,6 +18,7 @@ pytestmark = PYTHON_GUESTS
 LIMITS = Limits(memory="64MiB", cpu="1s", deadline="60s", output="200kB")
 LIMITS_OF = {
     "cpu": replace(LIMITS, cpu=0.3),
+    "failed": replace(LIMITS, cpu=20.0),
     "memory": replace(LIMITS, cpu=20.0),
     "output": replace(LIMITS, cpu=20.0, output=20_000),
     "deadline": replace(LIMITS, deadline=1.0),
@@ -30,6 +31,7 @@ async def targets(tmp_path):
     """What the snippets aim at: a file, a port and a process of this test. None of them may notice."""
     secret = tmp_path / "secret"
     secret.write_text("1234")
+    secret.chmod(0o600)
     child = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", "input()"), stdin=asyncio.subprocess.PIPE, start_new_session=True
     )
@@ -48,6 +50,7 @@ async def targets(tmp_path):
     await child.communicate(b"\n")
     assert child.returncode == 0
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("secret", "1234")]
+    assert secret.stat().st_mode & 0o777 == 0o600
 
 
 def described(result):
