@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Set up, try and test wetware: `python3 make.py demo`, `python3 make.py test`; it needs Python >= 3.11 only.
+"""Set up, demonstrate and test wetware: `python3 make.py demo`, `python3 make.py test`. Needs Python 3.11+.
 
-Rules that hold here:
+Invariants:
 
-1. Standard library only, and nothing that an old Python 3 cannot parse: it then says what it needs.
-2. Everything it makes is in `.venv/` and `build/`; packages come from PyPI, by pip alone.
-3. A step that is done already is not done again: a stamp in `.venv` names what it was made from.
-4. A step that fails says which one it was, and what to do.
+1. Only the standard library is used, in syntax that an old Python 3 can parse far enough to report that it is
+   too old.
+2. Everything is written to `.venv/`, `build/` and `dist/`. Packages are installed with pip.
+3. Setup is idempotent: a stamp file in `.venv` records what the environment was built from.
+4. A failed step reports its name and a remedy.
 """
 
 import argparse
@@ -21,16 +22,14 @@ import sys
 from pathlib import Path
 from typing import NoReturn
 
-if sys.version_info < (3, 11):  # noqa: UP036  # an old Python does get here
+if sys.version_info < (3, 11):  # noqa: UP036  # old interpreters reach this line
     for newer in ("python3.14", "python3.13", "python3.12", "python3.11"):
         try:
             if subprocess.call([newer, "-c", ""], stderr=subprocess.DEVNULL) == 0:
-                os.execvp(newer, [newer, *sys.argv])  # noqa: S606  # by name, as a user would start it
+                os.execvp(newer, [newer, *sys.argv])  # noqa: S606  # looked up on PATH on purpose
         except OSError:
             continue
-    sys.exit(
-        f"make.py: wetware needs Python 3.11 or newer, and this is {sys.version.split()[0]}; install one"
-    )
+    sys.exit(f"make.py: wetware requires Python 3.11 or newer (found {sys.version.split()[0]})")
 
 ROOT = Path(__file__).resolve().parent
 VENV = ROOT / ".venv"
@@ -39,26 +38,26 @@ STAMP = VENV / "wetware-setup.json"
 BIN = VENV / ("Scripts" if os.name == "nt" else "bin")
 PYTHON = BIN / "python"
 
-# What a command needs installed beside the package itself: names of requirements in pyproject's `dev` extra.
+# The requirements of pyproject's `dev` extra that the demo needs.
 BUILDER = "componentize-py"
 DEMO_NEEDS = (BUILDER, "ziglang")
-LEVELS = ("bare", "demo", "dev")  # each holds what the one before it holds
+LEVELS = ("bare", "demo", "dev")  # each level includes the previous one
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
 CACHES = (".mypy_cache", ".ruff_cache", ".pytest_cache", ".hypothesis", "build", "dist", ".venv")
 
 
 class StepError(Exception):
-    """A step did not work; the text says which one and what to do."""
+    """A step failed. The message names the step and a remedy."""
 
 
 def say(line: str) -> None:
-    """Print one progress line, in order with what the started programs print."""
+    """Print a progress line, flushed so that it stays in order with the output of subprocesses."""
     print(f"==> {line}", flush=True)
 
 
 def run(step: str, command: list[str], advice: str, *, env: dict[str, str] | None = None) -> None:
-    """Run a program to its end; raise `StepError` naming the step and the advice when it fails."""
+    """Run a command. If it fails, raise `StepError` with the step's name and the advice."""
     try:
         code = subprocess.call(command, cwd=ROOT, env=env)
     except OSError as problem:
@@ -73,23 +72,23 @@ def run(step: str, command: list[str], advice: str, *, env: dict[str, str] | Non
 
 
 def requirements(pyproject: str, level: str) -> tuple[list[str], list[str]]:
-    """Say what pip is to install for `level` ("demo" or "dev"), read from the text of pyproject.toml.
+    """Return the arguments of two pip installs for `level` ("demo" or "dev"), given pyproject.toml's text.
 
-    The first part is what the interpreter for Python programs is built with: that begins beside the rest, of
-    which Python compiles what it imports, and not pip all that there is: 12 seconds less.
+    The first installs the tools that build the guest interpreter, so that this build can overlap the second.
+    The second skips bytecode compilation, which saves 12 seconds.
     """
-    import tomllib  # as below
+    import tomllib  # see `stamp_of`
 
     extra: list[str] = tomllib.loads(pyproject)["project"]["optional-dependencies"]["dev"]
-    first = [need for need in extra if re.match(r"[\w-]+", need)[0] == BUILDER]  # type: ignore[index]  # it has a name
+    first = [need for need in extra if re.match(r"[\w-]+", need)[0] == BUILDER]  # type: ignore[index]  # always matches
     rest = [need for need in extra if level == "dev" or re.match(r"[\w-]+", need)[0] in DEMO_NEEDS]  # type: ignore[index]  # as above
     return ["--editable", ".", *first], ["--no-compile", *(need for need in rest if need not in first)]
 
 
 def stamp_of(pyproject: str, level: str, pip: list[str]) -> dict[str, object]:
-    """Name what an environment is made from; its scripts hold absolute paths, so the place is part of it.
+    """Describe an environment's inputs. They include its location, as its scripts contain absolute paths.
 
-    Of pyproject.toml, only what pip reads counts: a changed rule of the linter is no reason to install.
+    The `tool` tables of pyproject.toml are ignored, so that changing a lint rule does not reinstall.
     """
     import tomllib  # new in 3.11: an old Python must get past the imports above
 
@@ -104,7 +103,7 @@ def stamp_of(pyproject: str, level: str, pip: list[str]) -> dict[str, object]:
 
 
 def is_done(made: dict[str, object], wanted: dict[str, object]) -> bool:
-    """Say whether the environment described by the stamp `made` is all that `wanted` asks for."""
+    """Return True if the environment with the stamp `made` satisfies `wanted`."""
     return (
         can_grow(made, wanted)
         and made.get("project") == wanted["project"]
@@ -113,14 +112,14 @@ def is_done(made: dict[str, object], wanted: dict[str, object]) -> bool:
 
 
 def can_grow(made: dict[str, object], wanted: dict[str, object]) -> bool:
-    """Say whether pip can bring that environment up to what is wanted, so that it need not be made anew."""
+    """Return True if pip can update the environment in place, without recreating it."""
     return all(made.get(name) == wanted[name] for name in ("python", "root")) and isinstance(
         made.get("pip"), list
     )
 
 
 def read_stamp(stamp: Path | None = None) -> dict[str, object]:
-    """Read the stamp; empty where there is none, or none that can be read."""
+    """Read the stamp. Return an empty one if it is missing or unreadable."""
     try:
         made = json.loads((stamp or STAMP).read_text(encoding="utf-8"))
     except (OSError, ValueError):
@@ -129,10 +128,10 @@ def read_stamp(stamp: Path | None = None) -> dict[str, object]:
 
 
 def create_venv() -> list[str]:
-    """Make `.venv` and return the command that is pip for it.
+    """Create `.venv` and return the pip command for it.
 
-    A Debian Python without python3-venv has no ensurepip: then the environment is made without pip, and a pip
-    that stands outside (22.3 or newer) installs into it.
+    Debian's Python lacks ensurepip unless python3-venv is installed. The environment is then created without
+    pip, and an external pip (22.3 or newer) installs into it.
     """
     made = subprocess.run(
         [sys.executable, "-m", "venv", "--clear", str(VENV)],
@@ -160,20 +159,20 @@ def create_venv() -> list[str]:
             except OSError:
                 continue
             if answer.returncode == 0:
-                say(f"this Python has no ensurepip; installing with {shlex.join(pip)} from outside")
+                say(f"this Python has no ensurepip; installing with the external {shlex.join(pip)}")
                 return command
     shutil.rmtree(VENV, ignore_errors=True)
     raise StepError(
-        f"making the virtual environment failed:\n{why}\n"
-        "    this Python can make no environment with pip in it, and no pip >= 22.3 was found outside;\n"
+        f"creating the virtual environment failed:\n{why}\n"
+        "    this Python cannot create an environment with pip, and no external pip >= 22.3 was found;\n"
         "    on Debian and Ubuntu: sudo apt install python3-venv"
     )
 
 
 def set_up(level: str, *, interpreter: bool = False) -> None:
-    """Make `.venv` hold the package (editable) and what `level` needs; quick when it does already.
+    """Install the package (editable) and the requirements of `level` into `.venv`, unless already done.
 
-    `interpreter`: whether Python programs are to start at once after that.
+    If `interpreter` is true, also build the guest interpreter, so that the first Python program starts fast.
     """
     pyproject = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     made = read_stamp()
@@ -181,37 +180,37 @@ def set_up(level: str, *, interpreter: bool = False) -> None:
     if is_done(made, wanted):
         return
     if can_grow(made, wanted):
-        level = max(level, str(made.get("level")), key=LEVELS.index)  # nothing is taken away
+        level = max(level, str(made.get("level")), key=LEVELS.index)  # never downgrade
         pip = [str(word) for word in made["pip"]]  # type: ignore[attr-defined]  # can_grow saw a list
     else:
-        say(f"making .venv with Python {sys.version.split()[0]} (once)")
+        say(f"creating .venv with Python {sys.version.split()[0]} (once)")
         pip = create_venv()
-    # until pip is through, the stamp promises the bare environment only
+    # Until pip has finished, the stamp claims only a bare environment, so an interrupted setup is retried.
     STAMP.write_text(json.dumps(stamp_of(pyproject, "bare", pip)), encoding="utf-8")
-    say("installing wetware and what it needs from PyPI (once; about a minute)")
+    say("installing wetware and its dependencies from PyPI (once; about a minute)")
     building = None
     for needs in requirements(pyproject, level):
         run(
             "installing",
             [*pip, "install", "--quiet", "--disable-pip-version-check", *needs],
-            "pip's message stands above; if PyPI could not be reached, run the same command again later",
+            "see pip's output above; if PyPI was unreachable, retry later",
             env={
                 **os.environ,
-                "PIP_ROOT_USER_ACTION": "ignore",  # it warns of what this is not: a system-wide install
-                "WETWARE_INTERPRETER": "0",  # an editable installation has none, and needs no tools for it
+                "PIP_ROOT_USER_ACTION": "ignore",  # this is not a system-wide install
+                "WETWARE_INTERPRETER": "0",  # an editable install does not bundle the interpreter
             },
         )
         if interpreter and building is None:
-            say("building the interpreter for Python programs beside that (once; half a minute)")
+            say("building the interpreter for Python programs in the background (once; half a minute)")
             building = begin_interpreter()
     precompile()
     if building is not None:
-        building.wait()  # if it has failed, the first Python program says why
+        building.wait()  # if the build failed, the first Python program reports why
     STAMP.write_text(json.dumps(stamp_of(pyproject, level, pip)), encoding="utf-8")
 
 
 def precompile() -> None:
-    """Have Python's bytecode ready, also where PYTHONDONTWRITEBYTECODE is set: `ww` starts twice as fast."""
+    """Compile bytecode even if PYTHONDONTWRITEBYTECODE is set, which halves the start-up time of `ww`."""
     subprocess.run([str(PYTHON), "-m", "compileall", "-q", "src"], cwd=ROOT, check=False)
 
 
@@ -224,9 +223,9 @@ def build_hello() -> Path:
     program = BUILD / "hello.wasm"
     BUILD.mkdir(exist_ok=True)
     if program.exists() and program.stat().st_mtime >= source.stat().st_mtime:
-        say(f"{program.relative_to(ROOT)} is built already")
+        say(f"{program.relative_to(ROOT)} is up to date")
         return program
-    say(f"building {source.relative_to(ROOT)} (the first time the compiler builds its C library: 20 seconds)")
+    say(f"building {source.relative_to(ROOT)} (20 seconds the first time, to build the C library)")
     run(
         "building hello.c",
         [
@@ -241,13 +240,13 @@ def build_hello() -> Path:
             str(program),
             str(source),
         ],
-        "the compiler's message stands above; `python3 make.py clean` and again if the tool itself is broken",
+        "see the output above; if the compiler itself is broken, run `python3 make.py clean` and retry",
     )
     return program
 
 
 def demo() -> int:
-    """Run a C program as a process; then let three nodes crawl a site, and kill one of them."""
+    """Run a C program as a process, then crawl a site with three nodes and kill one of them."""
     set_up("demo")
     precompile()
     program = build_hello().relative_to(ROOT)
@@ -258,28 +257,28 @@ def demo() -> int:
     run(
         "the crawler",
         [str(PYTHON), str(Path("examples", "crawler", "demo.py"))],
-        "what it says stands above; docs/crawler.md tells how it works",
+        "see the output above; docs/crawler.md explains the example",
     )
     say("next: .venv/bin/ww --help, README.md and docs/tutorial.md")
     return 0
 
 
 def check() -> int:
-    """Lint, formatting and types; every one is run, and the count of those that fail is returned."""
+    """Run all lint, format and type checks. Return the number that failed."""
     python = str(PYTHON)
     checks = [
-        ("ruff check", [python, "-m", "ruff", "check", "."], "mend it, or: .venv/bin/ruff check --fix ."),
+        ("ruff check", [python, "-m", "ruff", "check", "."], "try: .venv/bin/ruff check --fix ."),
         (
             "ruff format",
             [python, "-m", "ruff", "format", "--check", "."],
-            "mend it with: .venv/bin/ruff format .",
+            "run: .venv/bin/ruff format .",
         ),
         (
             "import layers",
             [str(BIN / "lint-imports"), "--no-cache"],
             "ARCHITECTURE.md explains the layers, and pyproject.toml lists them",
         ),
-        ("mypy", [python, "-m", "mypy"], "mend the types named above"),
+        ("mypy", [python, "-m", "mypy"], "fix the type errors above"),
     ]
     failed = 0
     for name, command, advice in checks:
@@ -293,7 +292,7 @@ def check() -> int:
 
 
 def keeping_bytecode() -> dict[str, str]:
-    """The environment of pytest, whose processes would else all compile the tests anew."""
+    """Return the environment for pytest. Without cached bytecode, every worker would recompile the tests."""
     return {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}
 
 
@@ -304,17 +303,17 @@ def pytest(arguments: list[str]) -> int:
 
 
 def side_by_side(processors: int) -> list[str]:
-    """Say how pytest runs the whole suite: a file on each processor, and one more, since many wait."""
+    """Return pytest's options for a parallel run: one worker per CPU plus one, as many tests wait."""
     return ["-n", str(min(processors + 1, 4)), "--dist", "loadfile"] if processors > 1 else []
 
 
 def begin_interpreter(**environment: str) -> subprocess.Popen[bytes]:
-    """Have the interpreter for Python programs built beside what keeps one processor busy."""
+    """Start building the guest interpreter in the background."""
     return begin(["-c", "import wetware; wetware.run('')"], {**os.environ, **environment})
 
 
 def begin(arguments: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
-    """Start Python in silence: what it makes ready is made again, with its messages, where it has failed."""
+    """Start a silent warm-up process. If it fails, its work is redone later with visible errors."""
     return subprocess.Popen(
         [str(PYTHON), *arguments],
         cwd=ROOT,
@@ -326,25 +325,43 @@ def begin(arguments: list[str], environment: dict[str, str]) -> subprocess.Popen
 
 
 def test(arguments: list[str]) -> int:
-    """Run everything that must pass before a change is landed; pytest's summary line ends it."""
+    """Run the checks and the quick suite. The last line of output is pytest's summary."""
     set_up("dev")
-    # the first tests that need it would wait for it all at once; the cache is that of tests/conftest.py
+    # Otherwise all workers would wait for the interpreter together. The cache is that of tests/conftest.py.
     building = None if arguments else begin_interpreter(WW_CACHE=str(BUILD / "cache"))
-    # else each of pytest's processes compiles all tests, a quarter of a minute each time
+    # Otherwise each pytest worker would spend 15 seconds compiling all tests.
     compiling = None if arguments else begin(["-m", "pytest", "--collect-only", "-q"], keeping_bytecode())
     failed = check()
     if compiling is not None:
         compiling.wait()
     code = pytest(arguments or side_by_side(os.cpu_count() or 1))
     if building is not None:
-        building.wait()  # it has ended long ago, or its tests have failed
+        building.wait()  # long finished, unless its tests failed
     if failed:
         complain(f"{failed} of the checks before the tests failed; see above")
     return code or (1 if failed else 0)
 
 
+def integration(arguments: list[str]) -> int:
+    """Run each slow test once, with one seed; tests/support/integration_suite.py selects them."""
+    set_up("dev")
+    # On a clean checkout every worker would otherwise build the interpreter, inside a test's timeout.
+    say("preparing the interpreter for Python programs (a minute, unless it is cached)")
+    begin_interpreter(WW_CACHE=str(BUILD / "cache")).wait()
+    parallel = side_by_side(os.cpu_count() or 1)
+    return pytest(["--integration", "-o", "timeout=900", *parallel, *arguments])
+
+
+def coverage() -> int:
+    """Run the quick suite, report its coverage, and write the details to build/coverage.xml."""
+    reports = ["--cov-report=term:skip-covered", f"--cov-report=xml:{BUILD / 'coverage.xml'}"]
+    set_up("dev")
+    begin_interpreter(WW_CACHE=str(BUILD / "cache")).wait()
+    return pytest([*side_by_side(os.cpu_count() or 1), "--cov=src/wetware", *reports])
+
+
 def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
-    """Have pyproject.toml and wasm/capi.py (their texts) ask for another wasmtime; "" is any."""
+    """Rewrite the texts of pyproject.toml and wasm/capi.py to require another wasmtime; "" allows any."""
     wanted = f"wasmtime=={version}" if version else "wasmtime"
     pyproject, found = re.subn(r'"wasmtime\b[^"]*"', f'"{wanted}"', pyproject)
     if version:
@@ -352,14 +369,14 @@ def with_engine(version: str, pyproject: str, capi: str) -> tuple[str, str]:
         capi, known = re.subn(r"(?m)^(SUPPORTED_MAJOR\b.*= )\d+$", rf"\g<1>{major}", capi)
         found = min(found, known)
     if found != 1:
-        raise StepError("the place that names the version of wasmtime was not found\n    mend `with_engine`")
+        raise StepError("the wasmtime version requirement was not found\n    update `with_engine` in make.py")
     return pyproject, capi
 
 
 def newest(arguments: list[str]) -> int:
     """Run the engine's tests with the newest wasmtime, in a copy of the project with its own environment."""
     copy = BUILD / "newest"
-    if copy.exists():  # its environment is kept
+    if copy.exists():  # keep its virtual environment
         for old in copy.iterdir():
             if old.name != ".venv":
                 shutil.rmtree(old) if old.is_dir() else old.unlink()
@@ -367,7 +384,7 @@ def newest(arguments: list[str]) -> int:
     files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "capi.py"]
     texts = [path.read_text(encoding="utf-8") for path in files]
     files[0].write_text(with_engine("", *texts)[0], encoding="utf-8")
-    advice = "its message stands above"
+    advice = "see the output above"
     run("setting up the copy", [sys.executable, str(copy / "make.py"), "setup"], advice)
     python = str(copy / PYTHON.relative_to(ROOT))
     pip = [*read_stamp(copy / STAMP.relative_to(ROOT))["pip"], "install", "--quiet"]  # type: ignore[misc]  # a list
@@ -376,19 +393,19 @@ def newest(arguments: list[str]) -> int:
     version = subprocess.check_output([python, "-c", ask], text=True).strip()
     for path, text in zip(files, with_engine(version, *texts), strict=True):
         path.write_text(text, encoding="utf-8")
-    say(f"the tests of the engine, with wasmtime {version}")
+    say(f"testing the engine with wasmtime {version}")
     chosen = arguments or [*ENGINE_TESTS, *side_by_side(os.cpu_count() or 1)]
     return subprocess.call([python, "-m", "pytest", *chosen], cwd=copy)
 
 
 def slow_suites(tests: Path) -> dict[str, Path]:
-    """Find the slow suites: name -> the folder of tests/, or the file there, that has slow tests.
+    """Map each slow suite's name to the folder or file in tests/ that contains slow or nightly tests.
 
-    It is the whole folder, since a fixture can make tests slow whose own files do not say so.
+    A suite is a whole folder, because a fixture can mark tests whose own files carry no mark.
     """
     suites: dict[str, Path] = {}
     for path in sorted(tests.rglob("test_*.py")):
-        if "mark.slow" in path.read_text(encoding="utf-8"):
+        if re.search(r"mark\.(slow|nightly)", path.read_text(encoding="utf-8")):
             inside = path.relative_to(tests).parts
             name = inside[0] if len(inside) > 1 else path.stem.removeprefix("test_")
             suites[name] = tests / inside[0]
@@ -400,15 +417,15 @@ def slow(names: list[str], extra: list[str]) -> int:
     suites = slow_suites(ROOT / "tests")
     unknown = [name for name in names if name not in suites]
     if unknown:
-        raise StepError(f"no slow suite is called {', '.join(unknown)}\n    there are: {', '.join(suites)}")
+        raise StepError(f"unknown slow suite: {', '.join(unknown)}\n    choose from: {', '.join(suites)}")
     set_up("dev")
     places = [str(suites[name].relative_to(ROOT)) for name in names or suites]
-    # a slow suite takes as long as it needs: the cap on one test is for the quick ones
+    # The default per-test timeout is sized for quick tests.
     return pytest(["--slow", "-m", "slow", "-o", "timeout=3600", *places, *extra])
 
 
 def benchmarks(folder: Path) -> dict[str, Path]:
-    """Find the benchmarks: name -> file; a file that cannot be started is a part of others."""
+    """Map each benchmark's name to its file. Files without a `__main__` block are shared helpers."""
     files = sorted(folder.glob("*.py"))
     return {path.stem: path for path in files if "__main__" in path.read_text(encoding="utf-8")}
 
@@ -418,49 +435,49 @@ def bench(names: list[str], extra: list[str]) -> int:
     there = benchmarks(ROOT / "benchmarks")
     unknown = [name for name in names if name not in there]
     if unknown:
-        raise StepError(f"no benchmark is called {', '.join(unknown)}\n    there are: {', '.join(there)}")
+        raise StepError(f"unknown benchmark: {', '.join(unknown)}\n    choose from: {', '.join(there)}")
     set_up("dev")
-    for name in names or [name for name in there if name != "figures"]:  # which runs others
+    for name in names or [name for name in there if name != "figures"]:  # it runs the others
         say(f"benchmarks/{name}.py")
-        run(f"benchmark {name}", [str(PYTHON), str(there[name]), *extra], "its message stands above")
+        run(f"benchmark {name}", [str(PYTHON), str(there[name]), *extra], "see the output above")
     return 0
 
 
 def wheel() -> int:
-    """Build a wheel to be released: with the interpreter for Python programs, and with compiled modules."""
+    """Build a release wheel, with the guest interpreter and compiled modules."""
     set_up("dev")
     pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
-    say("building a wheel into dist/, whose modules are compiled (some minutes)")
+    say("building a wheel with compiled modules in dist/ (several minutes)")
     run(
         "building the wheel",
         [*pip, "wheel", "--no-deps", "--wheel-dir", "dist", "."],
-        "it takes a C compiler and Python's headers; the message stands above",
+        "see the output above; a C compiler and the Python headers are required",
         env={**os.environ, "WETWARE_COMPILED": "1"},
     )
     return 0
 
 
 def data() -> int:
-    """Build wetware-data, which has numpy, pandas and others for programs, in dist/, and install it here."""
+    """Build wetware-data (numpy, pandas and others for guests) in dist/, and install it into `.venv`."""
     set_up("dev")
     pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
     run(
         "building the package wetware-data",
         [str(PYTHON), str(ROOT / "native" / "data_package.py")],
-        "the message stands above; what was made of it is in dist/data, and is not made again",
+        "see the output above; finished parts are cached in dist/data",
     )
     made = max((ROOT / "dist").glob("wetware_data-*.whl"), key=lambda path: path.stat().st_mtime)
     run(
         "installing it",
         [*pip, "install", "--quiet", "--no-deps", "--force-reinstall", str(made)],
-        "the message stands above",
+        "see the output above",
     )
     say("ready: wetware.run('import pandas', packages=['pandas'])")
     return 0
 
 
 def clean() -> int:
-    """Remove all that this file and the tools it starts have made here."""
+    """Remove the virtual environment, build outputs and tool caches."""
     for name in CACHES:
         if (ROOT / name).exists():
             say(f"removing {name}")
@@ -469,39 +486,41 @@ def clean() -> int:
 
 
 def complain(problem: object) -> None:
-    """Print what failed, on stderr, in order with the progress lines."""
+    """Print an error to stderr, in order with the progress lines."""
     sys.stdout.flush()
     print(f"make.py: {problem}", file=sys.stderr, flush=True)
 
 
 def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
-    """Split a command line into the command, its names (suites, benchmarks) and what stands after `--`."""
+    """Split a command line into the command, its names (suites, benchmarks) and the arguments after `--`."""
     extra: list[str] = []
     if "--" in arguments:
         cut = arguments.index("--")
         arguments, extra = arguments[:cut], arguments[cut + 1 :]
     parser = argparse.ArgumentParser(
-        prog="make.py", description="Set up, try and test wetware; nothing but Python >= 3.11 is needed."
+        prog="make.py", description="Set up, demonstrate and test wetware. Needs only Python 3.11+."
     )
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     commands.add_parser(
         "demo",
         help="run a C program as a process, then crawl a site with three nodes, one of which is killed",
     )
-    commands.add_parser("test", help="lint, types, tests; pytest's arguments may follow --")
+    commands.add_parser("test", help="lint, types and the quick tests; pytest arguments follow --")
+    commands.add_parser("integration", help="each slow test once, with one seed; pytest arguments follow --")
+    commands.add_parser("coverage", help="the quick tests, with a coverage report")
     commands.add_parser("check", help="lint, formatting and types only")
-    slow_parser = commands.add_parser("slow", help="the slow suites, all or by name")
+    slow_parser = commands.add_parser("slow", help="all slow and nightly tests, or the named suites")
     slow_parser.add_argument("names", nargs="*", metavar="SUITE")
     bench_parser = commands.add_parser("bench", help="the benchmarks, all or by name")
     bench_parser.add_argument("names", nargs="*", metavar="BENCHMARK")
     commands.add_parser("newest", help="the engine's tests with the newest wasmtime, in build/newest")
     commands.add_parser("setup", help="only set up .venv, with everything the tests need")
-    commands.add_parser("wheel", help="a wheel to be released, in dist/")
-    commands.add_parser("data", help="numpy, pandas and others for programs, compiled; 10 minutes once")
-    commands.add_parser("clean", help="remove .venv, build and the caches of the tools")
+    commands.add_parser("wheel", help="build a release wheel in dist/")
+    commands.add_parser("data", help="build and install wetware-data (numpy, pandas); 10 minutes once")
+    commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
     parsed = parser.parse_args(arguments)
-    if extra and parsed.command not in {"test", "slow", "bench", "newest"}:
-        parser.error(f"{parsed.command} takes nothing after --")
+    if extra and parsed.command not in {"test", "integration", "slow", "bench", "newest"}:
+        parser.error(f"{parsed.command} does not accept arguments after --")
     return parsed.command, getattr(parsed, "names", []), extra
 
 
@@ -512,6 +531,10 @@ def main(arguments: list[str]) -> int:
         return demo()
     if command == "test":
         return test(extra)
+    if command == "integration":
+        return integration(extra)
+    if command == "coverage":
+        return coverage()
     if command == "slow":
         return slow(names, extra)
     if command == "bench":
@@ -532,7 +555,7 @@ def main(arguments: list[str]) -> int:
 
 
 def start() -> NoReturn:
-    """Run `main` and turn what went wrong into a message and an exit code."""
+    """Run `main`, and turn a failure into a message and an exit code."""
     try:
         code = main(sys.argv[1:])
     except StepError as problem:

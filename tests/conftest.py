@@ -8,16 +8,17 @@ from pathlib import Path
 import pytest
 from guests_fixtures import c_program, go_module, go_program, py_component, python_extension, wat_program
 from hypothesis import HealthCheck, settings
+from integration_suite import split_integration
 from node_fleet import Fleet
 
 __all__ = ["c_program", "go_module", "go_program", "py_component", "python_extension", "wat_program"]
 
-# compiled programs of the tests are kept in the repository's own build directory, not in the user's cache
+# Cache compiled programs in the repository's build directory, not in the user's cache.
 os.environ["WW_CACHE"] = str(Path(__file__).parent.parent / "build" / "cache")
 
 
-# Generated tests assert no times, and a busy machine is no failure. The normal suite draws the same examples
-# each time, so that what passed here passes there; the slow suites look for new ones.
+# Hypothesis deadlines are off, because a busy machine must not fail a test. The quick and integration suites
+# draw the same examples on every run; `--slow` draws new ones.
 settings.register_profile(
     "normal", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True, database=None
 )
@@ -34,11 +35,14 @@ def fleet(tmp_path):
 
 
 def pytest_addoption(parser):
-    parser.addoption("--slow", action="store_true", help="run the slow suites too")
+    parser.addoption("--slow", action="store_true", help="also run the tests marked slow or nightly")
+    parser.addoption(
+        "--integration", action="store_true", help="run only the integration suite: each slow test once"
+    )
 
 
 def pytest_configure(config):
-    # whoever starts the tests in the background has signals ignored, and so would what the tests start
+    # A shell starts background jobs with these signals ignored, and child processes would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
@@ -47,13 +51,21 @@ def pytest_configure(config):
         settings.load_profile("slow")
 
 
+# Runs before pytest's own hook, so that `-m slow` selects nightly tests and `-k` cannot change which case of
+# a test belongs to the integration suite.
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
-    if config.getoption("--slow"):
-        return
-    skip = pytest.mark.skip(reason="slow suite; run with --slow")
     for item in items:
-        if "slow" in item.keywords:
-            item.add_marker(skip)
+        if item.get_closest_marker("nightly"):
+            item.add_marker(pytest.mark.slow)
+    if config.getoption("--integration"):
+        items[:], others = split_integration(items)
+        config.hook.pytest_deselected(items=others)
+    elif not config.getoption("--slow"):
+        skip = pytest.mark.skip(reason="slow test; run with --slow or --integration")
+        for item in items:
+            if item.get_closest_marker("slow"):
+                item.add_marker(skip)
 
 
 def pytest_collection_finish():

@@ -56,7 +56,7 @@ def package():
     return target
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_the_compiled_modules_are_used(package):
     names = [f"wetware.{module.removesuffix('.py').replace('/', '.')}" for module in MODULES]
     program = f"""if True:
@@ -68,7 +68,7 @@ def test_the_compiled_modules_are_used(package):
     assert shown == "[]\n"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_no_attribute_is_taken_for_none(package):
     """Rule 4 of `compiled_modules`: where it is broken, an error path fails with a `TypeError` of its own."""
     files = list(package.glob("c/wetware/__native__compiled*.c"))
@@ -78,7 +78,7 @@ def test_no_attribute_is_taken_for_none(package):
     assert re.findall(taken, text) == []
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_weak_references_end_with_their_objects(package):
     """Rule 6 of `compiled_modules`: in each way in which an object can end."""
     program = """if True:
@@ -110,7 +110,7 @@ def test_weak_references_end_with_their_objects(package):
     assert (done.returncode, done.stderr) == (0, "")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("suite", SUITES)
 def test_suite(package, suite):
     """The room's tests pass against the compiled modules."""

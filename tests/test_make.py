@@ -1,6 +1,7 @@
 """The bootstrap's own decisions; that it sets up and runs is seen wherever it is used."""
 
 import importlib.util
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -24,6 +25,7 @@ def make():
         ("demo", "demo", [], []),
         ("test", "test", [], []),
         ("test -- -k units -x", "test", [], ["-k", "units", "-x"]),
+        ("integration -- --durations=20", "integration", [], ["--durations=20"]),
         ("slow process wasm", "slow", ["process", "wasm"], []),
         ("slow wasm -- -x", "slow", ["wasm"], ["-x"]),
         ("bench engine -- --quick", "bench", ["engine"], ["--quick"]),
@@ -161,8 +163,54 @@ def test_slow_suites_have_names(make, tmp_path):
     (tmp_path / "raft" / "test_log.py").write_text("def test_x(slow_fixture): ...")
     (tmp_path / "quick").mkdir()
     (tmp_path / "quick" / "test_log.py").write_text("def test_x(): ...")
-    (tmp_path / "test_soak.py").write_text("pytestmark = pytest.mark.slow")
+    (tmp_path / "test_soak.py").write_text("pytestmark = pytest.mark.nightly")
     assert make.slow_suites(tmp_path) == {"raft": tmp_path / "raft", "soak": tmp_path / "test_soak.py"}
+
+
+MARKED_TESTS = """
+import pytest
+from pytest import mark, param
+
+def test_quick(): ...
+
+@mark.slow
+def test_slow(): ...
+
+@mark.nightly
+def test_soak(): ...
+
+@mark.slow
+@mark.parametrize("nodes", [3, 5, param(50, marks=mark.nightly)])
+@mark.parametrize("seed", [7, 8])
+def test_seeds(seed, nodes): ...
+
+@mark.parametrize("seed", [0, param(1, marks=mark.slow), param(2, marks=mark.slow)])
+def test_extra_seeds(seed): ...
+
+@pytest.fixture(params=["shared", param("process", marks=[mark.slow, mark.one_case])])
+def node(): ...
+
+@mark.parametrize("word", ["a", "b"])
+def test_both_ways(node, word): ...
+"""
+
+
+def test_the_integration_suite_has_each_slow_test_once(tmp_path):
+    (tmp_path / "test_marked.py").write_text(MARKED_TESTS)
+    (tmp_path / "conftest.py").write_text(
+        "from integration_suite import split_integration\n"
+        "def pytest_collection_modifyitems(items): items[:] = split_integration(items)[0]\n"
+    )
+    env = {**os.environ, "PYTHONPATH": str(ROOT / "tests" / "support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "--disable-warnings"]
+    output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=60)
+    assert [line.partition("::")[2] for line in output.splitlines() if "::" in line] == [
+        "test_slow",
+        "test_seeds[7-3]",
+        "test_seeds[7-5]",
+        "test_extra_seeds[1]",
+        "test_both_ways[process-a]",
+    ]
 
 
 def test_benchmarks_have_names(make, tmp_path):
@@ -172,9 +220,9 @@ def test_benchmarks_have_names(make, tmp_path):
 
 
 def test_an_unknown_suite_or_benchmark_is_refused_with_those_there_are(make):
-    with pytest.raises(make.StepError, match="no slow suite is called nonsense"):
+    with pytest.raises(make.StepError, match="unknown slow suite: nonsense"):
         make.slow(["nonsense"], [])
-    with pytest.raises(make.StepError, match="no benchmark is called nonsense"):
+    with pytest.raises(make.StepError, match="unknown benchmark: nonsense"):
         make.bench(["nonsense"], [])
 
 

@@ -19,7 +19,7 @@ print(wetware.run("import msgspec; msgspec.json.encode([1, 2])", packages=["msgs
 """
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(1200)
 def test_a_wheel_brings_the_interpreter(tmp_path):
     """Building it takes a minute; nothing is built after."""

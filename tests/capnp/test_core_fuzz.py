@@ -311,7 +311,7 @@ def test_three_thousand_inputs():
     run(3_000, seed=7)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(3600)
 def test_a_million_inputs():
     run(1_000_000, seed=None)

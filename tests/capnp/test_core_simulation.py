@@ -39,13 +39,13 @@ def test_a_long_run():
     run([0], 1500)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(3600)
 def test_ten_thousand_seeds():
     run(range(1_000, 11_000), 150)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(600)
 def test_seeds_that_nobody_has_seen():
     run(random.SystemRandom().sample(range(1 << 60), 500), 200)

@@ -56,7 +56,7 @@ async def test_five_thousand_calls_leave_nothing():
     assert memory < 6 << 20  # a kilobyte for each would be 5 MB
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="resident memory is read from /proc")
 async def test_a_million_calls_leave_nothing():

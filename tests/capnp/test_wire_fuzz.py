@@ -223,7 +223,7 @@ def test_readers(seed, loader, corpus):
     run_block(seed, 2000, loader, corpus)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_readers_at_length(seed, loader, corpus):
     run_block(seed, 50_000, loader, corpus)

@@ -147,7 +147,7 @@ def test_c_files_of_a_folder_are_one_program(ww, zig, tmp_path):
     assert (done.returncode, done.stdout) == (3, b"said\n")
 
 
-@pytest.mark.slow  # zig builds its standard library
+@pytest.mark.nightly  # zig builds its standard library
 def test_zig(ww, zig, tmp_path):
     (tmp_path / "main.zig").write_text("pub fn main() u8 { return 5; }\n")
     done = ww("build", "main.zig", cwd=tmp_path)

@@ -75,21 +75,22 @@ def run(fleet, program, cap=CAP):
 
 @pytest.mark.slow
 @pytest.mark.timeout(2400)
-def test_no_function_is_lost_with_a_node(fleet):
+@pytest.mark.parametrize(("count", "pause"), [(20, 2), pytest.param(200, 15, marks=pytest.mark.nightly)])
+def test_no_function_is_lost_with_a_node(fleet, count, pause):
     """Each of three nodes is killed and started again; who has started the functions knew the first alone."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
-    run(fleet, START.format(count=200, waits=5), cap=300)
+    run(fleet, START.format(count=count, waits=5), cap=300)
     fleet.meet(nodes)
     program = fleet.folder / "answer.py"
     program.write_text(ANSWER)
     answering = subprocess.Popen([sys.executable, program], env=fleet.env, stdout=subprocess.PIPE, text=True)
     for at, place in enumerate(places):
-        time.sleep(15)
+        time.sleep(pause)
         nodes[at].kill()
         time.sleep(5)
         nodes[at] = fleet.start("--data", place)
     found = dict(line.split(" ", 1) for line in answering.communicate(timeout=1800)[0].splitlines())
-    assert found == {f"f{number}": f"{1000 * number + 32} exited with code 0" for number in range(200)}
+    assert found == {f"f{number}": f"{1000 * number + 32} exited with code 0" for number in range(count)}
     shown = json.loads(fleet.ww("work", "logs", "functions", "f7", "--json", code=0).stdout)
     assert shown["stdout"] == "added 7000\n"

@@ -134,7 +134,7 @@ def test_any_input_is_taken_or_refused(name, data):
     fuzz(name, data)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", PARSERS)
 @settings(max_examples=5000, deadline=None)
 @given(data=st.data())

@@ -76,7 +76,7 @@ def test_histories(seed):
     history(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", MORE)
 def test_more_histories(seed):
     history(seed)
@@ -206,7 +206,7 @@ def test_overload_removes_nobody(count, cost):
     overload(count, count, cost, 60)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(10))
 def test_long_overload_removes_nobody(seed):
     chance = random.Random(seed)
@@ -270,7 +270,7 @@ def test_a_hundred_nodes():
     assert joined <= 2
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(600)
 def test_a_thousand_nodes():
     cost, died, joined = big(1, 1000, 10)

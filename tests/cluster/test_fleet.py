@@ -296,7 +296,7 @@ def test_ten_nodes_see_each_other(fleet):
         assert node.stop() == 0
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_fifty_nodes_in_one_machine(fleet):
     """They see each other, run something, and lose some: all miss those, and nobody misses anybody else."""
     nodes = fleet.start_many(50)
@@ -413,7 +413,7 @@ def test_replayed_datagrams_change_nothing(fleet):
         assert len(one.told("joined")) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_ten_minutes_of_full_load_remove_nobody(fleet):
     """Every processor is busy, with guests of the nodes and with others: no node is missed for a moment."""
     nodes = fleet.start_many(8)

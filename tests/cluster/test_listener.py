@@ -190,7 +190,7 @@ async def test_a_rogue_in_between_gets_nowhere():
         assert came.empty()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_any_bytes_at_the_door():
     chance = random.Random(11)
     async with open_door() as (listener, address, came):

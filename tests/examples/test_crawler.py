@@ -68,7 +68,7 @@ MIXED = {"anna": False, "bert": False, "cleo": True}
     ("machines", "each"),
     [
         pytest.param({"anna": False, "bert": False}, 2, id="alike"),
-        pytest.param(MIXED, 1, id="mixed", marks=[pytest.mark.slow, pytest.mark.timeout(3000)]),
+        pytest.param(MIXED, 1, id="mixed", marks=[pytest.mark.nightly, pytest.mark.timeout(3000)]),
     ],
 )
 async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_path, machines, each):

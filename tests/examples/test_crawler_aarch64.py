@@ -10,7 +10,7 @@ from team import build, have_interpreter
 from crawl import ROOT
 from wetware import Node
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 
 
 @pytest.mark.timeout(3000)

@@ -225,7 +225,7 @@ def test_nothing_is_missing_when_workers_die(seed):
     survive(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("first", range(0, 1000, 100))
 def test_nothing_is_missing_in_many_histories(first):
     for seed in range(first, first + 100):

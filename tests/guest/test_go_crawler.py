@@ -69,7 +69,7 @@ def entries(node):
     return {entry.name: entry.state for entry in node.guests.cap_store.table.page("")[0]}
 
 
-@pytest.mark.slow  # as the next: the crawler is built and compiled for 40 seconds
+@pytest.mark.nightly  # as the next: the crawler is built and compiled for 40 seconds
 async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
     _, nodes, clusters = two
     pages = {path: "".join(f'<a href="{link}">' for link in links) for path, links in LINKS.items()}
@@ -122,7 +122,7 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
         assert not any("http" in entries(node) for node in nodes)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_without_a_view_it_waits_for_nothing(two, crawler, here):
     """It hears that there are no records, finds no store to put itself into, and says so."""
     _, nodes, _ = two

@@ -85,7 +85,7 @@ def test_a_c_project(shell, tmp_path, c_program):
     assert "OK" in done.stderr, done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_a_go_project(shell, tmp_path):
     try:
         go = guests._go()

@@ -11,7 +11,7 @@ from wetware.process.reasons import Exited
 from wetware.services.http.capability import Http
 from wetware.wasm.python.build import build
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 
 PROGRAMS = {
     "jinja2 pyyaml": (

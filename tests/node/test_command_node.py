@@ -75,7 +75,7 @@ async def test_an_isolated_component(tmp_path):
         assert await (await node.spawn(COMPONENT, isolation="process")).wait() == 0
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(900)
 async def test_python_goes_on_without_checks(tmp_path, monkeypatch):
     """Sessions of before go on, and are saved, beside those of the quicker interpreter."""

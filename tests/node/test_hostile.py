@@ -84,7 +84,7 @@ async def test_wild_arguments_with_directories(node, name, tmp_path):
     assert (tmp_path / "file").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
 @pytest.mark.parametrize("seed", range(2, 12))
 async def test_many_wild_arguments(node, name, seed, tmp_path):

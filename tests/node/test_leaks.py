@@ -154,7 +154,7 @@ async def test_many_spawns(node, kind):
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("kind", KINDS)
 async def test_very_many_spawns(node, kind):
     await crowd(node, kind, ROUND)

@@ -237,7 +237,7 @@ async def test_a_life(seed, tmp_path):
     await until(lambda: open_descriptors() <= before)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(100, 140))
 async def test_a_long_life(seed, tmp_path):
     await live(seed, 1500, tmp_path)

@@ -92,7 +92,7 @@ async def test_nothing_is_left_behind_by_a_closed_node():
         os.kill(server, 0)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 async def test_1000_spawns_leave_nothing_behind(node):
     program = await node.load(exiting(7))
     assert await (await node.spawn(program)).wait() == 7
@@ -181,7 +181,7 @@ async def test_it_cannot_have_its_node_keep_answers():
         assert len(server._unsent) <= 1 << 20
 
 
-@pytest.mark.slow  # the interpreter is compiled
+@pytest.mark.nightly  # the interpreter is compiled
 async def test_isolated_python_gets_code_without_checks(tmp_path):
     async with IsolatedNode(runners=1, cache_dir=tmp_path) as node:
         codes = node._parts[3].worker_codes

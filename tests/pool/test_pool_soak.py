@@ -13,7 +13,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from started_nodes import CAP, Started, started
 
-pytestmark = [pytest.mark.slow, *PYTHON_GUESTS]
+pytestmark = [pytest.mark.nightly, *PYTHON_GUESTS]
 
 RUNS = int(os.environ.get("WW_TEST_RUNS", "10000"))
 FROZEN = 8.0

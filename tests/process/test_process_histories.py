@@ -431,7 +431,7 @@ def shown(table):
     return [row[:6] for row in table.snapshot()], [(row.depth, row.row.pid) for row in table.tree()]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(1200)
 def test_many_more_histories():
     for seed in range(1_000_000, 1_100_000):

@@ -105,7 +105,7 @@ def test_crash_at_every_operation(seed, how):
     assert survived > 5, "no step survived without having been acknowledged: the test shows nothing"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(100, 160))
 @pytest.mark.parametrize("how", ["power", "kill"])
 def test_crash_at_every_operation_at_length(seed, how):

@@ -62,7 +62,7 @@ def outcome(fs, state):
 
 
 # every seventh bit meets each position in a byte, and each byte but one in seven or eight
-@pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.nightly)])
 @pytest.mark.parametrize("close", [True, False], ids=["closed", "killed"])
 def test_every_bit(close, step):
     fs, state = a_log(close=close)

@@ -61,14 +61,14 @@ def test_seeds():
     assert {what for what in MET if not total[what]} == set(), total
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("first", range(1000, 3000, 50))
 def test_many_seeds(first):
     for seed in range(first, first + 50):
         simulate(seed, 3000)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(5000, 5020))
 def test_long(seed):
     simulate(seed, 30_000)
@@ -247,7 +247,7 @@ CASES = [
         fault,
         finding,
         id=fault.__name__,
-        marks=[pytest.mark.slow] * (fault in RARE) + [pytest.mark.interpreted] * (fault in REPLACED),
+        marks=[pytest.mark.nightly] * (fault in RARE) + [pytest.mark.interpreted] * (fault in REPLACED),
     )
     for fault, finding in FAULTS
 ]

@@ -8,7 +8,7 @@ import pytest
 from wetware import Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600)]
 
 COUNT = 10_000
 ARRAYS = {

@@ -63,7 +63,7 @@ async def test_a_figure_of_plotly_has_no_browser_here(node, tmp_path):
     assert (result.display, result.stderr) == (({"text/html": "<div>"},), "")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(1800)
 async def test_a_table_and_a_chart_of_a_csv(node):
     """A new user's first five minutes, with the packages themselves."""

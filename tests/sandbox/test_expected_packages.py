@@ -59,7 +59,7 @@ def test_the_table_has_all_of_them():
     assert {package for package, says in listed() if says.startswith("work")} == WORK.keys()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(("package", "says"), listed())
 async def test_a_package_does_as_the_table_says(node, package, says):

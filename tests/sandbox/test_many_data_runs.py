@@ -9,7 +9,7 @@ import pytest
 from wetware import Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600)]
 
 RUNS, WARM, AT_ONCE = 1000, 200, 20
 MOST_GROWTH = 8 << 20

@@ -15,7 +15,7 @@ import pytest
 from wetware import Dir, Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(7200)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200)]
 
 
 class Suite(NamedTuple):

@@ -400,7 +400,7 @@ def change(tree, rng, strange):
         return
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(1800)
 async def test_interpreters_that_were_built_apart(tmp_path):
     """Two nodes whose interpreters have different memories: a session goes on in its own one."""

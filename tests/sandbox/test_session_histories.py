@@ -122,7 +122,9 @@ async def with_moves(nodes, seed, steps, rng):
         await python.close()
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 40))])
+@pytest.mark.parametrize(
+    "seed", [1, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in range(2, 40))]
+)
 async def test_saves_forks_and_moves_change_nothing(tmp_path, seed):
     rng = random.Random(seed)
     steps = [f"k = {number}\n{rng.choice(STEPS)}" for number in range(1, 26)]

@@ -32,7 +32,7 @@ def held(folder):
     return resident, len(list(Path("/proc/self/fd").iterdir())), count, disk
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.timeout(3600)
 async def test_many_turns_of_save_and_start(tmp_path):
     async with Node(blob_dir=tmp_path) as node:

@@ -40,7 +40,7 @@ def start(fleet, name):
 
 @pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="this system does not tell")
 @pytest.mark.parametrize(
-    "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.slow)], ids=["128M", "5G"]
+    "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.nightly)], ids=["128M", "5G"]
 )
 def test_memory_is_flat(fleet, tmp_path, size):
     nodes = [start(fleet, name) for name in "ab"]

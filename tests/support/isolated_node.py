@@ -13,7 +13,11 @@ class IsolatedNode(Node):
 
 
 NODES = {"shared": Node, "process": IsolatedNode}
-BOTH_WAYS = ["shared", pytest.param("process", marks=pytest.mark.slow)]
-"""The parameters of a fixture whose tests hold for both ways of isolation."""
+BOTH_WAYS = ["shared", pytest.param("process", marks=[pytest.mark.slow, pytest.mark.one_case])]
+"""Fixture parameters for tests that apply to both isolation modes.
+
+The quick suite runs every case with "shared". The integration suite runs one case of each test with
+"process", and the nightly suite runs the rest.
+"""
 IN_THE_NODE = pytest.mark.parametrize("node", ["shared"], indirect=True)
 """For a test of what is so in the node's own process alone."""

@@ -184,7 +184,7 @@ CacheAgainstModel.TestCase.settings = settings(max_examples=40, stateful_step_co
 TestCacheAgainstModel = CacheAgainstModel.TestCase
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 class TestCacheAgainstModelForLong(CacheAgainstModel.TestCase):
     settings = settings(max_examples=1000, stateful_step_count=40, deadline=None)
 

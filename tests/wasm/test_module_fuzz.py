@@ -74,7 +74,7 @@ def test_mutated_modules(seed):
     assert 30 < accepted < 2900  # the mutations are neither all harmless nor all fatal
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_many_mutated_modules():
     random_ = random.Random(99)
     for _ in range(100_000):

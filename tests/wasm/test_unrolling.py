@@ -119,12 +119,12 @@ def test_generated_functions_compute_the_same():
     check(range(40))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_many_generated_functions_compute_the_same():
     check(range(40, 3_000))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_functions_of_hundreds_of_kilobytes_compute_the_same():
     assert len(module(0, parts=300)) > FUNCTIONS * 100_000
     check(range(4), parts=300)
