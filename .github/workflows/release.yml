@@ -1,5 +1,6 @@
-# On a tag such as v0.2.0: builds and tests wheels for both machines, wetware-data and a source archive, and publishes them on PyPI once somebody approves
-# the environment `pypi` (a "trusted publisher" there; no token is stored).
+# On a tag such as v0.2.0: checks the tag, runs all tests, builds the distributions and publishes them on PyPI.
+# Each project has its own trusted publisher and environment (`pypi` for wetware, `pypi-data` for wetware-data),
+# because PyPI allows one pending publisher per repository, workflow and environment. No token is stored.
 name: release
 
 on:
@@ -11,30 +12,60 @@ permissions:
   contents: read
 
 jobs:
+  version:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - name: Check that the tag matches the version
+        if: github.event_name == 'push'
+        run: |
+          project="$(python3 -c 'import tomllib; print(tomllib.load(open("pyproject.toml", "rb"))["project"]["version"])')"
+          module="$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' src/wetware/__init__.py)"
+          if [[ "$GITHUB_REF_NAME" != "v$project" || "$module" != "$project" ]]; then
+            echo "::error::the tag is $GITHUB_REF_NAME, but pyproject.toml has $project and wetware.__version__ is $module"
+            exit 1
+          fi
+
+  tests:
+    needs: version
+    uses: ./.github/workflows/tests.yml
+
+  nightly:
+    needs: version
+    uses: ./.github/workflows/nightly.yml
+
   wheels:
+    needs: version
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     steps:
       - uses: actions/checkout@v4
+      # Binaryen optimises the guest interpreter. conda checks each download against the channel's SHA-256, and
+      # conda-forge's build runs on manylinux's old glibc.
+      - uses: conda-incubator/setup-miniconda@v3
+        with:
+          miniforge-version: latest
+      - run: conda create --yes --prefix /tmp/binaryen --override-channels --channel conda-forge binaryen=121
       - uses: pypa/cibuildwheel@v4.4.0
         env:
           CIBW_BUILD: "cp311-manylinux_* cp312-manylinux_* cp313-manylinux_* cp314-manylinux_*"
           CIBW_ENVIRONMENT: "WETWARE_COMPILED=1"
-          # Binaryen, which optimises the interpreter for Python programs
+          # The container sees the runner's files under /host.
           CIBW_BEFORE_ALL: >-
-            curl -sSfL https://github.com/WebAssembly/binaryen/releases/download/version_121/binaryen-version_121-$(uname -m)-linux.tar.gz
-            | tar -xzC /usr/local --strip-components=1
+            printf '#!/bin/sh\nexec /host/tmp/binaryen/bin/wasm-opt "$@"\n' > /usr/local/bin/wasm-opt &&
+            chmod +x /usr/local/bin/wasm-opt && wasm-opt --version
           CIBW_TEST_COMMAND: >-
             ww run {project}/examples/hello.wat &&
             python -c "import wetware; assert wetware.run('6 * 7').value == 42"
       - uses: actions/upload-artifact@v4
         with:
-          name: wheels-${{ matrix.runner }}
+          name: wetware-wheels-${{ matrix.runner }}
           path: wheelhouse/*.whl
 
-  data: # the package wetware-data: numpy, pandas, pydantic and regex for programs
+  data: # the package wetware-data: numpy, pandas, pydantic and regex for guests
+    needs: version
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -49,25 +80,33 @@ jobs:
           path: dist/wetware_data-*.whl
 
   archive:
+    needs: version
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
       - run: pipx run build --sdist
       - uses: actions/upload-artifact@v4
         with:
-          name: archive
+          name: wetware-source
           path: dist/*.tar.gz
 
   publish:
-    needs: [wheels, data, archive]
+    needs: [tests, nightly, wheels, data, archive]
     if: github.event_name == 'push'
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { environment: pypi, artifacts: wetware-* }
+          - { environment: pypi-data, artifacts: data-* }
     runs-on: ubuntu-24.04
-    environment: pypi
+    environment: ${{ matrix.environment }}
     permissions:
       id-token: write
     steps:
       - uses: actions/download-artifact@v4
         with:
+          pattern: ${{ matrix.artifacts }}
           path: dist
           merge-multiple: true
       - uses: pypa/gh-action-pypi-publish@release/v1

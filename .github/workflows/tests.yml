@@ -1,0 +1,51 @@
+# Runs on pull requests and on main. The release workflow calls it too.
+name: tests
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  quick:
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14"]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: ${{ matrix.python }}
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server
+      - run: python3 make.py check
+      - run: python3 make.py coverage
+      - uses: actions/upload-artifact@v4
+        with:
+          name: coverage-${{ matrix.python }}
+          path: build/coverage.xml
+
+  integration:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    # Debian has chromium as a plain package, and network namespaces need root and these privileges.
+    container:
+      image: python:3.13-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the compatibility tests check out earlier commits
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
+      - run: apt-get update && apt-get install -y --no-install-recommends chromium etcd-server iproute2 redis-server
+      - run: python3 make.py integration
