@@ -18,13 +18,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import copy
 import logging
 import os
 import secrets
 import socket
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
+from wetware.accounts.admin import AccountsServer
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
@@ -184,14 +187,16 @@ class Cluster:
         self.ns = ns
         self.key = key or ephemeral_key()
         self.me = self.key.peer
-        self.policy = policy or Policy.allow_all()
+        self.policy = copy.copy(policy) if policy else Policy.allow_all()  # `use_policy` changes it
         self.host = socket.gethostname() if host is None else host
         self.server = secrets.randbits(64)
         self.pubsub = PubSub(self.me)
         served = {SERVE: Addresses.of(serve, lambda: node.guests.loader)} if serve else {}
         self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp, **served)
         self._questions = ClusterQuestions(
-            self.policy, lambda: node.guests.remote_nodes.cluster_peers, FunctionQuestions(self._work)
+            self.policy,
+            lambda: node.guests.remote_nodes.cluster_peers,
+            partial(FunctionQuestions.for_account, self._work, self.policy),
         )
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
             PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - it is made below
@@ -210,6 +215,7 @@ class Cluster:
             lambda: self.view,
             self.extras,
             self._questions.here,
+            lambda account: AccountsServer(node.guests, self.policy, account),
         )
         self._accounts = WorkAccounts(self.policy, self._sessions, lambda: node.guests.store)
         self._endpoint = Endpoint(wanted, None if advertise is None else _own_address(advertise))
@@ -341,6 +347,11 @@ class Cluster:
         self._use_keys()
         self.node.guests.store.secrets.use_ring(ring)
 
+    def use_policy(self, policy: Policy) -> None:
+        """Switch to another policy. An account that loses a capability is revoked on this node."""
+        self._sessions.use_policy(policy, self.peers.cut)
+        self.node.guests.task(self._accounts.reload_limits())
+
     def _clear(self) -> None:
         self._parts = None
 
@@ -383,10 +394,10 @@ class Cluster:
         """The fields wetware itself adds to heartbeats: addresses, processors and copy of the store."""
         stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
         stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
-        copy = self.node.guests.store.copy
+        replica = self.node.guests.store.copy
         if self.node.guests.store.own.votes:
             stated.append(VOTER)
-        return stated if copy is None else [*stated, f"{COPY_KEY}={copy}"]
+        return stated if replica is None else [*stated, f"{COPY_KEY}={replica}"]
 
     def _heartbeat(self) -> Heartbeat:
         """The last heartbeat of this node."""

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
+from cluster_of_nodes import until
 from guests_fixtures import PYTHON_GUESTS
 from web_server import WebServer
 
@@ -12,6 +13,7 @@ from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.node import secret_store as kept_secrets
 from wetware.work.node.secret_store import Envelope
 
@@ -63,6 +65,22 @@ async def test_a_rotation(tmp_path):
                 break
     async with started(tmp_path, NEW) as (_, _, kept):
         assert await kept.value(ME, "mail") == VALUE
+
+
+async def test_a_rotation_deletes_the_blob_that_old_log_entries_open(tmp_path):
+    async with started(tmp_path, OLD) as (node, cluster, kept):
+        for name in ("lost", "mail"):
+            await node.secrets.set(name, VALUE)
+        lost, old = [Envelope.read(item.value) async for item in kept.records(ME).items()]
+        store = (await node.guests.blobs.opened()).store
+        store.remove(BlobCid.parse(lost.blob))  # which must not stop the rotation of the other secret
+        assert await kept.count_sealed_with({OLD.id}) == 2
+        cluster.use_ring(KeyRing([NEW, OLD]))
+        await until(lambda: BlobCid.parse(old.blob) not in store.cids())
+        assert await kept.count_sealed_with({OLD.id}) == 1
+        assert await kept.value(ME, "mail") == VALUE
+        await node.secrets.remove("mail")
+        assert store.cids() == []
 
 
 async def test_what_is_refused(tmp_path, monkeypatch):

@@ -63,6 +63,8 @@ COMMANDS = {
     "service": ("wetware.cli.service", "service", "Keep programs running, whichever nodes are there."),
     "work": ("wetware.cli.work", "work", "Look after jobs that the cluster does."),
     "secret": ("wetware.cli.secret", "secret", "Keep secrets for jobs and services."),
+    "whoami": ("wetware.cli.account", "whoami", "Show your account, its grants and its usage."),
+    "account": ("wetware.cli.account", "account", "List and purge accounts."),
     "blob": ("wetware.cli.blob", "blob", "Send files and directories to nodes, and get them."),
     "session": ("wetware.cli.session", "session", "List, fork and move saved sessions of snippets."),
     "approve": ("wetware.cli.approve", "approve", "Answer the questions that programs ask you."),

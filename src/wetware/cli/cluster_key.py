@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import secrets
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import cluster_key_option
-from wetware.cli.results import Block, Text
+from wetware.cli.joining import client_options, cluster_key_option, connected
+from wetware.cli.results import Block, Text, counted
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -160,16 +162,17 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyShown:
 
 
 @key.command(epilog="Example: ww cluster key rotate --use")
-@cluster_key_option
+@client_options
 @click.option("--use", "step", flag_value="use", help="Second step: use the new key, accept the old one.")
 @click.option("--drop", "step", flag_value="drop", help="Third step: forget the keys that are not in use.")
+@click.option("--force", is_flag=True, help="With --drop: do not check that no secret needs the old key.")
 @json_option
-def rotate(*, cluster_key: Path | None, step: str | None) -> KeyShown:
+def rotate(*, step: str | None, force: bool, **options: Any) -> KeyShown:
     """Replace the cluster key in three steps, without stopping the cluster."""
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.key_paths import save_ring
 
-    path = _path(cluster_key)
+    path = _path(options["cluster_key"])
     ring = _load(path)
     if step is None:
         if len(ring.keys) > 1:
@@ -189,10 +192,40 @@ def rotate(*, cluster_key: Path | None, step: str | None) -> KeyShown:
         changed = KeyRing([ring.keys[1], ring.keys[0], *ring.keys[2:]])
         done = (
             f"the key {changed.keys[0].id.hex()} is in use now, and {changed.keys[1].id.hex()} accepted\n"
-            "next: hand this on to every machine, and restart its node, then `ww cluster key rotate --drop`"
+            "next: hand this on to every machine, then `ww cluster key rotate --drop`"
         )
     else:
         changed = KeyRing(ring.keys[:1])
         done = f"the key {changed.keys[0].id.hex()} is the only one now\nnext: hand this on to every machine"
+        if not force and not _check_secrets(ring.keys[1:], options):
+            done += "\nno node runs here, so secrets were not checked; --peer names a node to ask"
     save_ring(path, changed, replace=True)
     return _shown(path, changed, done)
+
+
+def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bool:
+    """Raise `CommandError` if a secret needs one of these keys. Return False if there is no node to ask."""
+    from wetware.cli.account import accounts_of
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+    if not options["peers"] and not RuntimeDirectory().entries(options["ns"]):
+        return False
+
+    async def count() -> int:
+        async with connected(**options) as client:
+            return (await accounts_of(client.session).secrets_needing(keys=[key.id for key in dropped])).count
+
+    try:
+        needing = asyncio.run(count())
+    except WetwareError as error:
+        raise CommandError(
+            f"cannot check whether secrets need the old key: {error}",
+            hint="--force drops it without the check",
+        ) from None
+    if needing:
+        raise CommandError(
+            f"the old key is still needed by {counted(needing, 'secret', 'secrets')}",
+            hint="nodes encrypt them again within seconds of `rotate --use`; if not, see their logs. --force "
+            "drops the key, and those secrets with it",
+        )
+    return True

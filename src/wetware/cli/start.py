@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
     from wetware.cli.background import Background, Detached
-    from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster_node import Cluster
@@ -261,6 +260,7 @@ async def _serve(
     from wetware import Node
     from wetware.cli.loop_errors import LoopErrors, raise_open_files
     from wetware.cli.membership_log import tell
+    from wetware.cli.policy_file import PolicyFile
     from wetware.cluster.keys.key_paths import load_ring
     from wetware.cluster_node import Cluster
     from wetware.wasm.installation import guard_imports
@@ -271,7 +271,8 @@ async def _serve(
     asyncio.get_running_loop().set_exception_handler(LoopErrors(warn, raise_open_files()))
     key_path = ring_path(cluster_key)
     ring = None if key_path is None else load_ring(key_path)
-    rules = None if policy is None else _policy(policy)
+    policy_file = None if policy is None else PolicyFile(policy)
+    rules = None if policy_file is None else policy_file.load()
     directories = _volumes(volumes, [kept for kept in (data, key_path, policy, blobs) if kept])
     with _node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
@@ -313,6 +314,8 @@ async def _serve(
                     watching = [tasks.create_task(tell(log.say, cluster))]
                     if key_path is not None:
                         watching.append(tasks.create_task(_follow_key(log, cluster, key_path)))
+                    if policy_file is not None:
+                        watching.append(tasks.create_task(policy_file.follow(cluster.use_policy, log.say)))
                     received = await stop
                     tell_service_manager("STOPPING=1")
                     log.say(
@@ -442,20 +445,3 @@ async def _metrics(
 
     async with metrics_server(parse_address(address), node, cluster, stop.done):
         yield
-
-
-def _policy(path: Path) -> Policy:
-    from wetware.base.text import decoded
-    from wetware.cluster.core.policy import GRANTS, Policy
-    from wetware.leashes.grants import check
-
-    try:
-        content = path.read_bytes()
-    except OSError as error:
-        raise CommandError(f"cannot read the policy {path}: {error.strerror}") from None
-    try:
-        policy = Policy.parse(decoded(content, "it"), grants=GRANTS)
-        check(policy)
-    except LocalError as error:
-        raise CommandError(f"the policy {path}: {error}") from None
-    return policy

@@ -6,7 +6,7 @@ The capabilities that its policy grants, and null for the others.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import RemoteError, WetwareError
@@ -29,9 +29,13 @@ if TYPE_CHECKING:
     from wetware.cluster.net.view import ViewServer
     from wetware.host.guest_sessions import Guests
     from wetware.leashes.approvals.server import QuestionsServer
+    from wetware.schema.accounts_capnp import Accounts_Server
     from wetware.schema.core_capnp import Session_Builder
 
 __all__ = ["AccountSessions"]
+
+MAX_TRACKED_ACCOUNTS: Final = 100_000
+"""The number of recently active accounts whose sessions a policy change can revoke, besides listed ones."""
 
 
 class AccountSessions:
@@ -44,6 +48,7 @@ class AccountSessions:
         view: gives the routing table as a capability.
         extras: further capabilities of sessions, by name: each a function of the account.
         questions: gives the questions on this node that ask an account.
+        accounts: gives the capability with which an account sees itself, and an operator all accounts.
     """
 
     def __init__(
@@ -54,7 +59,10 @@ class AccountSessions:
         view: Callable[[], ViewServer],
         extras: Mapping[str, Callable[[PeerId], Client | Server]],
         questions: Callable[[PeerId], QuestionsServer],
+        accounts: Callable[[PeerId], Accounts_Server],
     ) -> None:
+        self._accounts = accounts
+        self._active: dict[PeerId, None] = {}  # least recently active first
         self._guests = guests
         self._local = local
         self._policy = policy
@@ -70,6 +78,11 @@ class AccountSessions:
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
         builder.local.revision = REVISION
+        builder.accounts = self._accounts(account)
+        self._active.pop(account, None)
+        self._active[account] = None
+        if len(self._active) > MAX_TRACKED_ACCOUNTS:
+            del self._active[next(iter(self._active))]
         if "view" in grant:
             builder.view = self._view()
         if "exec" in grant:
@@ -90,6 +103,18 @@ class AccountSessions:
             for item, (name, make) in zip(extra, named.items(), strict=True):
                 item.name, item.client = name, held(name, make(account))
         return builder
+
+    def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:
+        """Switch to another policy. Revoke and disconnect the accounts that lose a capability."""
+        for account in {*self._active, *self._policy.accounts}:
+            old, new = self._policy.grant_of(account), policy.grant_of(account)
+            if old is not None and (new is None or new.leashes != old.leashes):
+                self._leashes.forget(account)
+            if old is not None and (new is None or not new.covers(old)):
+                why = f"the policy of this node has changed, and grants less to the account {account}"
+                self._guests().revoke(account, why)
+                disconnect(account, why)
+        self._policy.update(policy)
 
     def blob_rights(self, account: str) -> BlobRights:
         """Return an account's rights to blobs now. One that may not log in reads only what it holds."""

@@ -178,7 +178,18 @@ class Guests:
         self.blobs.revoke(account, why)
         for revoke in self.revocations:
             revoke(account, why)
+        self.end_processes(account, why)
+
+    def process_counts(self) -> dict[PeerId, int]:
+        """Return the number of processes of each account."""
+        return {account: len(owner.entries) for account, owner in list(self._owners.items())}
+
+    def end_processes(self, account: PeerId, why: str) -> None:
+        """Kill all processes of an account, and forget the output of its detached ones."""
         owner = self._owners.get(account)
+        self._detached = {
+            pid: kept for pid, kept in self._detached.items() if owner is None or kept[1] is not owner
+        }
         for entry in list(owner.entries if owner is not None else ()):
             if entry.live:
                 log.info("process %d of %s ends: %s", entry.pid, account, why)

@@ -89,7 +89,7 @@ class ClusterStore:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
         self.blobs = NamedBlobs(blobs, self)
         self.sessions = SessionCopies(blobs)
-        self.secrets = KeptSecrets(self.service, blobs)
+        self.secrets = KeptSecrets(self.service, blobs, self.blobs.forget_everywhere)
         self.service.at_hand = self._at_hand
         self.service.keep = self.blobs.reference
         self.named: Callable[[int], Client] = _not_named

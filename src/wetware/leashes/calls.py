@@ -6,14 +6,16 @@ login('ada', password=…) refused: this was not granted: login
 
 from __future__ import annotations
 
+import contextlib
+import inspect
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from wetware.base.records import record
 from wetware.leashes.approvals.question import CUT, call_text
 
-__all__ = ["LeashedCall", "cut"]
+__all__ = ["LeashedCall", "cut", "cut_positional"]
 
 MOST_TEXT: Final = 200
 """The most characters or bytes of a recorded value."""
@@ -68,6 +70,27 @@ def _result_text(result: object) -> str:
     if isinstance(result, Mapping) and isinstance(response := result.get("response"), Mapping):
         return f"{response.get('status')} {response.get('error') or response.get('body', b'')!r}"
     return CUT if result == CUT else repr(result)
+
+
+def cut_positional(
+    arguments: Sequence[object], function: Callable[..., object] | None, most: int = MOST_TEXT
+) -> tuple[object, ...]:
+    """Apply `cut` to positional arguments, each under the name of the function's parameter that takes it."""
+    if not isinstance(arguments, list | tuple):  # a guest can send any value
+        return (CUT,)
+    names: list[str] = []
+    if function is not None:
+        with contextlib.suppress(ValueError, TypeError):  # some built-in functions have no signature
+            for parameter in inspect.signature(function).parameters.values():
+                if parameter.kind is parameter.VAR_POSITIONAL:
+                    names += [parameter.name] * MOST_ITEMS
+                elif parameter.kind is not parameter.VAR_KEYWORD:  # also one that was meant to be named
+                    names.append(parameter.name)
+    names += [""] * MOST_ITEMS
+    shown = tuple(
+        cut(value, name, 1, most) for value, name in zip(arguments[:MOST_ITEMS], names, strict=False)
+    )
+    return shown if len(arguments) <= MOST_ITEMS else (*shown, CUT)
 
 
 def cut(value: object, name: str = "", depth: int = 0, most: int = MOST_TEXT) -> object:

@@ -51,6 +51,10 @@ class LeashedGrants:
     def __init__(self) -> None:
         self._rules: dict[tuple[PeerId, str], Rules] = {}
 
+    def forget(self, account: PeerId) -> None:
+        """Drop the rules and counts of an account, whose grant has changed."""
+        self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}
+
     def held(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:
         """A capability as a session of an account gets it: on its leash, where the policy names one.
 

@@ -36,7 +36,7 @@ from wetware.capnp.runtime import outcome
 from wetware.capnp.values import to_dict
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import program_name, questions_here, show
-from wetware.leashes.calls import LeashedCall, cut
+from wetware.leashes.calls import LeashedCall, cut, cut_positional
 from wetware.leashes.rules import Ask, Rules
 from wetware.leashes.shown import Shown
 from wetware.schema.host_object_capnp import HostObject
@@ -148,6 +148,9 @@ class Leash:
         self._record = record
         self._dry_run = dry_run
         self._held = held
+        self._functions: Mapping[str, Callable[..., object]] = (
+            {} if methods_of(held) is None else cast("Any", held).functions
+        )
         self._begun: dict[Crossing, LeashedCall] = {}
         self._membrane = Membrane(
             self._check, done=None if record is None else self._done, patient=rules.asks
@@ -238,7 +241,7 @@ class Leash:
                 answer = await questions_here().ask(
                     ask.who,
                     name or self._name,
-                    tuple(cast("list[object]", cut(positional, most=MOST_ASKED))),
+                    cut_positional(positional, self._functions.get(name), MOST_ASKED),
                     cast("Mapping[str, object]", cut(named, most=MOST_ASKED)),
                     by=self.by or program_name(),
                     asker=self,
@@ -266,7 +269,7 @@ class Leash:
         positional, named = arguments
         return LeashedCall(
             name or self._name,
-            tuple(cast("list[object]", cut(positional))),
+            cut_positional(positional, self._functions.get(name)),
             cast("Mapping[str, object]", cut(named)),
             error=error,
             done=done,

@@ -37,6 +37,8 @@ struct Session {
   capStore @5 :CapStore.CapStore;
   extra @6 :List(Extra);
   # Capabilities by name, of any kind.
+  accounts @8 :Capability;
+  # An `accounts.capnp:Accounts` for the account that has logged in. Null for guests, and from older nodes.
 
   struct Extra {
     name @0 :Text;

@@ -121,7 +121,7 @@ class Session_Extra_Pipeline(_rt.Pipeline):
     client: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(1)
 class Session_Extra_Promise(Session_Extra_Pipeline, _rt.PendingCall[Session_Extra]): __slots__ = ()
 
-class Session_Local(_rt.StructReader, size=(2, 6), id=0xbce33359b4dd6c02):
+class Session_Local(_rt.StructReader, size=(2, 7), id=0xbce33359b4dd6c02):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Session_Local_Builder"
     peer: _rt.Text = _rt.at(0, doc="""The peer id of the node.""")
@@ -132,7 +132,7 @@ class Session_Local(_rt.StructReader, size=(2, 6), id=0xbce33359b4dd6c02):
     """)
 class Session_Local_Builder(Session_Local, _rt.StructBuilder): __slots__ = ()
 
-class Session(_rt.StructReader, size=(2, 6), id=0xc65521f186b6e059):
+class Session(_rt.StructReader, size=(2, 7), id=0xc65521f186b6e059):
     """All of a guest's or a client's authority. What is null was not granted."""
     __slots__ = ()
     Extra: _rt.TypeAlias = "Session_Extra"
@@ -143,6 +143,7 @@ class Session(_rt.StructReader, size=(2, 6), id=0xc65521f186b6e059):
     exec: _rt.Interface[Executor, Executor_Server] = _rt.at(3)
     cap_store: _rt.Interface[capstore_capnp.CapStore, capstore_capnp.CapStore_Server] = _rt.at(4)
     extra: _rt.StructList[Session_Extra, Session_Extra_Builder, Session_Extra_Fields] = _rt.at(5, doc="""Capabilities by name, of any kind.""")
+    accounts: _rt.Capability = _rt.at(6, doc="""An `accounts.capnp:Accounts` for the account that has logged in. Null for guests, and from older nodes.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Session_Fields]) -> Session_Builder:
         return _rt.new_message(Session_Builder, fields)
@@ -154,6 +155,7 @@ class Session_Pipeline(_rt.Pipeline):
     view: _rt.Pipelined[cluster_capnp.View] = _rt.pipelined(2)
     exec: _rt.Pipelined[Executor] = _rt.pipelined(3)
     cap_store: _rt.Pipelined[capstore_capnp.CapStore] = _rt.pipelined(4)
+    accounts: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(6)
 class Session_Promise(Session_Pipeline, _rt.PendingCall[Session]): __slots__ = ()
 
 class Executor_ExecParams(_rt.StructReader, size=(1, 3), id=0x969e88e97ed79d94):
@@ -1009,6 +1011,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "exec": "Executor | Executor_Server | None",
         "cap_store": "capstore_capnp.CapStore | capstore_capnp.CapStore_Server | None",
         "extra": "_rt.Iterable[Session_Extra | Session_Extra_Fields]",
+        "accounts": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)
     Executor_ExecParams_Fields = _rt.TypedDict("Executor_ExecParams_Fields", {
         "session": "Session | Session_Fields | None", "bytecode": "_rt.Bytes | None", "ppid": "int",

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
@@ -18,6 +19,7 @@ from wetware.work.core.records import WORK, Place
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Sequence
 
+    from wetware.cluster.core.policy import Policy
     from wetware.kv.client import Store
     from wetware.work.core.functions import Wait
 
@@ -32,11 +34,29 @@ class FunctionQuestions:
 
     Args:
         store: gives the part of the store that has the records of work; None while there is no store.
+        includes: whether the questions of an account's functions are included.
     """
 
-    def __init__(self, store: Callable[[], Store | None]) -> None:
+    def __init__(
+        self, store: Callable[[], Store | None], includes: Callable[[str], bool] = lambda _: True
+    ) -> None:
+        self._includes = includes
         self._store = store
         self.silent: Sequence[str] = ()
+
+    @classmethod
+    def for_account(
+        cls, store: Callable[[], Store | None], policy: Policy, account: PeerId
+    ) -> FunctionQuestions:
+        """Return the questions that may reach an account: a tenant gets none from other tenants."""
+
+        def includes(asker: str) -> bool:
+            if asker == str(account) or not policy.decide(account).tenant:
+                return True
+            grant = policy.grant_of(PeerId.parse(asker))
+            return grant is not None and not grant.tenant
+
+        return cls(store, includes)
 
     async def list(self) -> Sequence[Question]:
         """The questions without an answer, oldest first."""
@@ -87,6 +107,8 @@ class FunctionQuestions:
             if not page.items:
                 return
             account = page.items[0].key.split("/")[1]
+            if not self._includes(account):
+                continue
             own = store.narrowed(functions_of(account))
             answered = {item.key.removeprefix(ANSWER) async for item in own.items(ANSWER)}
             async for item in own.items(FUNCTION):

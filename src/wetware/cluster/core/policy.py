@@ -55,7 +55,7 @@ GRANTS: Final = frozenset(
     {
         *("view", "exec", "capStore", "capStore:read", "capStore:write", "capStore:node", "capStore:cluster"),
         *("channels", "peering", "pubsub", "relay", "volume:", "http", "tcp", "serve"),
-        *("blobs", "blobs:read", "store", "store:", "jobs", "secrets", "questions"),
+        *("blobs", "blobs:read", "store", "store:", "jobs", "secrets", "questions", "accounts"),
     }
 )
 """The names that `ww start` can grant; one that ends in a colon is a prefix."""
@@ -128,6 +128,12 @@ class Grant:
     def __contains__(self, name: str) -> bool:
         return self.everything or name in self.names or (name in _PER_ACCOUNT and self.tenant)
 
+    def covers(self, other: Grant) -> bool:
+        """Return True if this grant includes every capability of another one, with no new leash rules."""
+        if any(other.leashes.get(name) != rules for name, rules in self.leashes.items()):
+            return False
+        return self.everything or (not other.everything and all(name in self for name in other.names))
+
     @property
     def tenant(self) -> bool:
         """Whether the grant includes `tenant`."""
@@ -139,21 +145,39 @@ def tenant_prefix(account: object) -> str:
     return f"{TENANTS}{account}/"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Policy:
-    """The login policy of a node.
+    """The login policy of a node. It changes when the node reloads it, so do not cache its decisions.
 
     Attributes:
         rule: `allow`, `only` or `deny`.
         default: the grant of accounts that have none of their own.
         accounts: the accounts with an entry of their own; None for a denied one.
         names: the accounts that have a name.
+        revision: the number of updates so far.
     """
 
     rule: Literal["allow", "only", "deny"] = "deny"
     default: Grant = Grant()
     accounts: Mapping[PeerId, Grant | None] = field(default_factory=dict)
     names: Mapping[str, PeerId] = field(default_factory=dict)
+    revision: int = field(default=0, compare=False)
+
+    def update(self, other: Policy) -> None:
+        """Take over the rules of another policy."""
+        self.rule, self.default, self.accounts, self.names = (
+            other.rule,
+            other.default,
+            other.accounts,
+            other.names,
+        )
+        self.revision += 1
+
+    def grant_of(self, account: PeerId) -> Grant | None:
+        """Return the grant of an account; None if it may not log in."""
+        if self.rule == "deny":
+            return None
+        return self.accounts.get(account, self.default if self.rule == "allow" else None)
 
     @classmethod
     def allow_all(cls) -> Policy:
@@ -214,8 +238,8 @@ class Policy:
         Raises:
             LoginDeniedError: the account is not let in.
         """
-        grant = self.accounts.get(account, self.default if self.rule == "allow" else None)
-        if self.rule == "deny" or grant is None:
+        grant = self.grant_of(account)
+        if grant is None:
             raise LoginDeniedError(f"the account {account} may not log in here: ask who runs this node")
         return grant
 

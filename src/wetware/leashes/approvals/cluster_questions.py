@@ -36,11 +36,14 @@ class ClusterQuestions:
     Args:
         policy: tells the names of accounts.
         peers: gives the other nodes; None while there are none.
-        functions: the questions of functions that wait; None where there can be none.
+        functions: gives the questions of durable functions that may ask an account; None if there are none.
     """
 
     def __init__(
-        self, policy: Policy, peers: Callable[[], ClusterPeers | None], functions: Source | None = None
+        self,
+        policy: Policy,
+        peers: Callable[[], ClusterPeers | None],
+        functions: Callable[[PeerId], Source] | None = None,
     ) -> None:
         self._policy = policy
         self._functions = functions
@@ -58,7 +61,7 @@ class ClusterQuestions:
         own = self._own(account)
         lasting: dict[str, Source] = {}
         if self._functions is not None:
-            lasting["functions"] = AskedOf(self._functions, partial(self._policy.is_called, account))
+            lasting["functions"] = AskedOf(self._functions(account), partial(self._policy.is_called, account))
         known: dict[PeerId, Source] = {}
 
         def sources() -> dict[str, Source]:

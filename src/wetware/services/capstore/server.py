@@ -144,6 +144,10 @@ class NodeStore(Generic[K]):
         for holder in list(self._holders):
             if holder.account == account:
                 holder.revoked = why
+        self.forget(account)
+
+    def forget(self, account: K) -> None:
+        """Delete the entries of an account."""
         for name in self.table.forget(self.quotas.of(account)):
             self.changed(name)
 

@@ -63,6 +63,17 @@ class WorkQuota:
         """Forget all records: they are told anew."""
         self._held.clear()
 
+    def reload_limits(self) -> list[str]:
+        """Look up all limits again. Return the accounts that gained one, whose records need counting."""
+        uncounted = []
+        for account, held in list(self._held.items()):
+            limit = self._limit(account)
+            if (limit is None) != (held.most is None):
+                self._held[account] = _Held(limit)
+                uncounted += [] if limit is None else [account]
+            held.most = limit
+        return uncounted
+
     def take(self, place: Place, value: bytes | None) -> None:
         """A record has changed; None: it was removed."""
         held = self._of(place.account)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import RemoteError, WetwareError
+from wetware.kv.client import Store
 from wetware.services.outbound.grants import HTTP
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import WORK
+from wetware.work.core.records import WORK, Place
 from wetware.work.node.secret_store import SECRETS
 
 if TYPE_CHECKING:
@@ -48,6 +50,19 @@ class WorkAccounts:
         except WetwareError:  # nothing of such an account is run here
             return None
         return limits.store.get("") if limits.jobs is None else limits.jobs
+
+    @property
+    def policy_revision(self) -> int:
+        """A number that changes when the policy is reloaded."""
+        return self._policy.revision
+
+    async def reload_limits(self) -> None:
+        """Apply the limits of a reloaded policy to the records that exist."""
+        for account in self.quota.reload_limits():
+            with contextlib.suppress(WetwareError):  # the worker counts again when the store is back
+                async for item in Store(self._store().service.own("")).items(f"{WORK}{account}/"):
+                    if (place := Place.of(item.key)) is not None:
+                        self.quota.take(place, item.value)
 
     def records(self, account: PeerId) -> StoreHandle:
         """The handle of an account for its records of work."""

@@ -48,20 +48,21 @@ async def do_work(
             it.
         sessions: the saved sessions of the node.
     """
-    revoked: dict[str, str] = {}
+    revoked: dict[tuple[str, int], str] = {}  # until the policy is reloaded, which decides again
 
     def revoke(account: PeerId, why: str) -> None:
-        revoked[str(account)] = why
+        revoked[str(account), accounts.policy_revision] = why
+        recent.pop(str(account), None)
 
     def session_of(account: str) -> AccountSession:
-        if account in revoked:
-            raise RemoteError(revoked[account])
+        if why := revoked.get((account, accounts.policy_revision)):
+            raise RemoteError(why)
         return AccountSession(accounts, account)
 
     recent: dict[str, AccountSession] = {}
 
     def recent_session_of(account: str) -> AccountSession:
-        if account in revoked or account not in recent:
+        if account not in recent:
             recent[account] = session_of(account)
             asyncio.get_running_loop().call_later(REUSED, recent.pop, account, None)
         return recent[account]

@@ -34,6 +34,10 @@ class Accounts(Protocol):
 
     quota: WorkQuota
 
+    @property
+    def policy_revision(self) -> int:
+        """A number that changes when the policy is reloaded."""
+
     def session(self, account: str) -> Session_Builder:
         """The session that an account would be given now."""
 

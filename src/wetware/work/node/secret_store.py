@@ -7,7 +7,8 @@ Rules that hold here:
 1. A value is never in the store, and so in no log, snapshot or etcd. It is a blob, encrypted under a key of
    its own (envelope encryption), which as many nodes keep as vote (test_no_disk_has_the_value).
 2. Where the cluster has a key, the blob's key is sealed with it: a data directory alone opens no secret.
-   When another cluster key comes into use, all records are sealed anew (test_a_rotation).
+   When another cluster key comes into use, each value is encrypted under a new key and its old blob is
+   deleted: old log entries still contain the old key (test_a_rotation).
 3. No handle reaches these records but those of nodes, and no call returns a value.
 
 The named tests are in `tests/work/test_kept_secrets.py`.
@@ -16,6 +17,7 @@ The named tests are in `tests/work/test_kept_secrets.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import os
 import re
@@ -27,11 +29,15 @@ from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
 from wetware.schema.secrets_capnp import Secrets_Server
 from wetware.services.blobs.client import Blobs
+from wetware.services.blobs.core.access import Viewer
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.rights import BlobRights
 from wetware.work.core.records import Record
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable, Collection
 
+    from wetware.kv.core.transaction import Item
     from wetware.kv.server import StoreService
     from wetware.services.blobs.server import NodeBlobs
 
@@ -78,13 +84,21 @@ class KeptSecrets:
     Args:
         service: the node's store.
         blobs: the node's blobs.
+        forget: deletes an account's blob on all nodes.
     """
 
-    def __init__(self, service: StoreService[Any], blobs: NodeBlobs[Any]) -> None:
+    def __init__(
+        self,
+        service: StoreService[Any],
+        blobs: NodeBlobs[Any],
+        forget: Callable[[BlobCid, str], Awaitable[None]],
+    ) -> None:
+        self._forget = forget
         self._service = service
         self._blobs = blobs
         self._ring: KeyRing | None = None
         self._rotated = asyncio.Event()
+        self._delayed: set[str] = set()  # the secrets whose failed rotation was logged
 
     def of(self, account: object) -> Secrets_Server:
         """The capability of an account's secrets."""
@@ -109,27 +123,65 @@ class KeptSecrets:
             raise LimitError(
                 f"an account has at most {MOST} secrets: remove some", limit=SECRETS, used=MOST, allowed=MOST
             )
-        key, purpose = os.urandom(KEY_BYTES), _purpose(f"{account}/{name}")
-        encrypted = KeyRing([ClusterKey(key)]).seal(purpose, content, os.urandom(NONCE_BYTES))
-        blob = str(await Blobs(self._blobs.handle()).put(encrypted, pin=False))
-        await records.put(name, self._sealed(Envelope(blob, key), purpose).content(), blobs=[blob])
+        old = await records.get(name)
+        envelope = await self._encrypt(str(account), name, content)
+        await records.put(name, envelope.content(), blobs=[envelope.blob])
+        await self._delete_blob(str(account), old)
+
+    async def remove(self, account: object, name: str) -> None:
+        """Delete a secret and its blob, if there is one."""
+        records = self.records(account)
+        old = await records.get(name)
+        await records.delete(name)
+        await self._delete_blob(str(account), old)
 
     async def value(self, account: object, name: str) -> str:
         """The value of a secret. Raises `RemoteError` where there is none, or this node cannot open it."""
-        found = await self.records(account).get(name)
-        if found is None:
-            raise RemoteError(f"there is no secret {name!r}: `ww secret set {name}` keeps one")
-        purpose = _purpose(f"{account}/{name}")
-        try:
-            envelope = self._opened(Envelope.read(found.value), purpose)
-        except SealError:
-            raise RemoteError(
-                f"the secret {name!r} is sealed with a cluster key that this node does not have: give the "
-                f"node that key, or set the secret again"
-            ) from None
-        blobs = Blobs(self._blobs.handle())
+        records = self.records(account)
+        found = await records.get(name)
+        while found is not None:
+            try:
+                return (await self._decrypt(str(account), name, Envelope.read(found.value))).decode()
+            except SealError:
+                raise RemoteError(
+                    f"the secret {name!r} is sealed with a cluster key that this node does not have: give "
+                    f"the node that key, or set the secret again"
+                ) from None
+            except WetwareError:
+                tried, found = found, await records.get(name)
+                if found == tried:  # otherwise the secret was replaced meanwhile, and its blob deleted
+                    raise
+        raise RemoteError(f"there is no secret {name!r}: `ww secret set {name}` keeps one")
+
+    def _blobs_of(self, account: str) -> Blobs:
+        # `shared`, because nodes of earlier versions do not report who holds a blob
+        return Blobs(self._blobs.handle(None, BlobRights(Viewer(account, shared=True))))
+
+    async def _encrypt(self, account: str, name: str, content: bytes) -> Envelope:
+        """Store a value as a blob under a new key. Return its sealed record."""
+        key, purpose = os.urandom(KEY_BYTES), _purpose(f"{account}/{name}")
+        encrypted = KeyRing([ClusterKey(key)]).seal(purpose, content, os.urandom(NONCE_BYTES))
+        blob = await self._blobs_of(account).put(encrypted, pin=False)
+        return self._sealed(Envelope(str(blob), key), purpose)
+
+    async def _decrypt(self, account: str, name: str, sealed: Envelope) -> bytes:
+        purpose, blobs = _purpose(f"{account}/{name}"), self._blobs_of(account)
+        envelope = self._opened(sealed, purpose)
         await blobs.fetch(envelope.blob)
-        return KeyRing([ClusterKey(envelope.key)]).open(purpose, await blobs.read(envelope.blob)).decode()
+        return KeyRing([ClusterKey(envelope.key)]).open(purpose, await blobs.read(envelope.blob))
+
+    async def _delete_blob(self, account: str, record: Item | None) -> None:
+        if record is not None:
+            with contextlib.suppress(LocalError):  # a damaged record names no blob
+                await self._forget(BlobCid.parse(Envelope.read(record.value).blob), account)
+
+    async def count_sealed_with(self, keys: Collection[bytes]) -> int:
+        """Return the number of secrets that need one of the cluster keys with these ids."""
+        count = 0
+        async for item in Store(self._service.own(RECORDS)).items():
+            with contextlib.suppress(LocalError):  # no key opens a damaged record
+                count += Envelope.read(item.value).sealer in keys
+        return count
 
     # --- the cluster's keys
     def use_ring(self, ring: KeyRing | None) -> None:
@@ -157,19 +209,33 @@ class KeptSecrets:
             await asyncio.sleep(LOOK)
 
     async def _seal_all(self) -> None:
-        records = Store(self._service.own(RECORDS))
+        """Encrypt all secrets again that the key in use has not sealed. Raises if a retry is needed."""
+        records, failure = Store(self._service.own(RECORDS)), None
         async for item in records.items():
             try:
-                envelope = Envelope.read(item.value)
-                if self._ring is None or envelope.sealer == self._ring.keys[0].id:
-                    continue
-                sealed = self._sealed(self._opened(envelope, _purpose(item.key)), _purpose(item.key))
+                await self._encrypt_again(records, item)
             except (LocalError, SealError) as error:
                 _log.warning("the secret %s cannot be opened here: %s", item.key, error)
-                continue
-            put = {item.key: sealed.content()}
-            if not await records.commit(expect={item.key: item.version}, put=put, blobs=[sealed.blob]):
-                self._rotated.set()  # whoever was faster may have sealed with the old key
+            except WetwareError as error:  # one missing blob must not leave the later secrets on the old key
+                if item.key not in self._delayed:
+                    _log.warning("the secret %s still needs the old cluster key: %s", item.key, error)
+                self._delayed.add(item.key)
+                failure = error
+        if failure is not None:
+            raise failure
+        self._delayed.clear()
+
+    async def _encrypt_again(self, records: Store, item: Item) -> None:
+        old, (account, _, name) = Envelope.read(item.value), item.key.partition("/")
+        if self._ring is None or old.sealer == self._ring.keys[0].id:
+            return
+        new = await self._encrypt(account, name, await self._decrypt(account, name, old))
+        if await records.commit(
+            expect={item.key: item.version}, put={item.key: new.content()}, blobs=[new.blob]
+        ):
+            await self._delete_blob(account, item)
+        else:
+            self._rotated.set()  # the node that was faster may have used the old key
 
     def _sealed(self, envelope: Envelope, purpose: str) -> Envelope:
         if self._ring is None:
@@ -209,4 +275,5 @@ class _AccountSecrets(Secrets_Server):
 
     async def remove(self, *, name: str, context: Any) -> None:
         check_name(name)
-        await self._records.delete(name)
+        await self._records.revision()  # which refuses a revoked account
+        await self._kept.remove(self._account, name)

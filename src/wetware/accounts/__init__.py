@@ -1,0 +1,1 @@
+"""Administration of accounts: their usage across all features, and purging them."""

@@ -1,0 +1,146 @@
+"""Reports the usage of accounts and purges them: `accounts.capnp`.
+
+An account sees its own entry. Everything else needs the grant `accounts`, which is checked against the
+current policy at each call. Tests: `tests/accounts/test_account_admin.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import Counter, defaultdict
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.cluster.core.policy import TENANTS, AccountLimits, tenant_prefix
+from wetware.cluster.keys.identity import PeerId
+from wetware.errors import LocalError, RemoteError
+from wetware.kv.client import Store
+from wetware.kv.core.transaction import MAX_KEYS
+from wetware.sandbox.snapshots.kept_sessions import KeptSessions
+from wetware.schema.accounts_capnp import Accounts_Server
+from wetware.work.core.records import WORK
+from wetware.work.node import secret_store
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.cluster.core.policy import Policy
+    from wetware.host.guest_sessions import Guests
+    from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.store import BlobStore
+
+__all__ = ["ACCOUNTS", "AccountsServer"]
+
+ACCOUNTS: Final = "accounts"
+"""The operator grant to list and purge accounts."""
+_COUNTED_KEYS: Final = "held/"
+"""The prefix of the records in `kv/usage.py`."""
+
+
+class AccountsServer(Accounts_Server):
+    """The accounts of a node, as one of them may see them."""
+
+    __slots__ = ("_account", "_guests", "_policy")
+
+    def __init__(self, guests: Guests, policy: Policy, account: PeerId) -> None:
+        self._guests = guests
+        self._policy = policy
+        self._account = account
+
+    def _require_operator(self) -> None:
+        if ACCOUNTS not in self._policy.decide(self._account):
+            raise RemoteError(f"the account {self._account} needs the grant {ACCOUNTS!r} or 'all'")
+
+    async def whoami(self, *, context: Any) -> Any:
+        self._policy.decide(self._account)
+        name = str(self._account)
+        return {"account": self._describe(self._account, (await self._usage(f"{name}/"))[name])}
+
+    async def list(self, *, context: Any) -> Any:
+        self._require_operator()
+        usage, accounts = await self._usage(""), set(self._policy.accounts)
+        for name, used in usage.items():
+            with contextlib.suppress(LocalError):  # the node itself, or a key that only resembles a tenant's
+                accounts.update([PeerId.parse(name)] if any(used.values()) else [])
+        return {"accounts": [self._describe(each, usage[str(each)]) for each in sorted(accounts, key=str)]}
+
+    def _describe(self, account: PeerId, used: Counter[str]) -> dict[str, Any]:
+        grant = self._policy.grant_of(account)
+        limits = AccountLimits(processes=None) if grant is None else grant.limits
+        allowed = {
+            "processes": limits.processes,
+            "blobs": limits.blobs,
+            "store": limits.store.get(""),
+            "jobs": limits.store.get("") if limits.jobs is None else limits.jobs,
+            "secrets": secret_store.MOST,
+        }
+        return {
+            "id": str(account),
+            "name": next((name for name, peer in self._policy.names.items() if peer == account), ""),
+            "admitted": grant is not None,
+            "grants": [] if grant is None else ["all"] if grant.everything else sorted(grant.names),
+            "usage": [
+                {"resource": resource, "used": used[resource], "limit": -1 if limit is None else limit}
+                for resource, limit in allowed.items()
+            ],
+        }
+
+    async def _usage(self, prefix: str) -> defaultdict[str, Counter[str]]:
+        """Measure usage by account. `prefix` restricts the records that are read to `ACCOUNT/`."""
+        usage: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        for account, count in self._guests.process_counts().items():
+            usage[str(account)]["processes"] = count
+        blobs = (await self._guests.blobs.opened()).store
+        for name, size in (await asyncio.to_thread(blobs.usage)).items():
+            usage[name]["blobs"] = size
+        if not self._guests.store.exists:  # reading would create a store
+            return usage
+        service = self._guests.store.service
+        async for item in Store(service.own(WORK)).items(prefix):
+            usage[item.key.partition("/")[0]]["jobs"] += len(WORK + item.key) + len(item.value)
+        async for item in Store(service.own(secret_store.RECORDS)).items(prefix):
+            usage[item.key.partition("/")[0]]["secrets"] += 1
+        async for item in Store(service.handle()).items(TENANTS + prefix):
+            usage[item.key.split("/")[1]]["store"] += len(item.key.encode()) + len(item.value)
+        async for item in Store(service.own(_COUNTED_KEYS)).items(prefix):
+            name, (digits, _, key) = item.key.partition("/")[0], item.value.partition(b" ")
+            if digits.isdigit() and not key.startswith(tenant_prefix(name).encode()):
+                usage[name]["store"] += int(digits)
+        return usage
+
+    async def purge(self, *, id: str, context: Any) -> None:  # noqa: A002 - the schema's name
+        self._require_operator()
+        account, guests = PeerId.parse(id), self._guests
+        if guests.store.exists:  # first, or nodes would restart the services that are ended below
+            service = guests.store.service
+            for records in (WORK, secret_store.RECORDS, _COUNTED_KEYS):
+                await _delete_all(Store(service.own(f"{records}{account}/")))
+            await _delete_all(Store(service.handle().narrowed(tenant_prefix(account))))
+        guests.end_processes(account, "the account was purged")
+        guests.cap_store.forget(account)
+        await asyncio.to_thread(_remove_blobs, (await guests.blobs.opened()).store, str(account))
+
+    async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:
+        self._require_operator()
+        store = self._guests.store
+        return {"count": await store.secrets.count_sealed_with({*map(bytes, keys)}) if store.exists else 0}
+
+
+async def _delete_all(store: Store) -> None:
+    # List again until nothing is left: running work may write a result meanwhile.
+    while page := (await store.capability.list(prefix="", limit=MAX_KEYS)).items:
+        await store.delete(*(item.key for item in page))
+
+
+def _remove_blobs(store: BlobStore, account: str) -> None:
+    def owned(hold: Hold) -> bool:
+        # A shared key survives the purge, and so must the blobs that it names.
+        return hold.owner == account and (hold.private or hold.kind != "named")
+
+    sessions = KeptSessions(store, account)
+    for session in sessions.all():
+        with contextlib.suppress(LocalError):  # it has expired meanwhile
+            sessions.remove(session.name)
+    for cid, holds in store.held():
+        if any(map(owned, holds)):
+            store.discard(cid, owned)

@@ -1,0 +1,210 @@
+"""`ww whoami` and `ww account`: the grants, limits and usage of accounts."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
+
+import click
+
+from wetware.base.units import format_size
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.command_error import CommandError
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.joining import client_options, connected
+from wetware.cli.results import Block, Fields, Shortened, Table, Text, counted
+from wetware.errors import LocalError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.schema.accounts_capnp import Account, Accounts
+    from wetware.schema.core_capnp import Session
+
+__all__ = ["account", "accounts_of", "ls", "purge", "whoami"]
+
+_RESOURCES = ("processes", "blobs", "store", "jobs", "secrets")
+_IN_BYTES = {"blobs", "store", "jobs"}
+
+
+def accounts_of(session: Session) -> Accounts:
+    """Return the accounts capability of a session. Raises `LocalError` for a node that has none."""
+    from wetware.schema.accounts_capnp import Accounts
+
+    if not session.accounts:
+        raise LocalError(f"the node {session.local.peer} runs an earlier version of wetware: upgrade it")
+    return session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
+
+
+def _fields(entry: Account) -> dict[str, Any]:
+    usage = {u.resource: {"used": u.used, "limit": None if u.limit < 0 else u.limit} for u in entry.usage}
+    return {
+        "id": entry.id,
+        "name": entry.name,
+        "admitted": entry.admitted,
+        "grants": [*entry.grants],
+        "usage": usage,
+    }
+
+
+def _usage_text(entry: Mapping[str, Any], resource: str) -> str:
+    usage, show = entry["usage"][resource], format_size if resource in _IN_BYTES else str
+    return show(usage["used"]) + ("" if usage["limit"] is None else f" of {show(usage['limit'])}")
+
+
+def _grants_text(entry: Mapping[str, Any]) -> str:
+    return (", ".join(entry["grants"]) or "none") if entry["admitted"] else "denied"
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The result of these commands, in both output forms."""
+
+    shown: Sequence[Block]
+    fields: dict[str, object]
+    exit_code: int = ExitCode.OK
+    stream: Literal["stdout", "stderr"] = "stdout"
+
+    def blocks(self) -> Sequence[Block]:
+        """Return the text form."""
+        return self.shown
+
+    def to_json(self) -> dict[str, object]:
+        """Return the JSON form."""
+        return self.fields
+
+
+@click.command(short_help="Show your account, its grants and its usage.", epilog="Example: ww whoami --id")
+@click.option("--id", "id_only", is_flag=True, help="Print only the account id, without asking a node.")
+@client_options
+@json_option
+def whoami(*, id_only: bool, **options: Any) -> Report:
+    """Show your account, what a node grants to it, and its usage against its limits.
+
+    An operator needs the output of `ww whoami --id` to add your account to a policy.
+    """
+    from wetware.cluster.keys.key_paths import account_key
+
+    if id_only:
+        me = str(account_key().peer)
+        return Report([Text(me)], {"id": me})
+
+    async def ask() -> Report:
+        async with connected(**options) as client:
+            entry, node = _fields((await accounts_of(client.session).whoami()).account), str(client.node)
+        rows = [
+            ("account", entry["id"]),
+            ("name", entry["name"]),
+            ("node", node),
+            ("grants", _grants_text(entry)),
+        ]
+        rows += [(resource, _usage_text(entry, resource)) for resource in _RESOURCES]
+        return Report([Fields([row for row in rows if row[1]])], {**entry, "node": node})
+
+    return asyncio.run(ask())
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "ls": ("wetware.cli.account", "ls", "List accounts with their usage and limits."),
+        "purge": ("wetware.cli.account", "purge", "Delete the work and data of an account."),
+    }
+
+
+@click.group(cls=_Commands, epilog="Example: ww account ls")
+def account() -> None:
+    """List and purge accounts. Needs the grant `accounts` or `all` (docs/tenants.md)."""
+
+
+@click.command(
+    short_help="List accounts with their usage and limits.", epilog="Example: ww account ls --on anna"
+)
+@click.option("--on", metavar="NODE", help="The node to ask; by default the first one reached.")
+@client_options
+@json_option
+def ls(*, on: str | None, **options: Any) -> Report:
+    """List the accounts that a node's policy names, and those that have processes or data.
+
+    Processes and blobs are counted on that node; the store, jobs and secrets in the whole cluster.
+    """
+    from wetware.cli.fleet import fleet
+
+    async def ask() -> list[dict[str, Any]]:
+        if on is None:  # which works without the grants `view` and `exec`
+            async with connected(**options) as client:
+                return [*map(_fields, (await accounts_of(client.session).list()).accounts)]
+        async with fleet(**options) as cluster:
+            node = await cluster.node(cluster.chosen([on], [])[0])
+            return [*map(_fields, (await accounts_of(node.session).list()).accounts)]
+
+    entries = asyncio.run(ask())
+    rows = [
+        (
+            Shortened(entry["id"], f"…{entry['id'][-8:]}"),
+            entry["name"],
+            _grants_text(entry),
+            *(_usage_text(entry, resource) for resource in _RESOURCES),
+        )
+        for entry in entries
+    ]
+    return Report(
+        [Table("accounts", ("account", "name", "grants", *_RESOURCES), rows)], {"accounts": entries}
+    )
+
+
+@click.command(short_help="Delete the work and data of an account.", epilog="Example: ww account purge ada")
+@click.argument("who", metavar="ACCOUNT")
+@click.option("--yes", is_flag=True, allow_from_autoenv=False, help="Do not ask for confirmation.")
+@client_options
+@json_option
+def purge(*, who: str, yes: bool, **options: Any) -> Report:
+    """End the processes of ACCOUNT, a name or an id, and delete its work and data on all nodes.
+
+    This deletes its jobs, services, functions, secrets, blobs, saved sessions, capability names and tenant
+    keys, and cannot be undone. Deny the account in the policy first, or it can add more.
+    """
+    from wetware.cli.fleet import fleet
+
+    async def find() -> str:
+        from wetware.cluster.keys.identity import PeerId
+
+        async with connected(**options) as client:
+            entries = (await accounts_of(client.session).list()).accounts
+        try:
+            return next((entry.id for entry in entries if who and entry.name == who), None) or str(
+                PeerId.parse(who)
+            )
+        except LocalError:
+            raise CommandError(
+                f"no account is named {who!r}",
+                hint="`ww account ls` lists them",
+                exit_code=ExitCode.NOT_FOUND,
+            ) from None
+
+    async def delete(target: str) -> Report:
+        async with fleet(**options) as cluster:
+            # Here first, without the timeout for each node: this deletes the records for the whole cluster.
+            await accounts_of(cluster.client.session).purge(id=target)
+            others = [row for row in cluster.rows if row != cluster.here]
+
+            async def ask(node: Any) -> None:
+                await accounts_of(node.session).purge(id=target)
+
+            done, failed = await cluster.ask_all(others, ask)
+        lines = [f"purged {target} on {counted(len(done) + 1, 'node', 'nodes')}"]
+        lines += [f"not purged on {each.row.peer}: {each.why}; run the command again" for each in failed]
+        fields: dict[str, object] = {
+            "id": target,
+            "nodes": [cluster.here.peer, *done],
+            "failed": {each.row.peer: each.why for each in failed},
+        }
+        return Report([Text("\n".join(lines))], fields, ExitCode.FAILED if failed else ExitCode.OK)
+
+    target = asyncio.run(find())
+    if not yes:
+        if sys.stdin is None or not sys.stdin.isatty():
+            raise CommandError(f"purging {who} cannot be undone", hint="confirm it with --yes")
+        click.confirm(f"Delete all work and data of {who} ({target})?", abort=True, err=True)
+    return asyncio.run(delete(target))

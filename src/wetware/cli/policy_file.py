@@ -1,0 +1,76 @@
+"""Reads the policy file of `ww start`, and reloads it when it changes."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.text import decoded
+from wetware.cli.command_error import CommandError
+from wetware.cluster.core.policy import GRANTS, Policy
+from wetware.errors import LocalError
+from wetware.leashes.grants import check
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+__all__ = ["PolicyFile"]
+
+POLL_INTERVAL_SECONDS: Final = 1.0
+
+
+class PolicyFile:
+    """A policy file, and the content that was last read from it."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._handled: bytes | str = b""
+        self._seen: bytes | str = b""
+
+    def load(self) -> Policy:
+        """Read the policy. Raises `CommandError` if the file is unreadable or invalid."""
+        self._handled = self._seen = self._read()
+        return self._parse(self._seen)
+
+    def poll(self) -> Policy | None:
+        """Return the new policy if the file has changed. Raises as `load`, once for each change."""
+        before, self._seen = self._seen, self._read()
+        # Wait until two reads agree: a half-written file can be a valid policy that denies accounts.
+        if self._seen != before or self._seen == self._handled:
+            return None
+        self._handled = self._seen
+        if not self._seen.strip():
+            raise CommandError(f"the policy {self._path} is empty")
+        return self._parse(self._seen)
+
+    async def follow(self, apply: Callable[[Policy], None], log: Callable[..., None]) -> None:
+        """Apply each valid change until cancelled, and log each invalid one."""
+        while True:
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
+            try:
+                policy = await asyncio.to_thread(self.poll)
+            except CommandError as error:
+                message = f"keeping the previous policy: {error}"
+                log("warning", message, message=message)
+                continue
+            if policy is not None:
+                apply(policy)
+                log("policy", f"reloaded the policy {self._path}", path=str(self._path))
+
+    def _read(self) -> bytes | str:
+        """Return the content, or the reason why the file cannot be read."""
+        try:
+            return self._path.read_bytes()
+        except OSError as error:
+            return str(error.strerror)
+
+    def _parse(self, content: bytes | str) -> Policy:
+        if isinstance(content, str):
+            raise CommandError(f"cannot read the policy {self._path}: {content}")
+        try:
+            policy = Policy.parse(decoded(content, "it"), grants=GRANTS)
+            check(policy)
+        except LocalError as error:
+            raise CommandError(f"the policy {self._path}: {error}") from None
+        return policy

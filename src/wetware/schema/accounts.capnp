@@ -1,0 +1,35 @@
+@0xb4d7e1a96c38f052;
+# The accounts of a node: their grants, limits and usage.
+
+interface Accounts {
+  # Every session has one. All methods except `whoami` need the grant `accounts`.
+
+  whoami @0 () -> (account :Account);
+
+  list @1 () -> (accounts :List(Account));
+  # The accounts that the policy names, and those that have processes or data, by id.
+
+  purge @2 (id :Text) -> ();
+  # Delete an account's work, secrets and tenant keys from the key-value store. On this node, also end its processes and
+  # delete its blobs, saved sessions and capability names. Idempotent.
+
+  secretsNeeding @3 (keys :List(Data)) -> (count :UInt32);
+  # The number of secrets that are sealed with one of these cluster keys, given by their ids.
+}
+
+struct Account {
+  id @0 :Text;
+  name @1 :Text;
+  admitted @2 :Bool;
+  # Whether the policy of this node lets it log in.
+  grants @3 :List(Text);
+  usage @4 :List(Usage);
+
+  struct Usage {
+    resource @0 :Text;
+    # "processes" and "blobs" on this node; "store", "jobs" and "secrets" in the cluster.
+    used @1 :UInt64;
+    limit @2 :Int64 = -1;
+    # Negative: no limit.
+  }
+}

@@ -1,0 +1,170 @@
+"""Generated from accounts.capnp by `python -m wetware.capnp.generate`; do not edit.
+
+The accounts of a node: their grants, limits and usage.
+"""
+
+# ruff: noqa
+# fmt: off
+# mypy: disable-error-code="empty-body"
+
+from __future__ import annotations
+
+from wetware.capnp import generated as _rt
+
+_FILE_ID = 0xb4d7e1a96c38f052
+
+class Accounts_WhoamiResults(_rt.StructReader, size=(0, 1), id=0xabef12a8ebd02cd3):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_WhoamiResults_Builder"
+    account: _rt.Struct[Account, Account_Builder, Account_Fields] = _rt.at(0)
+    has_account = _rt.has("account")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_WhoamiResults_Fields]) -> Accounts_WhoamiResults_Builder:
+        return _rt.new_message(Accounts_WhoamiResults_Builder, fields)
+class Accounts_WhoamiResults_Builder(Accounts_WhoamiResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_account: _rt.InitStruct[Account_Builder] = _rt.init("account")
+class Accounts_WhoamiResults_Promise(_rt.PendingCall[Accounts_WhoamiResults]): __slots__ = ()
+
+class Accounts_ListResults(_rt.StructReader, size=(0, 1), id=0x9a6b6f538313560c):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_ListResults_Builder"
+    accounts: _rt.StructList[Account, Account_Builder, Account_Fields] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_ListResults_Fields]) -> Accounts_ListResults_Builder:
+        return _rt.new_message(Accounts_ListResults_Builder, fields)
+class Accounts_ListResults_Builder(Accounts_ListResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_accounts: _rt.InitList[Account_Builder] = _rt.init("accounts")
+class Accounts_ListResults_Promise(_rt.PendingCall[Accounts_ListResults]): __slots__ = ()
+
+class Accounts_PurgeParams(_rt.StructReader, size=(0, 1), id=0xe64f699e03b91b79):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_PurgeParams_Builder"
+    id: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_PurgeParams_Fields]) -> Accounts_PurgeParams_Builder:
+        return _rt.new_message(Accounts_PurgeParams_Builder, fields)
+class Accounts_PurgeParams_Builder(Accounts_PurgeParams, _rt.StructBuilder): __slots__ = ()
+
+class Accounts_SecretsNeedingParams(_rt.StructReader, size=(0, 1), id=0xd29d1617d756cbb6):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_SecretsNeedingParams_Builder"
+    keys: _rt.DataList = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_SecretsNeedingParams_Fields]) -> Accounts_SecretsNeedingParams_Builder:
+        return _rt.new_message(Accounts_SecretsNeedingParams_Builder, fields)
+class Accounts_SecretsNeedingParams_Builder(Accounts_SecretsNeedingParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_keys: _rt.InitList[memoryview] = _rt.init("keys")
+
+class Accounts_SecretsNeedingResults(_rt.StructReader, size=(1, 0), id=0xda0eafec131bd58b):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_SecretsNeedingResults_Builder"
+    count: _rt.UInt32 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_SecretsNeedingResults_Fields]) -> Accounts_SecretsNeedingResults_Builder:
+        return _rt.new_message(Accounts_SecretsNeedingResults_Builder, fields)
+class Accounts_SecretsNeedingResults_Builder(Accounts_SecretsNeedingResults, _rt.StructBuilder): __slots__ = ()
+class Accounts_SecretsNeedingResults_Promise(_rt.PendingCall[Accounts_SecretsNeedingResults]): __slots__ = ()
+
+class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
+    """Every session has one. All methods except `whoami` need the grant `accounts`."""
+    __slots__ = ()
+    WhoamiParams: _rt.TypeAlias = "_rt.Empty"
+    WhoamiResults: _rt.TypeAlias = "Accounts_WhoamiResults"
+    ListParams: _rt.TypeAlias = "_rt.Empty"
+    ListResults: _rt.TypeAlias = "Accounts_ListResults"
+    PurgeParams: _rt.TypeAlias = "Accounts_PurgeParams"
+    PurgeResults: _rt.TypeAlias = "_rt.Empty"
+    SecretsNeedingParams: _rt.TypeAlias = "Accounts_SecretsNeedingParams"
+    SecretsNeedingResults: _rt.TypeAlias = "Accounts_SecretsNeedingResults"
+    Server: _rt.TypeAlias = "Accounts_Server"
+    @_rt.method(0)
+    def whoami(self) -> Accounts_WhoamiResults_Promise: ...
+    @_rt.method(1)
+    def list(self) -> Accounts_ListResults_Promise:
+        """The accounts that the policy names, and those that have processes or data, by id."""
+        ...
+    @_rt.method(2)
+    def purge(self, **params: _rt.Unpack[Accounts_PurgeParams_Fields]) -> _rt.Empty_Promise:
+        """Delete an account's work, secrets and tenant keys from the key-value store. On this node, also end its processes and
+        delete its blobs, saved sessions and capability names. Idempotent.
+        """
+        ...
+    @_rt.method(3)
+    def secrets_needing(self, **params: _rt.Unpack[Accounts_SecretsNeedingParams_Fields]) -> Accounts_SecretsNeedingResults_Promise:
+        """The number of secrets that are sealed with one of these cluster keys, given by their ids."""
+        ...
+class Accounts_Server(_rt.Server, client=Accounts):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def whoami(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Accounts_WhoamiResults, Accounts_WhoamiResults_Fields]: ...
+    @_rt.abstractmethod
+    async def list(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Accounts_ListResults, Accounts_ListResults_Fields]: ...
+    @_rt.abstractmethod
+    async def purge(
+        self, *, id: str, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def secrets_needing(
+        self, *, keys: _rt.ListReader[memoryview], context: _rt.CallContext,
+    ) -> _rt.Returns[Accounts_SecretsNeedingResults, Accounts_SecretsNeedingResults_Fields]: ...
+
+class Account_Usage(_rt.StructReader, size=(2, 1), id=0xf7aa4d170128edbb):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Account_Usage_Builder"
+    resource: _rt.Text = _rt.at(0, doc=""""processes" and "blobs" on this node; "store", "jobs" and "secrets" in the cluster.""")
+    used: _rt.UInt64 = _rt.at(0)
+    limit: _rt.Int64 = _rt.at(1, default=-1, doc="""Negative: no limit.""")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Account_Usage_Fields]) -> Account_Usage_Builder:
+        return _rt.new_message(Account_Usage_Builder, fields)
+class Account_Usage_Builder(Account_Usage, _rt.StructBuilder): __slots__ = ()
+class Account_Usage_Promise(_rt.PendingCall[Account_Usage]): __slots__ = ()
+
+class Account(_rt.StructReader, size=(1, 4), id=0x942422ab3a00b894):
+    __slots__ = ()
+    Usage: _rt.TypeAlias = "Account_Usage"
+    Builder: _rt.TypeAlias = "Account_Builder"
+    id: _rt.Text = _rt.at(0)
+    name: _rt.Text = _rt.at(1)
+    admitted: _rt.Bool = _rt.at(0, doc="""Whether the policy of this node lets it log in.""")
+    grants: _rt.TextList = _rt.at(2)
+    usage: _rt.StructList[Account_Usage, Account_Usage_Builder, Account_Usage_Fields] = _rt.at(3)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Account_Fields]) -> Account_Builder:
+        return _rt.new_message(Account_Builder, fields)
+class Account_Builder(Account, _rt.StructBuilder):
+    __slots__ = ()
+    init_grants: _rt.InitList[str] = _rt.init("grants")
+    init_usage: _rt.InitList[Account_Usage_Builder] = _rt.init("usage")
+class Account_Promise(_rt.PendingCall[Account]): __slots__ = ()
+
+if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
+    Accounts_WhoamiResults_Fields = _rt.TypedDict("Accounts_WhoamiResults_Fields", {
+        "account": "Account | Account_Fields",
+    }, total=False)
+    Accounts_ListResults_Fields = _rt.TypedDict("Accounts_ListResults_Fields", {
+        "accounts": "_rt.Iterable[Account | Account_Fields]",
+    }, total=False)
+    Accounts_PurgeParams_Fields = _rt.TypedDict("Accounts_PurgeParams_Fields", {
+        "id": "str | None",
+    }, total=False)
+    Accounts_SecretsNeedingParams_Fields = _rt.TypedDict("Accounts_SecretsNeedingParams_Fields", {
+        "keys": "_rt.Iterable[_rt.Bytes] | None",
+    }, total=False)
+    Accounts_SecretsNeedingResults_Fields = _rt.TypedDict("Accounts_SecretsNeedingResults_Fields", {
+        "count": "int",
+    }, total=False)
+    Account_Usage_Fields = _rt.TypedDict("Account_Usage_Fields", {
+        "resource": "str", "used": "int", "limit": "int",
+    }, total=False)
+    Account_Fields = _rt.TypedDict("Account_Fields", {
+        "id": "str", "name": "str", "admitted": "bool", "grants": "_rt.Iterable[str]",
+        "usage": "_rt.Iterable[Account_Usage | Account_Usage_Fields]",
+    }, total=False)

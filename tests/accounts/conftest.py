@@ -1,0 +1,8 @@
+import pytest
+
+from wetware.kv import store_neighbours
+
+
+@pytest.fixture(autouse=True)
+def _found_the_store_quickly(monkeypatch):
+    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.1)

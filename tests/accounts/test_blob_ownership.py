@@ -1,0 +1,126 @@
+"""Blobs belong to the accounts that hold them, and count against their limits."""
+
+import json
+import os
+
+import pytest
+from blob_files import put, write_files
+from cluster_of_nodes import until
+from tenant_cluster import TENANT, tenant_cluster
+
+from wetware.errors import LimitError, RemoteError
+from wetware.kv import named_blobs
+from wetware.services.blobs.core.access import UNCLAIMED, Hold
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.store import NAMED, BlobStore
+
+SHARED = 'grant = ["blobs", "jobs", "secrets", "store"]'
+ITEM = "x" * 300_000
+
+
+async def test_job_items_and_secrets_are_hidden_from_holders_of_blobs(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada=SHARED, bob=SHARED) as cluster:
+        ada = await cluster.login("ada")
+        await ada.client.secrets.set("mail", "token")
+        await (await ada.client.jobs("q")).add({"a": ITEM}, delay="30 days")
+        cids = [BlobCid(bytes(blob.cid)) for blob in await ada.blobs.list()]
+        assert len(cids) == 2
+        for cid in cids:
+            await (await cluster.login("ada", 1)).blobs.fetch(cid)  # a cached copy is private too
+            with pytest.raises(RemoteError, match="remove that instead"):
+                await ada.blobs.remove(cid)
+        for number in range(2):
+            bob = await cluster.login("bob", number)
+            assert await bob.blobs.list() == []
+            for cid in cids:
+                assert not await bob.blobs.remove(cid)
+                for call in (bob.blobs.read(cid), bob.blobs.fetch(cid), bob.store.put("k", "v", blobs=[cid])):
+                    with pytest.raises(RemoteError, match=r"is not here|no reachable node has"):
+                        await call
+
+
+async def test_content_stays_until_both_accounts_release_it(tmp_path):
+    async with tenant_cluster(tmp_path, ada=SHARED, bob=SHARED, root='grant = "all"') as cluster:
+        ada, bob, root = [await cluster.login(name) for name in cluster.keys]
+        cid = await ada.blobs.put(b"data")
+        with pytest.raises(RemoteError, match="belongs to another account"):
+            await bob.blobs.remove(cid)
+        await bob.blobs.pin(cid)
+        assert await ada.blobs.remove(cid)
+        assert await bob.blobs.read(cid) == b"data"
+        assert await root.blobs.remove(cid)
+        assert (await cluster.blob_store()).cids() == []
+
+
+async def test_a_tenant_reaches_its_blobs_from_every_node_and_shared_ones_if_granted(tmp_path):
+    reader = 'grant = ["tenant", "blobs:read"]'
+    async with tenant_cluster(tmp_path, 2, ada=TENANT, bob=reader, root='grant = "all"') as cluster:
+        ada, bob, root = [await cluster.login(name) for name in cluster.keys]
+        own, public = (
+            await ada.blobs.put(write_files(tmp_path / "d", {"f": b"own"})),
+            await root.blobs.put(b"all"),
+        )
+        far = await cluster.login("ada", 1)
+        await far.blobs.fetch(own)
+        assert await far.blobs.read(own, "f") == b"own"
+        assert await bob.blobs.read(public) == b"all"
+        for call in (ada.blobs.read(public), bob.blobs.read(own, "f")):
+            with pytest.raises(RemoteError, match="is not here"):
+                await call
+        assert await bob.blobs.put(tmp_path / "d") == own  # by sending the content
+        assert await bob.blobs.read(own, "f") == b"own"
+
+
+async def test_items_and_named_blobs_count_until_they_are_removed(tmp_path, monkeypatch):
+    monkeypatch.setattr(named_blobs, "LOOK", 0.05)
+    async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ blobs = "500KiB" }}') as cluster:
+        ada, store = await cluster.login("ada"), await cluster.blob_store()
+        unpinned = await ada.blobs.put(os.urandom(300_000), pin=False)
+        jobs = await ada.client.jobs("q")
+        assert await jobs.add({"a": ITEM, "same content": ITEM}, delay="30 days") == 2
+        for call in (jobs.add({"b": ITEM + "b"}), ada.store.put("k", "v", blobs=[unpinned])):
+            with pytest.raises(LimitError, match="may keep"):
+                await call
+        monkeypatch.setattr(named_blobs, "UNNAMED", 0.0)
+        await jobs.remove("a", "same content")
+        await until(lambda: store.cids() == [unpinned])
+        await ada.store.put("k", "v", blobs=[unpinned])
+
+
+async def test_unfinished_uploads_count_against_the_limit(tmp_path):
+    async with tenant_cluster(tmp_path, ada=f"{TENANT}\nlimits = {{ blobs = 1000 }}") as cluster:
+        with pytest.raises(LimitError, match="in transfer"):
+            await (await cluster.login("ada")).blobs.put(bytes(2000), pin=False)
+
+
+def test_shared_content_counts_once_and_an_account_over_its_limit_keeps_its_blobs(tmp_path):
+    store = BlobStore(tmp_path / "store")
+    cids = [
+        put(store, write_files(tmp_path / name, {"base": bytes(1000), name: name.encode()})) for name in "abc"
+    ]
+    for cid in cids[:2]:
+        store.hold(cid, Hold("ada", "named", private=True), 1002)
+    assert store.usage() == {"ada": 1002}
+    store.hold(cids[0], Hold("ada", "pin"), 10)
+    with pytest.raises(LimitError):
+        store.hold(cids[2], Hold("ada", "pin"), 1002)
+
+
+async def test_a_pin_of_an_earlier_version_gets_its_owner(tmp_path, monkeypatch):
+    monkeypatch.setattr(named_blobs, "LOOK", 0.05)
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        ada, store = await cluster.login("ada"), await cluster.blob_store()
+        await (await ada.client.jobs("q")).add({"a": ITEM}, delay="30 days")
+        [cid] = store.cids()
+        (store.root / "pins" / cid.hex).write_text(json.dumps({"name": NAMED, "owner": "", "size": 1}))
+        assert store.holds.of(cid.hex) == [UNCLAIMED]
+        await until(lambda: store.holds.of(cid.hex) == [Hold(ada.id, "named", private=True)])
+
+
+async def test_a_forged_record_does_not_make_the_node_name_another_accounts_blob(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
+        ada, bob = [await cluster.login(name) for name in cluster.keys]
+        cid, key = await ada.blobs.put(b"of ada"), f"\0work/{bob.id}/q/done/a"
+        await ada.store.put("k", "v")
+        assert [*(await cluster.nodes[0].guests.store.blobs.reference([key], [cid.binary])).values()] == [b""]
+        assert await bob.blobs.list() == []
