@@ -32,7 +32,7 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.core.messages import Joined, Left, Superseded
-from wetware.cluster.core.policy import Policy
+from wetware.cluster.core.policy import LoginDeniedError, Policy
 from wetware.cluster.environment import DEFAULT_NAMESPACE, usual_namespace
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -294,7 +294,12 @@ class Cluster:
             self.discovery = discovery
             stack.push_async_callback(store.leave)  # first of all: a leader hands over to another node
             await store.join(
-                cluster_peers, lambda: membership.core.table, self.server, self.ns, self._restate
+                cluster_peers,
+                lambda: membership.core.table,
+                self.server,
+                self.ns,
+                self._restate,
+                self._is_node,
             )
             store.secrets.use_ring(self._keys.given)
             sealing = asyncio.create_task(
@@ -409,6 +414,13 @@ class Cluster:
         """The records of work; None as long as the cluster has no store."""
         store = self.node.guests.store
         return Store(store.service.own("")) if store.exists else None
+
+    def _is_node(self, peer: PeerId) -> bool:
+        """Return whether the policy admits a peer as a node."""
+        try:
+            return PEERING in self.policy.decide(peer)
+        except LoginDeniedError:
+            return False
 
     def _restate(self) -> None:
         """Let the next heartbeat say what has changed."""

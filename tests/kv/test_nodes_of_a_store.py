@@ -15,6 +15,7 @@ from wetware.kv import named_blobs
 from wetware.kv.core import group
 from wetware.kv.core.transaction import Transaction
 from wetware.raft.testing.linearizability import check_register
+from wetware.services.blobs.core.blob_cid import BlobCid
 
 
 @pytest.fixture(autouse=True)
@@ -138,3 +139,47 @@ def test_a_node_that_is_cut_off_founds_no_second_store(monkeypatch):
         await spare.store.commit(write("k", "anew"))
 
     simulated(monkeypatch, 1, 4, run)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_first_read_leaves_the_store_usable(monkeypatch, seed):
+    async def run(world):
+        for _ in range(40):
+            await world.hosts[seed].store.get(["k"])
+            await asyncio.sleep(0.1)
+        for host in world.hosts:
+            await host.store.commit(write("k"))
+
+    simulated(monkeypatch, seed, 3, run)
+
+
+def test_a_node_that_the_policy_does_not_admit_takes_no_part(monkeypatch, caplog):
+    async def run(world):
+        node, free, foreign = world.hosts
+        world.denied = {free.me, foreign.me}
+        await foreign.store.commit(write("k", "foreign"))
+        await node.store.commit(write("k", "mine"))
+        await asyncio.sleep(3)
+        assert (await node.store.get(["k"]))[0][0].value == b"mine"
+        assert free.disk.saved is None
+
+    simulated(monkeypatch, 1, 3, run)
+    assert "node1 takes no part in the store" in caplog.text
+
+
+def test_a_named_blob_needs_a_majority_of_the_voters(monkeypatch):
+    async def run(world):
+        await world.hosts[0].store.commit(write("k"))
+        await world.until(lambda: sum(host.store.own.votes for host in world.hosts) == 3)
+        voters = [host for host in world.hosts if host.store.own.votes]
+        spare = next(host for host in world.hosts if host not in voters)
+        first, second = BlobCid.of(b"first"), BlobCid.of(b"second")
+        spare.disk.pins.update(dict.fromkeys((first, second), "somebody's"))
+        await spare.store.blobs.reference(["k"], [first.binary])
+        assert all(first in host.disk.pins for host in voters)
+        world.part(voters[:2])
+        await asyncio.sleep(5)
+        with pytest.raises(BrokenError, match="majority"):
+            await voters[2].store.blobs.reference(["k"], [second.binary])
+
+    simulated(monkeypatch, 1, 5, run)

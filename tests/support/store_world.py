@@ -127,7 +127,9 @@ class Host:
         store = ClusterStore(self.disk if self.data else None, Blobs(self))
         await store.open()
         self.store, self.known = store, {}
-        await store.join(self, self.records, self.starts, "sim", lambda: None)
+        await store.join(
+            self, self.records, self.starts, "sim", lambda: None, lambda peer: peer not in self.world.denied
+        )
 
     async def crash(self):
         """End the process as a kill does: nothing leaves it any more."""
@@ -220,6 +222,7 @@ class World:
         self.parted = set()  # pairs of hosts
         self.history, self.leases, self.watched, self.blobs = [], [], [], {}
         self.tasks = []
+        self.denied = set()  # peers that the policy does not admit as nodes
 
     async def until(self, holds, seconds=180):
         """Wait until something holds, and fail where it does not in time."""

@@ -347,6 +347,8 @@ def txn(*, expect: tuple[str, ...], put: tuple[str, ...], rm: tuple[str, ...], *
 
     The exit code is 1 where a key does not have its expected version; nothing was written then.
     """
+    if not (expect or put or rm):
+        raise click.UsageError("the transaction is empty: pass --put, --rm or --expect (stdin is not read)")
     versions = _pairs(expect, "VERSION")
     try:
         expected = {key: int(version) for key, version in versions.items()}

@@ -4,7 +4,7 @@
 which keep the data.
 """
 
-from wetware.kv.client import HeldLease, Store, store_of
+from wetware.kv.client import HeldLease, HeldLock, Store, store_of
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item
 
-__all__ = ["Committed", "CompactedError", "Event", "HeldLease", "Item", "Store", "store_of"]
+__all__ = ["Committed", "CompactedError", "Event", "HeldLease", "HeldLock", "Item", "Store", "store_of"]

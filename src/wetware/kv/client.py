@@ -15,8 +15,9 @@ import contextlib
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import hook_of, release
-from wetware.errors import LocalError
+from wetware.errors import LocalError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
+from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Event as EventMessage
     from wetware.schema.store_capnp import Item as ItemMessage
 
-__all__ = ["HeldLease", "Store", "event_of", "item_of", "store_of"]
+__all__ = ["HeldLease", "HeldLock", "Store", "event_of", "item_of", "store_of"]
 
 LEASE: Final = 10.0
 """Seconds that a lease lasts by default where its holder's node cannot be reached."""
@@ -50,8 +51,7 @@ class HeldLease:
     """A lease that is held while its block runs.
 
     Attributes:
-        number: the lease's fencing number: a lease that was granted later has a larger one. A service that
-            gets the number with each call can refuse callers with a smaller number than it has seen.
+        number: identifies the lease. It is not a fencing token: use `Store.lock` for that.
     """
 
     __slots__ = ("capability", "number")
@@ -59,6 +59,37 @@ class HeldLease:
     def __init__(self, capability: Client, number: int) -> None:
         self.capability = capability
         self.number = number
+
+
+class HeldLock(HeldLease):
+    """A lock that is held while its block runs. Pass it as `lease=` to write keys that end with it.
+
+    Attributes:
+        key: the key that exists while the lock is held.
+        token: the fencing token, which is the version of `key`. Each holder has a larger one than the last.
+    """
+
+    __slots__ = ("_store", "key", "token")
+
+    def __init__(self, store: Store, lease: HeldLease, key: str, token: int) -> None:
+        super().__init__(lease.capability, lease.number)
+        self._store = store
+        self.key = key
+        self.token = token
+
+    async def lost(self) -> None:
+        """Wait until the lock is no longer held, for example because its lease has expired."""
+        await _wait_while(self._store, self.key, self.token)
+
+
+async def _wait_while(store: Store, key: str, version: int | None = None) -> None:
+    """Wait while a key exists and, if `version` is given, has that version."""
+    while True:
+        state = await store.capability.get(keys=[key])
+        if not state.items or version not in (None, state.items[0].version):
+            return
+        with contextlib.suppress(CompactedError):
+            await store.changes(key, state.revision)
 
 
 class Store:
@@ -171,8 +202,8 @@ class Store:
         answer = await self.capability.watch(prefix=prefix, since=since)
         if answer.compacted:
             raise CompactedError(
-                f"the changes after version {since} are not all kept any more: read the items, and watch "
-                "from the largest of their versions on"
+                f"the changes after version {since} were compacted: call `store.revision()`, read the items, "
+                "then watch since that revision (`ww kv watch`: omit --since, then run `ww kv ls`)"
             )
         return [event_of(event) for event in answer.events], answer.revision
 
@@ -195,6 +226,29 @@ class Store:
             yield lease
         finally:
             release(lease.capability)
+
+    @contextlib.asynccontextmanager
+    async def lock(
+        self, key: str, *, value: bytes | str = b"", seconds: float = LEASE
+    ) -> AsyncIterator[HeldLock]:
+        """Wait for a cluster-wide lock, and hold it during the block. It is neither reentrant nor fair.
+
+        Args:
+            key: the key that exists while the lock is held.
+            value: its value, such as the holder's address.
+            seconds: as for `lease`.
+        """
+        while True:
+            await _wait_while(self, key)
+            async with self.lease(seconds) as lease:
+                if won := await self.commit(expect={key: 0}, put={key: value}, lease=lease):
+                    try:
+                        # Not the lease's number: leases can be granted in another order than the lock.
+                        yield HeldLock(self, lease, key, won.revision)
+                    finally:
+                        with contextlib.suppress(WetwareError):  # the node retries in the background
+                            await LeaseClient(hook_of(lease.capability)).end()
+                    return
 
     # --- handles that can do less
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:

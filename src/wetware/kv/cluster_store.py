@@ -116,6 +116,7 @@ class ClusterStore:
         start: int,
         ns: str,
         told: Callable[[], None],
+        admits: Callable[[PeerId], bool],
     ) -> None:
         """Take part in a cluster's store.
 
@@ -125,9 +126,10 @@ class ClusterStore:
             start: the number of this node's start.
             ns: the namespace of the cluster.
             told: called when this node has something else to say of its copy.
+            admits: returns whether the policy admits a peer as a node.
         """
         self._neighbours = StoreNeighbours(
-            peers, records, start, ns, own=lambda: self.copy, member=self.member, told=told
+            peers, records, start, ns, own=lambda: self.copy, member=self.member, told=told, admits=admits
         )
         self.service.home = f"{peers.me}/{start:x}"
         self.own.join(self._neighbours)
@@ -189,6 +191,7 @@ class ClusterStore:
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
             self._neighbours.acquainted()  # which notes who is new
+            self._neighbours.ignored()
             await asyncio.sleep(_LOOK)
             self._give_up_waiting()
             await self.own.give_way()
@@ -240,7 +243,11 @@ class ClusterStore:
             try:
                 place = where(neighbours.me, copies)
                 self.own.remember(copies)
-            except BrokenError:
+            except BrokenError as error:
+                if acquainted and (ignored := neighbours.ignored()):
+                    raise BrokenError(
+                        f"this node's policy does not grant 'peering' to {min(ignored)}, so: {error}"
+                    ) from None
                 if acquainted:
                     raise
             else:
@@ -345,6 +352,26 @@ class ClusterStore:
                 f"the store has lost its majority: {living} of the {len(status.voters)} nodes that decide "
                 "on it can be reached; start the others again"
             )
+
+    async def voters(self) -> list[str | None]:
+        """Return the peer id of each current voter, or None if it is unreachable; empty with etcd."""
+        return await self._ask(self._voters)
+
+    async def _voters(self, engine: Engine) -> list[str | None]:
+        if self._etcd is not None or self._neighbours is None:
+            return []
+        await engine.get(())  # the replica's membership is current only after a linearizable read
+        if isinstance(engine, RemoteEngine):
+            members = await engine.voters()
+        elif self.own.engine is not None:
+            members = self.own.engine.node.status().voters
+        else:
+            raise BrokenError("this node's replica of the store was closed: try again")
+        peers = {copy.member: peer for peer, copy in self._neighbours.copies().items()}
+        voters = [peers.get(member) for member in members]
+        if voters.count(None) * 2 >= len(voters):  # heartbeats can lag behind Raft
+            raise BrokenError("a majority of the store's voters cannot be reached: start them again")
+        return voters
 
     # --- as an engine
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:

@@ -23,6 +23,7 @@ from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import read_private, write_private
 from wetware.errors import LocalError
 from wetware.raft.log import DurableLog
+from wetware.raft.log.errors import CorruptLogError
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -76,19 +77,24 @@ class CopyDirectory:
         """
         path = self._path / "identity"
         if not path.exists():
+            if (self._path / "log").exists():  # `begin` would delete it
+                raise self._damaged(f"{path} is missing")
             return None
-        header, *lines = read_private(path).decode(errors="replace").splitlines()
-        said = dict(line.partition(" ")[::2] for line in lines)
         try:
+            header, *lines = read_private(path).decode(errors="replace").splitlines()
+            said = dict(line.partition(" ")[::2] for line in lines)
             if header != _HEADER:
                 raise ValueError(header)
             replaced = tuple(said.get("replaced", "").split())
             return Identity(said["store"], int(said["member"]), said["founder"] == "yes", replaced)
         except (KeyError, ValueError):
-            raise LocalError(
-                f"{path} is damaged, or was written by a newer version of wetware: upgrade this node, or "
-                f"move {self._path} away to begin with an empty copy"
-            ) from None
+            raise self._damaged(f"{path} is damaged, or was written by a newer version of wetware") from None
+
+    def _damaged(self, problem: str) -> LocalError:
+        return LocalError(
+            f"{problem}: move {self._path} away and start the node again. It then gets a new replica from "
+            "the other nodes; if there are none, restore a backup"
+        )
 
     def begin(self, identity: Identity) -> None:
         """Begin a copy of a store, with an empty log; an existing copy is put aside."""
@@ -122,5 +128,9 @@ class CopyDirectory:
         write_private(self._path.with_suffix(".known"), f"{store}\n".encode(), replace=True)
 
     def log(self) -> DurableLog:
-        """Open the log. Raises as `DurableLog.open`."""
-        return DurableLog.open(self._path / "log")
+        """Open the log. Raises `LocalError` if it is damaged, and otherwise as `DurableLog.open`."""
+        try:
+            return DurableLog.open(self._path / "log")
+        except CorruptLogError as error:
+            file = self._path / "log" / error.file
+            raise self._damaged(f"{file} is damaged at byte {error.offset} ({error.reason})") from None

@@ -110,7 +110,7 @@ class Leader:
         if change.goal == "learner":
             joining = await self._neighbours.member(change.peer)
             number = (await joining.join(store=self._store)).member
-            self._neighbours.heard(change.peer, Copy(self._store, number, empty=False))
+            self._neighbours.heard(change.peer, Copy(self._store, number, self._engine.empty))
             await self._engine.node.add(number, voter=False)
         elif change.goal == "voter":
             await self._engine.node.add(change.member)

@@ -5,10 +5,10 @@
 
 Rules that hold here:
 
-1. A blob is on as many nodes with data directories as vote on the store, or on all if there are fewer, before
-   the value that names it is written (test_a_named_blob_is_kept_by_several_nodes).
-2. The blob's CID and the living nodes decide which ones: each node sees by itself what it has to keep. Where
-   one is lost for `PATIENCE` seconds, another one takes its place (test_a_lost_copy_is_replaced).
+1. A majority of the store's voters has a blob before the value that names it is written
+   (test_a_named_blob_needs_a_majority_of_the_voters). With etcd, a majority of the chosen nodes has it.
+2. Every voter keeps every blob. If too few voters are alive, the CID selects further nodes; a node that is
+   silent for `PATIENCE` seconds is replaced (test_a_lost_copy_is_replaced).
 3. A record holds as long as its key has the version with which both were written.
 4. A node lets go of what no value has named for `UNNAMED` seconds: until then, other nodes may still fetch
    it, and the value is not written yet. What an account has pinned itself stays
@@ -110,10 +110,9 @@ class NamedBlobs:
             await self.keep(cid, hold, limited=limited)
             return
         neighbours = self._neighbours
-        places = order(cid, neighbours.copies())
-        wanted = min(_copies(len(places)), len(places))
-
         refusals: list[LimitError] = []
+
+        holders: set[str] = set()
 
         async def ask(peer: str) -> None:
             member = await neighbours.member(peer)
@@ -122,12 +121,21 @@ class NamedBlobs:
             except LimitError as error:
                 refusals.append(error)
                 raise
+            holders.add(peer)
 
-        had, failure = await spread(places, wanted, ask)
-        if had <= wanted // 2:
-            if limited and refusals:
-                raise refusals[0]
-            raise BrokenError(f"only {had} of {wanted} nodes could get the blob {cid}: {failure}")
+        voters = await self._store.voters()
+        while True:
+            places, wanted = _places(cid, neighbours.copies(), voters)
+            had, failure = await spread(places, wanted, ask)
+            if voters:
+                had, wanted = len(holders.intersection(voters)), len(voters)
+            if had <= wanted // 2:
+                if limited and refusals:
+                    raise refusals[0]
+                raise BrokenError(f"only {had} of {wanted} nodes could get the blob {cid}: {failure}")
+            voters = await self._store.voters()  # they may have changed during the transfer
+            if not voters or len(holders.intersection(voters)) > len(voters) // 2:
+                return
 
     async def keep(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
         """Fetch a blob, and add a hold on it. With `limited`, raise `LimitError` beyond the owner's limit."""
@@ -182,9 +190,11 @@ class NamedBlobs:
         self._seen.update(dict.fromkeys(copies, now))
         self._seen = {peer: at for peer, at in self._seen.items() if now - at < PATIENCE}
         named = await self._named()
-        mine = {
-            cid for cid in named if self._neighbours.me in order(cid, self._seen)[: _copies(len(self._seen))]
-        }
+        voters, mine = await self._store.voters(), set()
+        for cid in named:
+            places, wanted = _places(cid, self._seen, voters)
+            if self._neighbours.me in places[:wanted]:
+                mine.add(cid)
         fetcher = await self._blobs.opened()
         held = await asyncio.to_thread(_named_holds, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
@@ -223,9 +233,11 @@ class NamedBlobs:
         return named
 
 
-def _copies(nodes: int) -> int:
-    """The number of nodes that keep a blob."""
-    return MORE_VOTERS if nodes >= MANY else VOTERS
+def _places(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
+    """Return the nodes that may keep a blob, voters first, and how many of them should."""
+    places = sorted(order(cid, peers), key=lambda peer: peer not in voters)
+    wanted = max(len(voters), MORE_VOTERS if len(places) >= MANY else VOTERS)
+    return places, min(wanted, len(places))
 
 
 def _named_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:

@@ -84,6 +84,10 @@ class RemoteEngine:
             raise CompactedError(f"some changes after version {since} are not kept any more")
         return list(map(event_of, answer.events)), answer.revision
 
+    async def voters(self) -> tuple[int, ...]:
+        """Return the member ids of the voters, as known to the replica that served the last read."""
+        return tuple((await (await self._holders[0].raft()).status()).status.voters)
+
     # --- changes
     async def _put(self, entry: bytes) -> Committed:
         return outcome_of(await self._client.put(b"", entry))

@@ -18,7 +18,6 @@ The named tests are in `tests/kv/test_server.py`.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import math
 import weakref
 from functools import partial
@@ -122,6 +121,8 @@ class StoreService(Generic[K]):
         """Stop counting the bytes of accounts, and watching over writes."""
         if self._seeing is not None:
             self._seeing.cancel()
+        for task in self._ending:
+            task.cancel()
         for usage in list(self._usages.values()):
             usage.close()
 
@@ -227,8 +228,16 @@ class StoreService(Generic[K]):
         task.add_done_callback(self._ending.discard)
 
     async def _end(self, lease: int) -> None:
-        with contextlib.suppress(WetwareError):  # if the store is out of reach, the lease ends by its time
-            await self.engine().end([lease])
+        # A lease does not expire while its node is alive: without retries, a lock would stay held.
+        while True:
+            try:
+                await self.engine().end([lease])
+            except BrokenError:
+                await asyncio.sleep(_SEE_AFTER)
+            except WetwareError:
+                return
+            else:
+                return
 
 
 class _Rule(NamedTuple):
@@ -422,8 +431,13 @@ class _LeaseHandle(Lease_Server):
 
     async def end(self, *, context: Any) -> None:
         if not self._over:
-            await self._service.engine().end([self._number])
-            self._forget()
+            try:
+                await self._service.engine().end([self._number])
+            except BrokenError:
+                self.released()  # retries in the background
+                raise
+            if not self._over:
+                self._forget()
 
     def _forget(self) -> None:
         self._over = True

@@ -128,7 +128,8 @@ class StoreCopy:
             self._known = min(stores)
             if self._directory is not None:
                 self._directory.remember(self._known)
-        elif not stores:
+        elif not stores and all(copy.store != self._known for copy in copies.values()):
+            # Empty replicas count too: after a start, a replica claims content until it has applied its log.
             self._check_unknown()
 
     def _check_unknown(self) -> None:

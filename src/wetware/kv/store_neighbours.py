@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import hook_of
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
     from wetware.cluster.core.routing_table import Record
+    from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
     from wetware.kv.copy_directory import Identity
     from wetware.schema.raft_capnp import Raft
@@ -32,6 +34,8 @@ ACQUAINTED: Final = 2.0
 HEARTBEATS: Final = 15.0
 """Seconds after which a node's heartbeats tell of a change of its copy."""
 
+log: Final = logging.getLogger("wetware.store")
+
 
 class StoreNeighbours:
     """The other nodes of the cluster, as the store needs them; `leader.Neighbours`.
@@ -44,6 +48,7 @@ class StoreNeighbours:
         own: returns this node's copy.
         member: returns this node's part in the store.
         told: called when this node has something else to say of its copy.
+        admits: returns whether the policy admits a peer as a node; all other peers are ignored.
 
     Attributes:
         me: the peer id of this node.
@@ -61,11 +66,14 @@ class StoreNeighbours:
         own: Callable[[], Copy | None],
         member: Callable[[], Member_Server],
         told: Callable[[], None],
+        admits: Callable[[PeerId], bool],
     ) -> None:
         self._own = own
         self._member = member
         self._peers = peers
-        self._records = records
+        self._all_records = records
+        self._admits = admits
+        self._ignored: set[str] = set()
         self.me = peers.me.text
         self.start = start
         self.ns = ns
@@ -75,6 +83,20 @@ class StoreNeighbours:
         self._reached: set[str] = set()
         self._heard: dict[str, tuple[Copy, float]] = {}
         """The copies that nodes have told of in answers, and when: their heartbeats tell the same later."""
+
+    def _records(self) -> list[Record]:
+        """Return the records of admitted nodes: any holder of the cluster key can send heartbeats."""
+        me = self._peers.me
+        return [each for each in self._all_records() if each.beat.peer == me or self._admits(each.beat.peer)]
+
+    def ignored(self) -> set[str]:
+        """Return the nodes that offer a replica but are not admitted, and log each new one."""
+        offers = {each.beat.peer.text for each in self._all_records() if Copy.of(each.beat.meta) is not None}
+        ignored = offers - {each.beat.peer.text for each in self._records()}
+        for peer in ignored - self._ignored:
+            log.warning("node %s takes no part in the store: the policy does not grant it 'peering'", peer)
+        self._ignored = ignored
+        return ignored
 
     def acquainted(self) -> bool:
         """Whether the nodes of the cluster are known, so that this node may found a store with them."""
@@ -109,7 +131,7 @@ class StoreNeighbours:
 
     def others(self) -> list[str]:
         """The other nodes, with copies or without."""
-        return [peer.text for peer in self._peers.others()]
+        return [peer.text for peer in self._peers.others() if self._admits(peer)]
 
     async def member(self, peer: str) -> Member:
         """See `leader.Neighbours`."""

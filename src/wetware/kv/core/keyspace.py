@@ -237,7 +237,7 @@ class Keyspace:
         if since < self._forgotten:
             raise CompactedError(
                 f"the events after version {since} are not kept any more, those after {self._forgotten} are: "
-                "read the items anew, and watch from their version on"
+                "get the store's revision, read the items, then watch since that revision"
             )
         found: list[Event] = []
         size = 0

@@ -1,0 +1,46 @@
+"""`Store.lock`: mutual exclusion and fencing tokens, on each engine."""
+
+import asyncio
+
+from wetware.errors import BrokenError
+
+
+async def test_holders_exclude_each_other_and_tokens_grow(store):
+    tokens = []
+
+    async def hold():
+        async with store.lock("leader") as lock:
+            tokens.append(lock.token)
+            assert (await store.get("leader")).version == lock.token == tokens[-1]
+
+    await asyncio.gather(*(hold() for _ in range(5)))
+    assert len(tokens) == 5
+    assert tokens == sorted(set(tokens))
+    assert await store.get("leader") is None
+
+
+async def test_a_lost_lock_is_reported_and_fences_writes(store):
+    async with store.lock("leader") as first:
+        lost = asyncio.create_task(first.lost())
+        assert await store.commit(expect={first.key: first.token}, put={"a": "1"})
+        assert not lost.done()
+        await store.delete("leader")
+        await lost
+        async with store.lock("leader") as second:
+            assert second.token > first.token
+            assert not await store.commit(expect={first.key: first.token}, put={"a": "2"})
+
+
+async def test_a_lock_released_during_an_outage_becomes_free(store, engine, monkeypatch):
+    end, failures = engine.end, [BrokenError("no majority")] * 2
+
+    async def failing_end(leases):
+        if failures:
+            raise failures.pop()
+        await end(leases)
+
+    monkeypatch.setattr(engine, "end", failing_end)
+    async with store.lock("leader", seconds=1000):
+        pass
+    async with asyncio.timeout(30), store.lock("leader"):
+        assert not failures
