@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
@@ -20,24 +22,49 @@ from versions import (
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
 
+@contextlib.contextmanager
+def name_server(name, arrivals):
+    """Serve a node's name on loopback; yield the port.
+
+    Responses are held until both nodes have requested the same path. The faster node therefore runs out of
+    slots, and the other one has to take a task.
+    """
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self):
+            arrivals[self.path][name].set()
+            for arrival in arrivals[self.path].values():
+                arrival.wait(240)  # a node may first have to build its interpreter
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(name)))
+            self.end_headers()
+            self.wfile.write(name.encode())
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield server.server_port
+        finally:
+            server.shutdown()
+
+
 @pytest.mark.parametrize("version", WORK_FORMATS)
 @pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
 async def test_both_versions_run_jobs_and_resume_each_others_functions(version, entry, keeper, tmp_path):
     """Work is submitted through `entry`; `keeper` holds the store, and finishes alone."""
     envs = {"old": environment(checkout_or_skip(version), tmp_path), "new": environment(ROOT, tmp_path)}
+    arrivals = {path: {name: threading.Event() for name in envs} for path in ("/jobs", "/functions")}
     with contextlib.ExitStack() as stack:
 
         def start(name, *words):
-            (tmp_path / name).mkdir()
-            (tmp_path / name / "name").write_text(name)
-            volumes = ["--volume", f"here={tmp_path / name}"]
-            return stack.enter_context(NodeProcess(envs[name], *LOOPBACK, *volumes, *words))
+            port = stack.enter_context(name_server(name, arrivals))
+            grant = ["--http", f"node.test:80=127.0.0.1:{port}", "--http-time", "5m"]
+            return stack.enter_context(NodeProcess(envs[name], *LOOPBACK, *grant, *words))
 
         staying = start(keeper, "--data", tmp_path / "data")
         leaving = start(entry, "--blobs", tmp_path / "blobs")
         leaving.event("joined", peer=staying.peer)
-        arguments = [leaving.address, tmp_path / "old", tmp_path / "new"]
-        output = await asyncio.to_thread(run_program, envs[entry], "mixed_work.py", *arguments)
+        output = await asyncio.to_thread(run_program, envs[entry], "mixed_work.py", leaving.address)
         assert {tuple(value) for value in json.loads(output)} == {("old", "sesame"), ("new", "sesame")}
         assert leaving.stop() == 0
 

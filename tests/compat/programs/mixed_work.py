@@ -1,71 +1,45 @@
-"""Submits jobs and durable functions through one node until both nodes of a cluster have run some.
+"""Submits more jobs and durable functions through one node than a single node runs at a time.
 
-    python mixed_work.py ADDRESS VOLUME VOLUME
+    python mixed_work.py ADDRESS
 
-Each task reads its node's name from the volume `here`, leaves a marker there, and blocks until this program
-has seen a marker on both nodes. One node therefore fills up, and the other must take a task.
+Each task requests http://node.test/, which every node maps to a server that answers with that node's name.
 Prints the jobs' results as JSON, and leaves the functions suspended. Uses the API of format 4.
 """
 
 import asyncio
-import itertools
 import json
 import os
 import sys
-from pathlib import Path
 
 import wetware
 
-MEET = """
-def meet(kind):
-    import os, time
-    with open("/here/name") as file:
-        name = file.read()
-    open(f"/here/{kind}.started", "w").close()
-    while not os.path.exists(f"/here/{kind}.released"):
-        time.sleep(0.1)
-    return name
+NODE_NAME = """
+def node_name(path):
+    import urllib.request
+    with urllib.request.urlopen(f"http://node.test/{path}") as response:
+        return response.read().decode()
 """
-JOB = MEET + "import os\n[meet('jobs'), os.environ['TOKEN']]"
-FUNCTION = (
-    MEET
-    + """
+JOB = "import os\n[node_name('jobs'), os.environ['TOKEN']]"
+FUNCTION = """
 async def migrate():
-    first = meet("functions")
-    answer = await expect("a word")
-    with open("/here/name") as file:
-        return [first, answer, file.read()]
+    first = node_name("functions")
+    return [first, await expect("a word"), node_name("functions")]
 """
-)
-DIRS = {"/here": "here"}
-MAX_TASKS = 4 * os.cpu_count() + 4
-"""More than one node runs at a time; a slow start must not pile up tasks without bound."""
+NAMES = [f"task{number}" for number in range(2 * os.cpu_count() + 2)]
 
 
-async def submit_until_both_run(volumes, kind, submit):
-    for number in itertools.count():
-        if all((volume / f"{kind}.started").exists() for volume in volumes):
-            break
-        if number < MAX_TASKS:
-            await submit(f"task{number}")
-        await asyncio.sleep(0.3)
-    for volume in volumes:
-        (volume / f"{kind}.released").touch()
-
-
-async def main(address, volumes):
+async def main(address):
     async with wetware.connect([address]) as client:
         await client.secrets.set("mail", "sesame")
         jobs, functions = await client.jobs("mixed"), client.functions
-        await jobs.use(JOB, dirs=DIRS, secrets={"TOKEN": "mail"})
-        await submit_until_both_run(volumes, "jobs", lambda key: jobs.add([key]))
-        results = [done.value or f"{done.reason}: {done.stderr}" async for done in jobs.results()]
-        await submit_until_both_run(
-            volumes, "functions", lambda name: functions.start(FUNCTION, name=name, dirs=DIRS)
-        )
+        await jobs.use(NODE_NAME + JOB, network=True, secrets={"TOKEN": "mail"}, limits={"deadline": "5m"})
+        await jobs.add(NAMES)
+        results = [done.value or [str(done.reason), done.stderr] async for done in jobs.results()]
+        for name in NAMES:
+            await functions.start(NODE_NAME + FUNCTION, name=name, network=True)
         while any([state.state == "running" async for state in functions.states()]):  # noqa: ASYNC110
             await asyncio.sleep(0.1)
         print(json.dumps(results))
 
 
-asyncio.run(main(sys.argv[1], [Path(word) for word in sys.argv[2:]]))
+asyncio.run(main(sys.argv[1]))
