@@ -24,7 +24,7 @@ from versions import (
     run_program,
 )
 
-from wetware import Cluster, Node, connect
+from wetware import Cluster, Node, RemoteNode, connect
 from wetware.cluster.keys.key_file import load_key
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -112,7 +112,7 @@ async def test_suspended_functions_and_saved_sessions_resume(version, tmp_path):
             await client.functions.answer("suspended/1", 2)
             resumed = await client.functions.wait("suspended")
             assert (resumed.value, resumed.stdout) == ([9, 2, 16], "before\n"), resumed
-            async with client.interpreter(start=saved.strip()) as python:
+            async with RemoteNode(client.session).interpreter(start=saved.strip()) as python:
                 assert (await python.run("kept")).value == {"answer": 42}
 
     for visit in (2, 3):  # the second one resumes what the current version saved
