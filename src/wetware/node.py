@@ -434,7 +434,7 @@ class Node:
         """The keys and values that this node's cluster keeps; outside a cluster, those of `data`."""
         from wetware.kv.client import Store
 
-        return Store(self.guests.store.service.handle())
+        return Store(self.guests.store.service.handle(), scope=("", False))
 
     async def do_work(self, accounts: Accounts, me: Callable[[], Heartbeat]) -> None:
         """Do the work of this node's cluster until cancelled: see `cluster_node.py`."""

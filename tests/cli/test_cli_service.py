@@ -55,7 +55,7 @@ def test_copies_outlive_their_nodes(fleet, tmp_path):
             nodes[at].process.send_signal(signal.SIGCONT)
 
     failed = fleet.ww("service", "update", "waiters", str(broken), code=1)
-    assert b"taken back: exited with code 1" in failed.stderr
+    assert b"rolled back: exited with code 1" in failed.stderr
     assert b"not today" in failed.stderr
     until(lambda: service(fleet, "waiters")["ready"] == 3)
     fleet.ww("service", "run", "broken", "--detach", str(broken), code=0)

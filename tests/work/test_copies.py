@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from wetware.work.core.copies import Copy, Service, Step, ended, next_step
+from wetware.work.core.copies import Copy, Service, Step, ended, next_step, surplus
 
 
 def steps(service, copies, versions=2):
@@ -32,12 +32,24 @@ def test_back():
     service = Service(copies=2, version=2, before=1, latest=2)
     copies = {0: Copy(version=2, holder=7, fence=5), 1: Copy(version=1, ready=True)}
     copies[0], service = ended(service, copies[0], "exited with 3", "no such module", 100.0, 0.2)
-    assert service == Service(2, 1, 0, 2, "version 2 was taken back: exited with 3")
+    assert service == Service(2, 1, 0, 2, "version 2 was rolled back: exited with 3")
     assert copies[0] == Copy(version=1, ends=1, why="exited with 3", said="no such module")
     copies[0] = replace(copies[0], ready=True)
     assert steps(service, copies) == [Step.SETTLE, Step.NOTHING]
     copies[0], same = ended(service, copies[0], "killed", "", 100.0, 99.0)
     assert (same, copies[0].version) == (service, 1)
+
+
+def test_surge_keeps_the_old_replica_until_its_successor_is_ready():
+    service, old = Service(version=2, before=1), Copy(version=1, ready=True, holder=7)
+    assert surplus(service, {0: old, 1000: Copy(version=2, holder=8)}) is None
+    assert surplus(service, {0: old, 1000: Copy(version=2, ready=True)}) == 0
+    assert surplus(Service(version=1), {0: old, 1000: Copy(version=2)}) == 1000  # rolled back
+    assert surplus(service, {1001: old}) == 1001  # scaled away
+
+
+def test_backoff_does_not_overflow():
+    assert ended(Service(), Copy(ends=5000), "", "", 100.0, 0.1)[0].due == 160.0
 
 
 def test_ends():

@@ -1,6 +1,7 @@
 """Functions that wait, on a cluster of one node, from their beginning to their end."""
 
 import asyncio
+import contextlib
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -9,7 +10,11 @@ from memory_cluster import CAP
 import wetware
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import LocalError
+from wetware.errors import LimitError, LocalError
+from wetware.kv.client import Store
+from wetware.process.reasons import Killed
+from wetware.work.function_questions import FunctionQuestions
+from wetware.work.node.function_turn import Session
 
 pytestmark = PYTHON_GUESTS
 
@@ -71,7 +76,7 @@ async def test_the_life_of_a_function(node):
         await functions.start(refund, [], name="april")
     for number, answer in enumerate((True, False, True), 1):
         state = await _state(functions, "april", lambda state: state.asks)
-        assert list(state.asks) == [f"april/{number}"]
+        assert [address.split("/")[::2] for address in state.asks] == [["april", str(number)]]
         assert state.lines == ("line 6 of refund: if await approval:",)
         while node.ps():  # noqa: ASYNC110 - its process ends, and nobody tells that here
             await asyncio.sleep(0.02)
@@ -89,6 +94,138 @@ async def test_the_life_of_a_function(node):
             await functions.start(source)
     with pytest.raises(LocalError, match="may be gone"):
         await functions.start(refund, [], capabilities={"shop": shop})
+
+
+REUSED = """
+result, _ = [], "mine"
+
+def sleep():
+    return "also mine"
+
+async def rent():
+    reply = expect()
+    await shop.pay(reply.address)
+    result.append(await reply)
+    return result, _, sleep()
+"""
+
+
+async def test_reused_name_gets_new_keys_and_addresses_and_keeps_early_answers(node):
+    functions, paid = node.functions, {}
+
+    class Bank:
+        async def pay(self, address: str):
+            paid[wetware.call_number()] = address
+            for earlier in list(paid.values())[:-1]:
+                with pytest.raises(LocalError, match="no function expects"):
+                    await functions.answer(earlier, "stale")
+            await functions.answer(address, len(paid))
+
+    await node.cap_store.set("cluster/shop", wetware.exported(Bank()))
+    start = {"name": "rent", "capabilities": {"shop": "cluster/shop"}}
+    for month in (1, 2):
+        await functions.start(REUSED, **start)
+        result = await functions.wait("rent")
+        assert result.value == [[month], "mine", "also mine"], result.stderr
+        assert await functions.start(REUSED, **start) == "rent"  # a repeated start after the end
+        assert await functions.result("rent") is not None
+        await functions.remove("rent")
+
+
+APPROVALS = """
+from datetime import timedelta
+
+async def decide():
+    decisions = [await approve("ada", "pay?") for _ in range(4)]
+    decisions.append(await approve("ada", "too late?", timeout=timedelta(milliseconds=10)))
+    return [(bool(each), each.reason, each.timed_out) for each in decisions]
+"""
+
+
+async def test_approve_is_true_only_for_the_yes_of_the_person(node):
+    functions = node.functions
+    questions = FunctionQuestions(lambda: Store(node.guests.store.service.own("")))
+    await functions.start(APPROVALS, name="f")
+    with contextlib.suppress(LocalError):  # raised if the question is already open
+        await functions.answer("f/1", True)  # a program cannot approve in advance
+    for answer in ("no, this is fraud", 1, True, {"approved": True, "reason": "checked"}):
+        await _state(functions, "f", lambda state: state.asks)
+        [question] = await questions.list()
+        assert question.approval
+        assert await questions.answer(question.id, answer)
+    assert (await functions.wait("f")).value == [
+        [False, "no, this is fraud", False],
+        [False, "1", False],
+        [True, "", False],
+        [True, "checked", False],
+        [False, "no answer before the timeout", True],
+    ]
+
+
+WHOLE = """
+class Circle:
+    def _repr_svg_(self):
+        return "<svg/>"
+
+async def report():
+    display(Circle())
+    for name, text in (("first.txt", "1"), ("empty.txt", "")):
+        with open(name, "w") as file:
+            file.write(text)
+    await expect()
+    await expect()
+    return "x" * 300_000
+"""
+
+
+async def test_result_has_the_outputs_of_all_turns_and_states_are_released(node):
+    functions = node.functions
+    await functions.start(WHOLE, name="f")
+    for _ in range(2):
+        state = await _state(functions, "f", lambda state: state.asks and state.state == "waiting")
+        await functions.answer(*state.asks)
+    result = await functions.wait("f")
+    assert (len(result.value), list(result.display)) == (300_000, [{"image/svg+xml": "<svg/>"}])
+    store = (await node.sessions._blobs.opened()).store
+    while any(store.pin_name(cid) for cid in store.cids() if cid.hex in store.sessions()):  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
+
+
+CLEANUP = """
+async def reserve():
+    print("reserved")
+    try:
+        await expect()
+        print("answered")
+        await expect()
+    finally:
+        print("released")
+"""
+
+
+async def test_turn_that_cannot_be_saved_runs_once_and_cancel_runs_finally(node, monkeypatch):
+    async def full(*_arguments):
+        raise LimitError("the disk is nearly full")
+
+    functions = node.functions
+    with monkeypatch.context() as patch:
+        patch.setattr(Session, "offered", full)
+        await functions.start(CLEANUP, name="f")
+        state = await _state(functions, "f", lambda state: state.stays)
+        assert "the disk is nearly full" in state.stays[0]
+    await functions.answer("f/1")
+    await _state(functions, "f", lambda state: state.state == "waiting" and "/2" in str(state.asks))
+    assert await functions.cancel("f", "unknown") == 1
+    result = await functions.wait("f")
+    assert (result.stdout, result.reason) == ("reserved\nanswered\nreleased\n", Killed())
+
+
+async def test_refused_function_says_why_and_can_be_cancelled(node):
+    await node.functions.start("def f(): pass", name="f", dirs={"/data": "missing"})
+    state = await _state(node.functions, "f", lambda state: state.stays)
+    assert (state.state, "missing" in state.stays[0]) == ("waiting", True)
+    await node.functions.cancel("f")
+    assert (await node.functions.wait("f")).reason == Killed()
 
 
 @pytest.mark.slow

@@ -68,8 +68,9 @@ class Session:
             [self.name] = values["__arguments"]
         answers = values.get("__answers", {})
         moved = "__arguments" in values
-        if self.step % 2 and answers:  # it has waited for an answer, with the number of its step
-            assert answers.keys() == {str(self.step)}
+        if (
+            self.step % 2 and str(self.step) in answers
+        ):  # it has waited for an answer, with the number of its step
             self.got = (*self.got, answers[str(self.step)])
             moved = True
         elif not self.step % 2 and self.step and self.cluster.now() >= self.until():
@@ -93,8 +94,13 @@ class Session:
         self.cluster.calls[self.name, self.step] += 1
         assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
 
+    async def import_built_ins(self, _names):
+        pass
+
     async def offered(self, _sessions, _account, _previous):
         await asyncio.sleep(self.cluster.chance.expovariate(20))
+        if self.cluster.chance.random() < 0.2:
+            raise LimitError("the disk is nearly full", limit="blob-space")
         cid = BlobCid.of(b"%d" % len(self.cluster.saved))
         self.cluster.saved[str(cid)] = self.turn + 1, self.name, self.step, self.got
         return cid
@@ -122,9 +128,14 @@ async def history(seed, monkeypatch):
     monkeypatch.setattr(function_turn, "AccountNode", lambda *_: None)
     monkeypatch.setattr(function_turn, "Session", lambda _node, _idle, _spec, start: Session(cluster, start))
 
+    async def release(cid):
+        cluster.saved[str(cid)] = None  # resuming from a released state fails the function
+
+    sessions = SimpleNamespace(release=release)
+
     def node(number):
         def runner(worker):
-            return FunctionRunner(worker, lambda _account: SimpleNamespace(), None, room=4)
+            return FunctionRunner(worker, lambda _account: SimpleNamespace(), sessions, room=4)
 
         worker = Worker(OwnRecords(service), f"node {number}", [runner])
         worker._random = chance

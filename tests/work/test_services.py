@@ -25,14 +25,12 @@ async def node(tmp_path, monkeypatch):
 
 async def test_the_life_of_a_service(node):
     service = await node.service("sleepers")
-    await service.run(SLEEP, copies=2)
-    await service.run(SLEEP, copies=2)  # as it is
+    await service.run(SLEEP, replicas=2)
+    await service.run(SLEEP, copies=2)  # the same, by its former name
     state = await service.ready()
     assert (state.ready, str(state), {copy.version for copy in state.copies}) == (2, "ready", {1})
-    with pytest.raises(LocalError, match="update"):
-        await service.run(SLEEP, copies=3)
     await service.update(EXIT_7)
-    with pytest.raises(RemoteError, match="version 2 was taken back: exited with code 7"):
+    with pytest.raises(RemoteError, match="version 2 was rolled back: exited with code 7"):
         await service.ready()
     await service.scale(3)
     state = await service.ready()
@@ -40,6 +38,12 @@ async def test_the_life_of_a_service(node):
     await service.update(SLEEP, args=["other"])
     assert {copy.version for copy in (await service.ready()).copies} == {3}
     assert {tuple(process.args) for process in node.ps()} == {("other",)}
+    before = await service.state()
+    await service.run(SLEEP, args=("other",))
+    assert await service.state() == before
+    await service.run(SLEEP, replicas=1)  # changed settings apply
+    state = await service.ready()
+    assert (state.ready, state.version) == (1, 4)
     await service.remove()
     while node.ps():  # noqa: ASYNC110 - its end is not told here
         await asyncio.sleep(0.01)
@@ -62,6 +66,30 @@ async def test_one_that_does_not_stay(node):
     assert str(await far.state()) == "waiting for a node where gpu=yes"
 
 
+async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatch):
+    monkeypatch.setattr("wetware.work.core.copies.FIRST", 3600.0)
+    monkeypatch.setattr("wetware.work.core.copies.LONGEST", 3600.0)
+    monkeypatch.setattr("wetware.work.services.TIMES", 1)
+    service = await node.service("mail")
+    await service.run(EXIT_7)
+    with pytest.raises(RemoteError):
+        await service.ready()
+    await service.update(SLEEP)
+    assert [(copy.ends, copy.why) for copy in (await service.ready()).copies] == [(0, "")]
+
+
+@pytest.mark.parametrize("spec", [{"where": ["zone=nroth"]}, {"secrets": {"TOKEN": "missing"}}])
+async def test_update_that_no_node_can_run_rolls_back_and_stops_nothing(node, monkeypatch, spec):
+    monkeypatch.setattr("wetware.work.node.rollout.PLACEMENT_TIMEOUT_SECONDS", 0.0)
+    service = await node.service("worker")
+    await service.run(SLEEP)
+    before = (await service.ready()).copies
+    await service.update(SLEEP, **spec)
+    with pytest.raises(RemoteError, match=r"rolled back: no node can run it: .*(nroth|missing)"):
+        await service.ready()
+    assert (await service.ready()).copies == before
+
+
 async def test_revoking_an_account_ends_its_work(node):
     service = await node.service("sleepers")
     await service.run(SLEEP)
@@ -75,7 +103,14 @@ async def test_revoking_an_account_ends_its_work(node):
 
 async def test_what_copies_are_not_given(node, tmp_path):
     service = await node.service("none")
-    for spec in ({"capabilities": {"f": print}}, {"dirs": {"/d": tmp_path}}, {"copies": 101}):
+    for spec in (
+        {"capabilities": {"f": print}},
+        {"dirs": {"/d": tmp_path}},
+        {"replicas": 101},
+        {"replicas": 1.5},
+        {"args": "a"},
+        {"max_surge": 2},
+    ):
         with pytest.raises(LocalError):
             await service.run(SLEEP, **spec)
     with pytest.raises(LocalError, match="no service"):

@@ -121,7 +121,7 @@ async def history(seed, monkeypatch):
     account = StoreService(lambda: store)
     account.home = "ada/1"
     service = Service(NodeAccess(account, None), "web")
-    await _until_done(service.run, b"first", copies=COPIES)
+    await _until_done(service.run, b"first", replicas=COPIES)
     await _until_done(service.ready)
     began = loop.time()
     for _ in range(6):
@@ -134,6 +134,16 @@ async def history(seed, monkeypatch):
     await _settled(service)
     running = [process.program for node in nodes for process in node.processes if not process._end.done()]
     assert running == [b"second"] * COPIES
+    for program, kept in ((b"third", b"third"), (b"broken", b"third"), (b"fourth", b"fourth")):
+        await _until_done(service.update, program, max_surge=1)
+        async with asyncio.timeout(120):
+            while not (state := await _until_done(service.state)).settled:
+                assert {copy.number for copy in state.copies if copy.state == "ready"} == set(range(COPIES))
+                assert len(state.copies) <= COPIES + 1
+                await asyncio.sleep(0.2)
+        await asyncio.sleep(1)
+        running = [each.program for node in nodes for each in node.processes if not each._end.done()]
+        assert running == [kept] * COPIES
     for node in nodes:
         await node.die()
 

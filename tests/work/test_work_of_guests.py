@@ -7,6 +7,8 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Cluster, Node, exported
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError
+from wetware.kv.client import Store
 
 pytestmark = PYTHON_GUESTS
 
@@ -52,18 +54,51 @@ async def test_a_program_looks_after_work(node):
 
     await node.functions.start("async def f(): return 2 * await expect('half')", name="f")
     web = await node.service("web")
-    await web.run("examples/spin.wat", copies=0, where=["never=1"])
+    await web.run("examples/spin.wat", replicas=0, where=["never=1"])
     result = await node.run(FUNCTION, capabilities={"functions": node.functions, "web": web})
     assert result.value == [42, 2], result.stderr
 
 
+DURABLE = """
+await state.put("seen", item)
+await later.add({item: bytes(5_000_000)})
+refused = []
+for call in (lambda: config.put("x", "y"), lambda: later.clear()):
+    try:
+        await call()
+    except Exception as error:
+        refused.append(type(error).__name__)
+await functions.start("double", 21, name=item), refused
+"""
+
+
+async def test_job_uses_durable_capabilities_and_no_more(node):
+    first, later = await node.jobs("first"), await node.jobs("later")
+    state, config = node.store.narrowed("app/").narrowed("a/"), node.store.narrowed(read_only=True)
+    source = "async def double(n): return 2 * n, (await state.get('seen'))['value']"
+    await node.functions.register(source, capabilities={"state": state})
+    given = {"later": later, "functions": node.functions, "state": state, "config": config}
+    await first.use(DURABLE, capabilities=given)
+    await first.add(["tea"])
+    [done] = [done async for done in first.results()]
+    assert done.value == ["tea", ["ValueError", "AttributeError"]], done.stderr
+    assert [item.key async for item in node.store.items()] == ["app/a/seen"]
+    assert [job.key async for job in later.states()] == ["tea"]
+    assert (await node.functions.wait("tea")).value == [42, b"tea"]
+    assert "clear" not in exported(later).functions
+    with pytest.raises(LocalError, match="prefix is unknown"):
+        await first.use("1", capabilities={"state": Store(state.capability)})
+
+
 async def test_what_a_program_cannot_do(node):
     given = {"jobs": await node.jobs("q"), "functions": node.functions, "web": await node.service("web")}
-    for call in ("jobs.use('1', network=True)", "functions.start('def f(): pass')", "web.update(b'')"):
+    for call in ("jobs.use('1', network=True)", "web.update(b'')"):
         assert (
             "AttributeError: there is no method"
             in (await node.run(f"await {call}", capabilities=given)).stderr
         )
+    refused = await node.run("await functions.start('def f(): pass')", capabilities=given)
+    assert "ValueError: no function is registered" in refused.stderr
     missing = await node.run("await web.scale(1)", capabilities=given)
     assert "ValueError: there is no service 'web'" in missing.stderr
 

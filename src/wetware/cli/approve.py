@@ -117,7 +117,11 @@ class Answered:
 
     def blocks(self) -> Sequence[Block]:
         """Return what was answered."""
-        said = {True: "yes", False: "no"}.get(self.answer) if isinstance(self.answer, bool) else self.answer
+        said = self.answer
+        if isinstance(said, bool):
+            said = "yes" if said else "no"
+        elif self.question.approval and isinstance(said, dict):
+            said = f"{'yes' if said['approved'] else 'no'} ({said['reason']})"
         return [Text(f"{said}: {self.question}")]
 
     def to_json(self) -> dict[str, object]:
@@ -130,20 +134,26 @@ class Answered:
 )
 @click.argument("question", required=False)
 @click.argument("answer", required=False)
+@click.argument("reason", required=False)
 @client_options
 @json_option
-def approve(*, question: str | None, answer: str | None, **options: Any) -> OpenQuestions | Answered:
+def approve(
+    *, question: str | None, answer: str | None, reason: str | None, **options: Any
+) -> OpenQuestions | Answered:
     """List the questions that programs ask you, or answer QUESTION.
 
     ANSWER is yes, no, or a value: JSON, or else a text. A call that a leash has asked about is made for yes
-    alone; its program is told any text.
+    alone; its program is told any text. A durable function's `approve` is also granted only by yes, and
+    takes a REASON after yes or no.
     """
     if question is not None and answer is None:
         raise click.UsageError(f"what is the answer? ww approve {question} yes, or no, or a value")
-    return asyncio.run(_approve(question, answer, options))
+    return asyncio.run(_approve(question, answer, reason, options))
 
 
-async def _approve(name: str | None, answer: str | None, options: dict[str, Any]) -> OpenQuestions | Answered:
+async def _approve(
+    name: str | None, answer: str | None, reason: str | None, options: dict[str, Any]
+) -> OpenQuestions | Answered:
     async with asked_here(**options) as source:
         questions = await source.list()
         for text in source.silent:
@@ -151,13 +161,28 @@ async def _approve(name: str | None, answer: str | None, options: dict[str, Any]
         if name is None or answer is None:
             return OpenQuestions(questions, time.time())
         found = [each for each in questions if each.id.startswith(name)]
-        value = _value(answer)
+        value = _answer_to(found[0], answer, reason) if len(found) == 1 else None
         if len(found) != 1 or not await source.answer(found[0].id, value):
             several = "several questions begin with" if len(found) > 1 else "no open question is called"
             raise CommandError(
                 f"{several} {name!r}", exit_code=ExitCode.NOT_FOUND, hint="`ww approve` lists them"
             )
         return Answered(found[0], value)
+
+
+def _answer_to(question: Question, answer: str, reason: str | None) -> object:
+    """Return the value to send for the words on the command line."""
+    value = _value(answer)
+    if reason is None and (isinstance(value, bool) or not question.approval):
+        return value
+    if reason is None:
+        return {"approved": False, "reason": answer}
+    # To a function that called `ask`, a mapping would be true even if it said no.
+    if not question.approval or not isinstance(value, bool):
+        raise click.UsageError(
+            "a reason can only follow yes or no to a function's `approve`: give one answer, in quotes"
+        )
+    return {"approved": value, "reason": reason}
 
 
 def _value(answer: str) -> object:

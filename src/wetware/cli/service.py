@@ -13,6 +13,7 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.durable_capabilities import capabilities_given, capability_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
 from wetware.cli.network import headers_by_host
@@ -116,6 +117,12 @@ _GIVEN = (
         metavar="HEADER=NAME@HOST",
         multiple=True,
         help="With --network: send HOST a header that no copy sees, with the value of a secret. Repeatable.",
+    ),
+    capability_option,
+    click.option(
+        "--max-surge",
+        type=click.IntRange(0, 1),
+        help="1: a new replica is ready before an update stops the old one.",
     ),
     serving_options,
     click.option("--isolated", is_flag=True, help="Run each copy in an operating-system process of its own."),
@@ -226,6 +233,8 @@ async def _program(client: ClusterClient, file: str, given: dict[str, Any]) -> d
     spec: dict[str, Any] = {
         "program": program,
         "where": given.pop("where"),
+        "max_surge": given.pop("max_surge"),
+        **await capabilities_given(client, given.pop("capability")),
         "args": list(given.pop("arguments")),
         "env": environment_given(given),
         "dirs": dirs,
@@ -277,13 +286,11 @@ def _changed(name: str, change: Callable[..., Any], given: dict[str, Any]) -> St
     epilog="Example: ww service run web --replicas 3 --serve 127.0.0.1:0 app.py",
 )
 @_name_option
-@click.option(
-    "--replicas", type=click.IntRange(0, MOST), default=1, show_default=True, help="The number of copies."
-)
+@click.option("--replicas", type=click.IntRange(0, MOST), help="The number of replicas; 1 for a new service.")
 @click.argument("file", type=PROGRAM)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @_given
-def run(*, replicas: int, **given: Any) -> Started:
+def run(*, replicas: int | None, **given: Any) -> Started:
     """Keep copies of FILE (.wasm, .wat, .py, or a folder) running as service NAME, with ARGUMENTS.
 
     They run on as many nodes as there are, until `ww service rm`. One that ends, or whose node is lost, is
@@ -292,7 +299,7 @@ def run(*, replicas: int, **given: Any) -> Started:
     name, file = _Named.named(given)
 
     async def change(client: ClusterClient, wanted: Service) -> None:
-        await wanted.run(copies=replicas, **await _program(client, file, given))
+        await wanted.run(replicas=replicas, **await _program(client, file, given))
 
     return _changed(name, change, given)
 

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from wetware.base import plain_data
 
-__all__ = ["display", "install", "keep", "show", "taken"]
+__all__ = ["display", "install", "keep", "restore", "show", "taken"]
 
 _FORMS: Final = {
     "_repr_html_": "text/html",
@@ -91,6 +91,11 @@ def taken(most: int) -> tuple[list[dict[str, str | bytes]], int]:
             fitting.append(forms)
     _shown.clear()
     return fitting, total
+
+
+def restore(shown: list[dict[str, str | bytes]]) -> None:
+    """Put back values that `taken` has returned, ahead of those shown since."""
+    _shown[:0] = shown
 
 
 def install() -> None:

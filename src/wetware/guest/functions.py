@@ -1,8 +1,8 @@
-"""Functions that wait for days: the inside of `client.functions`.
+"""Durable functions: the part of `client.functions` that runs inside the guest.
 
     async def refund(orders):
         for order in orders:
-            if order["amount"] > 100 and not await ask("ada", f"refund {order}?"):
+            if order["amount"] > 100 and not await approve("ada", f"refund {order}?"):
                 continue
             await shop.pay(order)
 
@@ -19,22 +19,24 @@ Rules that hold here:
    wait; the function goes on between turns.
 3. Timers of the event loop go on while the session is saved.
 4. Below `time.sleep` no turn can end: it tells the host its line first.
-5. What is said here outlives the interpreter of its day: hosts of later versions go on with it
-   (`FORM` in `work/core/functions.py`).
+5. A saved session includes its interpreter, so later hosts resume it: the interface for the host only grows.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 import linecache
 import sys
 import time
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
-from wetware.guest import host, moving
+from wetware.guest import display, host, moving
+from wetware.guest.runner.ending import flush_files
 from wetware.guest.session import uses_host
 
 if TYPE_CHECKING:
@@ -43,7 +45,7 @@ if TYPE_CHECKING:
 
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["Reply", "ask", "begin", "expect", "go_on", "result", "sleep"]
+__all__ = ["Approval", "Reply", "approve", "ask", "begin", "expect", "go_on", "result", "sleep"]
 
 SOON: Final = 1.0
 """Seconds for which a function waits in its process."""
@@ -63,18 +65,20 @@ class _Wait(NamedTuple):
         answer: the answer, once it is there.
         to: who is asked; empty for an answer of whoever knows its address.
         what: the question.
+        approval: True if the answer must be yes or no.
     """
 
     answer: asyncio.Future[Any]
     to: str
     what: str
+    approval: bool = False
 
 
 class _Function:
     """The function of this process, between its turns and in them.
 
     Args:
-        name: the name under which it was started.
+        name: the prefix of its answer addresses.
         loop: the event loop, which stays.
     """
 
@@ -90,9 +94,13 @@ class _Function:
         self._over: asyncio.Future[None] | None = None
         self._patience: asyncio.TimerHandle
         self._stays: Sequence[str] | None = None
+        self._globals = sys.modules["__main__"].__dict__
+        self._underscore: list[Any] = []
+        self._files: set[str] = set()
+        self._shown: list[dict[str, str | bytes]] = []
 
     # --- what the function calls
-    def wait(self, to: str, what: str) -> tuple[str, asyncio.Future[Any]]:
+    def wait(self, to: str, what: str, *, approval: bool = False) -> tuple[str, asyncio.Future[Any]]:
         """A new wait for an answer, by its number. Raises `LimitError` where there are too many."""
         if len(self._waits) >= MOST_WAITS:
             raise LimitError(
@@ -103,7 +111,7 @@ class _Function:
             )
         self._count += 1
         number = str(self._count)
-        self._waits[number] = _Wait(self._loop.create_future(), to, what)
+        self._waits[number] = _Wait(self._loop.create_future(), to, what, approval)
         self._waits[number].answer.add_done_callback(lambda _: self._waits.pop(number, None))
         return number, self._waits[number].answer
 
@@ -112,6 +120,8 @@ class _Function:
         """Go on until all that is left is to wait; what the function waits for."""
         loop = self._loop
         self._pass_time()
+        if self._underscore:  # the interpreter has stored the previous snippet's value under this name
+            self._globals["_"] = self._underscore.pop()
         for number, content in answers.items():
             wait = self._waits.get(number)
             if wait is not None and not wait.answer.done():
@@ -127,7 +137,26 @@ class _Function:
             loop.on_idle = None
             self._patience.cancel()
             self.task.remove_done_callback(self._end)
+        self._underscore = [self._globals["_"]] if "_" in self._globals else []
+        self._hold_outputs()
         return self._told()
+
+    def _hold_outputs(self) -> None:
+        """Keep this turn's files and pictures out of its reply: they belong to the function's result."""
+        flush_files()
+        if host.files():
+            self._files.update(name for name, _ in host.changed_files())
+        self._shown += display.taken(sys.maxsize)[0]
+
+    def release_outputs(self) -> None:
+        """Put the files and pictures of all turns into the next reply."""
+        display.restore(self._shown)
+        for name in self._files:
+            # A reply carries only files that were written since the previous one.
+            with contextlib.suppress(OSError), open(f"/{name}", "r+b") as file:  # noqa: PTH123 - avoids an import
+                first = file.read(1)
+                file.seek(0)
+                file.write(first) if first else file.truncate(0)
 
     def _told(self) -> dict[str, Any]:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
@@ -137,6 +166,7 @@ class _Function:
         return {
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in self._waits.items()},
+            "approvals": [number for number, wait in self._waits.items() if wait.approval],
             "rests": self._rests(),
             "stays": list(self._stays or ())[:MOST_LINES],
             "lines": _lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
@@ -259,18 +289,81 @@ async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
 
 def result() -> Any:
     """The value that the function has returned. Raises what it has raised."""
+    _mine().release_outputs()
     return _mine().task.result()
 
 
 # --- for the function
+class Approval:
+    """A person's decision. It is true only for an explicit yes.
+
+    Attributes:
+        approved: True if the person answered yes.
+        reason: the reason that the person gave, if any.
+        timed_out: True if no answer arrived in time.
+    """
+
+    __slots__ = ("approved", "reason", "timed_out")
+
+    def __init__(self, *, approved: bool, reason: str = "", timed_out: bool = False) -> None:
+        self.approved = approved
+        self.reason = reason
+        self.timed_out = timed_out
+
+    def __bool__(self) -> bool:
+        return self.approved
+
+    def __repr__(self) -> str:
+        return f"Approval(approved={self.approved}, reason={self.reason!r}, timed_out={self.timed_out})"
+
+
+def _approval_from(answer: object) -> Approval:
+    if isinstance(answer, bool):
+        return Approval(approved=answer)
+    if isinstance(answer, dict) and answer.keys() == {"approved", "reason"}:
+        return Approval(approved=answer["approved"] is True, reason=str(answer["reason"]))
+    return Approval(approved=False, reason=str(answer))
+
+
+def _seconds(duration: float | str | timedelta) -> float:
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    return parse_duration(duration) if isinstance(duration, str) else float(duration)
+
+
+async def approve(
+    who: str,
+    question: object,
+    timeout: float | str | timedelta | None = None,  # noqa: ASYNC109 - it is an outcome, not an error
+) -> Approval:
+    """Ask a person for approval. Any answer other than yes is a refusal, and so is the timeout.
+
+    Args:
+        who: the name or peer id of the account that may answer.
+        question: the text that the person sees.
+        timeout: how long to wait: seconds, a `timedelta`, or text such as "3 days". By default, forever.
+    """
+    if not who:  # any program of the account could answer a wait that names no person
+        raise LocalError("approve() needs the name of the account that may answer")
+    seconds = None if timeout is None else _seconds(timeout)
+    _, answer = _mine().wait(str(who), str(question), approval=True)
+    try:
+        await asyncio.wait([answer], timeout=seconds)
+        if not answer.done():
+            return Approval(approved=False, reason="no answer before the timeout", timed_out=True)
+        return _approval_from(answer.result())
+    finally:
+        answer.cancel()  # withdraws the question
+
+
 async def ask(who: str, question: object) -> Any:
-    """Ask a person, by the name of an account; the answer, whenever it comes: True or False, or a text."""
+    """Ask a person for free text or a value. Use `approve` for decisions: the text "no way" is true."""
     return await _mine().wait(str(who), str(question))[1]
 
 
-async def sleep(duration: float | str) -> None:
-    """Wait for so many seconds, or as long as text such as "3 days" says."""
-    await asyncio.sleep(parse_duration(duration) if isinstance(duration, str) else duration)
+async def sleep(duration: float | str | timedelta) -> None:
+    """Sleep for a number of seconds, a `timedelta`, or a duration such as "3 days"."""
+    await asyncio.sleep(_seconds(duration))
 
 
 class Reply:

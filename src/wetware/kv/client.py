@@ -40,7 +40,7 @@ def store_of(session: Session) -> Store:
     """The store of a session. Raises `LocalError` where none was granted."""
     for extra in session.extra:
         if extra.name == "store":
-            return Store(extra.client)
+            return Store(extra.client, scope=("", False))
     raise LocalError(
         "this session holds no store: a node's policy has to grant 'store', and whoever spawns a program "
         "has to hand it on"
@@ -97,11 +97,13 @@ class Store:
 
     Attributes:
         capability: the handle of the store, to be handed on.
+        scope: its prefix in the account's store, and whether it is read-only; None if that is unknown.
     """
 
-    __slots__ = ("capability",)
+    __slots__ = ("capability", "scope")
 
-    def __init__(self, capability: Client | Server) -> None:
+    def __init__(self, capability: Client | Server, *, scope: tuple[str, bool] | None = None) -> None:
+        self.scope = scope
         self.capability = StoreClient(hook_of(capability))
 
     # --- items
@@ -253,7 +255,8 @@ class Store:
     # --- handles that can do less
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
         """A handle for the keys that begin with `prefix`, which it names without the prefix."""
-        return Store(self.capability.narrow(prefix=prefix, read_only=read_only).store)
+        scope = self.scope and (self.scope[0] + prefix, self.scope[1] or read_only)
+        return Store(self.capability.narrow(prefix=prefix, read_only=read_only).store, scope=scope)
 
 
 def item_of(found: ItemMessage) -> Item:

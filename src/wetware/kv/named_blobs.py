@@ -69,6 +69,7 @@ class NamedBlobs:
         self._neighbours: StoreNeighbours | None = None
         self._seen: dict[str, float] = {}
         self._unnamed: dict[tuple[BlobCid, Hold], float] = {}
+        self._was_named: set[BlobCid] = set()
         self._following: asyncio.Task[None] | None = None
 
     # --- before a value is written
@@ -208,9 +209,12 @@ class NamedBlobs:
         unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
         self._unnamed = {each: self._unnamed.get(each, now) for each in unnamed}
         for (cid, hold), since in list(self._unnamed.items()):
-            if now - since >= UNNAMED and (cid, hold) in self._unnamed:
+            # A replaced state of a function is never read again, and `keep` may just have pinned it again.
+            replaced = cid in self._was_named and cid not in named and await _is_session(fetcher.store, cid)
+            if (replaced or now - since >= UNNAMED) and (cid, hold) in self._unnamed:
                 release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
                 await asyncio.to_thread(release, cid, hold.__eq__)
+        self._was_named = set(named)
 
     async def _named(self) -> dict[BlobCid, set[Hold]]:
         """The blobs that values name, with their holds; records that do not hold any more are deleted."""
@@ -238,6 +242,10 @@ def _places(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) ->
     places = sorted(order(cid, peers), key=lambda peer: peer not in voters)
     wanted = max(len(voters), MORE_VOTERS if len(places) >= MANY else VOTERS)
     return places, min(wanted, len(places))
+
+
+async def _is_session(store: BlobStore, cid: BlobCid) -> bool:
+    return cid.hex in await asyncio.to_thread(store.sessions)
 
 
 def _named_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:

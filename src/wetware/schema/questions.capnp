@@ -31,4 +31,6 @@ struct Question {
   # Plain data: a list of the positional ones, and a mapping of those with names.
   since @5 :Float64;
   # Seconds since 1970.
+  approval @6 :Bool;
+  # True if the answer is a decision: a boolean, or a mapping of `approved` and `reason`.
 }

@@ -122,7 +122,7 @@ class Asking_Server(_rt.Server, client=Asking):
         self, *, asked: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Asking_ChangedResults, Asking_ChangedResults_Fields]: ...
 
-class Question(_rt.StructReader, size=(1, 5), id=0xb558ec5197b999f3):
+class Question(_rt.StructReader, size=(2, 5), id=0xb558ec5197b999f3):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Question_Builder"
     id: _rt.Text = _rt.at(0)
@@ -131,6 +131,7 @@ class Question(_rt.StructReader, size=(1, 5), id=0xb558ec5197b999f3):
     what: _rt.Text = _rt.at(3, doc="""A text; or the name of a method that is to be called with the arguments.""")
     arguments: _rt.Data = _rt.at(4, doc="""Plain data: a list of the positional ones, and a mapping of those with names.""")
     since: _rt.Float64 = _rt.at(0, doc="""Seconds since 1970.""")
+    approval: _rt.Bool = _rt.at(64, doc="""True if the answer is a decision: a boolean, or a mapping of `approved` and `reason`.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Question_Fields]) -> Question_Builder:
         return _rt.new_message(Question_Builder, fields)
@@ -155,4 +156,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Question_Fields = _rt.TypedDict("Question_Fields", {
         "id": "str", "to": "str", "by": "str", "what": "str", "arguments": "_rt.Bytes", "since": "float",
+        "approval": "bool",
     }, total=False)

@@ -74,7 +74,9 @@ def exported(
     """
     target = _instance_of(what) if inspect.isclass(what) else what
     methods: dict[str, Callable[..., Any]] = {}
-    if inspect.isroutine(target):
+    if isinstance(own := capability_of(target), _Exported):
+        methods = dict(own.functions)  # of a queue, for example, only the methods that are safe for guests
+    elif inspect.isroutine(target):
         methods[""] = target
     elif type(target).__module__ != "builtins":  # builtins have methods, too, but are data
         for name in dir(type(target)):
@@ -142,8 +144,8 @@ class _Exported(HostObject_Server):
         if function is None:
             known = ", ".join(sorted(filter(None, self._methods))) or "none"
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
-        if len(arguments) > MAX_ARGUMENTS:
-            return _error_reply(ValueError(f"the arguments come to more than {MAX_ARGUMENTS} bytes"))
+        if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENTS)):
+            return _error_reply(ValueError(f"the arguments come to more than {limit} bytes"))
         try:
             positional, named = plain_data.decode(bytes(arguments))
             bound = bind(function, positional, named)

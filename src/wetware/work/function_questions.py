@@ -68,6 +68,7 @@ class FunctionQuestions:
                 f"{wait.place.key}, a function of {wait.place.account}",
                 wait.what,
                 since=wait.since,
+                approval=wait.approval,
             )
             for wait in sorted(found, key=lambda wait: wait.since)
         ]
@@ -76,7 +77,7 @@ class FunctionQuestions:
         """Answer a question; False where it is not open any more."""
         async for store, wait in self._waits():
             if wait.id == question:
-                return await give_answer(store, wait.place.key, wait.number, answer)
+                return await give_answer(store, wait.address, answer, as_person=True)
         return False
 
     async def changed(self) -> None:

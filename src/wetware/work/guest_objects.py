@@ -4,7 +4,7 @@
 
 Rules that hold here:
 
-1. A program can look at the work, add to it, answer, retry and remove it. It cannot say what is run: that
+1. A program can look at the work, add to it, answer, retry and remove it. It cannot supply code: that
    would run with all rights and secrets of the account (test_what_a_program_cannot_do).
 2. Answers are plain data, and lists have at most `PAGE` entries.
 
@@ -19,21 +19,26 @@ from functools import wraps
 from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
 
 from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.kv.client import item_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
 
+    from wetware.kv.client import Store
+    from wetware.kv.core.transaction import Item
     from wetware.work.functions import Functions
     from wetware.work.jobs import JobResult, Jobs
     from wetware.work.services import Service
 
-__all__ = ["FunctionsObject", "QueueObject", "ServiceObject"]
+__all__ = ["FunctionsObject", "QueueObject", "ServiceObject", "StoreObject"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 PAGE: Final = 1000
+MAX_ADD_BYTES: Final = (16 << 20) + 4096
+"""The maximum size of the arguments of `add`: the largest item, with its key."""
 
 
 def _reported(method: Callable[P, Awaitable[T]]) -> Callable[P, Awaitable[T]]:
@@ -60,6 +65,7 @@ def _result(done: JobResult | None) -> dict[str, Any] | None:
         name: getattr(done, name) for name in ("key", "version", "begun", "ok", "value", "stdout", "stderr")
     }
     item = str(done.item) if isinstance(done.item, BlobCid) else done.item
+    told |= {"value_repr": done.value_repr, "display": list(done.display), "files": dict(done.files)}
     return {**told, "item": item, "reason": str(done.reason)}
 
 
@@ -82,6 +88,8 @@ class QueueObject:
     async def add(self, jobs: dict[str, Any] | list[str], priority: int = 0, delay: float | str = 0.0) -> int:
         """Add jobs; returns how many of them are new."""
         return await self._jobs.add(jobs, priority=priority, delay=delay)
+
+    add.max_argument_bytes = MAX_ADD_BYTES  # type: ignore[attr-defined]  # read by `exported`
 
     @_reported
     async def states(self, after: str = "") -> list[dict[str, Any]]:
@@ -117,6 +125,16 @@ class FunctionsObject:
         self._functions = functions
 
     @_reported
+    async def start(self, function: str, *arguments: Any, name: str = "") -> str:
+        """Start a function that the owner has registered, and return the name of this start."""
+        return await self._functions.start_registered(function, *arguments, name=name)
+
+    @_reported
+    async def cancel(self, *names: str) -> int:
+        """Cancel functions, and return how many of them had not ended."""
+        return await self._functions.cancel(*names)
+
+    @_reported
     async def states(self, after: str = "") -> list[dict[str, Any]]:
         """The states of the functions whose names follow `after`, by name."""
         found = {state.name: state async for state in self._functions.states() if state.name > after}
@@ -150,6 +168,49 @@ class FunctionsObject:
         await self._functions.remove(*names)
 
 
+def _item(item: Item) -> dict[str, Any]:
+    return {"key": item.key, "value": item.value, "version": item.version}
+
+
+class StoreObject:
+    """A prefix of the key-value store; the methods are those of `Store`, and items are mappings."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+
+    @_reported
+    async def get(self, key: str) -> dict[str, Any] | None:
+        """Return an item, or None if the key does not exist."""
+        item = await self._store.get(key)
+        return None if item is None else _item(item)
+
+    @_reported
+    async def items(self, prefix: str = "", after: str = "") -> list[dict[str, Any]]:
+        """Return a page of the items whose keys follow `after`; an empty page is the end."""
+        page = await self._store.capability.list(prefix=prefix, after=after)
+        return [_item(item_of(found)) for found in page.items]
+
+    @_reported
+    async def put(self, key: str, value: bytes | str) -> int:
+        """Write a value, and return its version."""
+        return await self._store.put(key, value)
+
+    @_reported
+    async def delete(self, *keys: str) -> None:
+        """Delete keys together."""
+        await self._store.delete(*keys)
+
+    @_reported
+    async def commit(
+        self,
+        expect: dict[str, int] | None = None,
+        put: dict[str, bytes | str] | None = None,
+        delete: list[str] | None = None,
+    ) -> bool:
+        """Write and delete keys together if the expected versions match; return True if they did."""
+        return bool(await self._store.commit(expect=expect, put=put, delete=delete or ()))
+
+
 class ServiceObject:
     """A service; the methods are those of `Service`."""
 
@@ -163,9 +224,12 @@ class ServiceObject:
         return {**asdict(state), "ready": state.ready, "state": str(state)}
 
     @_reported
-    async def scale(self, copies: int) -> None:
-        """Change the number of copies."""
-        await self._service.scale(copies)
+    async def scale(self, replicas: int | None = None, *, copies: int | None = None) -> None:
+        """Change the number of replicas; `copies` is the former name of the argument."""
+        count = copies if replicas is None else replicas
+        if count is None:
+            raise ValueError("scale() needs the number of replicas")
+        await self._service.scale(count)
 
     @_reported
     async def remove(self) -> None:

@@ -212,6 +212,7 @@ class Jobs:
             0.0 if rate is None else rate_of(rate),
             0.0 if keep is None else seconds_of(keep),
             named=has_later_names(kept, "capabilities"),
+            grants="grants" in kept,
         )
         content = use.content()
         _check_size("the program of a queue", content, MOST_PROGRAM)

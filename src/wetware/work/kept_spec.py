@@ -12,6 +12,7 @@ from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.wasm.limits import Limits
+from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
 
 __all__ = ["NamedSpec", "blobs_in", "kept_spec", "seconds_of"]
@@ -24,7 +25,7 @@ class NamedSpec(TypedDict, total=False):
         dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.
         network: whether it may send requests and connect where its node grants that to this account.
         capabilities: the functions and objects that it may call: for each variable, a name in the capability
-            store of the cluster, such as `cluster/shop`.
+            store of the cluster, such as `cluster/shop`; or a queue, service, `functions` or store prefix.
         patience: the time for which a call waits where nobody offers its object; None: until somebody does.
         secret_headers: headers of its requests that it never sees: for each host, the names of headers and
             those of their secrets.
@@ -32,7 +33,7 @@ class NamedSpec(TypedDict, total=False):
 
     dirs: Mapping[str, str | BlobCid]
     network: bool
-    capabilities: Mapping[str, str]
+    capabilities: Mapping[str, object]
     patience: float | str | None
     secret_headers: Mapping[str, Mapping[str, str]]
 
@@ -57,6 +58,7 @@ def kept_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[st
             )
     check_names(spec, declared, function)
     kept: dict[str, Any] = {**spec}
+    split_grants(kept)
     _check_objects(kept.get("capabilities") or {})
     _check_secrets(kept)
     if "patience" in kept:

@@ -1,7 +1,7 @@
-"""Services: programs of which a cluster keeps so many copies running, until they are removed.
+"""Services: programs of which a cluster keeps a number of replicas running until they are removed.
 
     web = await client.service("web")                     # node.service(…) for an embedder
-    await web.run("app.py", copies=3, serve="0.0.0.0:8080", where=["zone=north"])
+    await web.run("app.py", replicas=3, serve="0.0.0.0:8080", where=["zone=north"])
     await web.ready()
     await web.update("app.py")                            # one copy after the other
     for state in await client.services(): ...
@@ -17,19 +17,21 @@ Rules that hold here:
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
+from wetware.base.renamed import renamed_keywords
 from wetware.client.core.placement import Condition
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import named
-from wetware.work.core.copies import COPY, SERVICE, VERSION, Copy, Version
+from wetware.work.answers import remove_all
+from wetware.work.core.copies import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
 from wetware.work.core.copies import Service as Wished
 from wetware.work.core.records import PROGRAM, USE, has_later_names
 from wetware.work.guest_objects import ServiceObject
@@ -45,11 +47,15 @@ if TYPE_CHECKING:
 __all__ = ["CopyState", "Service", "ServiceSpec", "ServiceState", "services"]
 
 T = TypeVar("T")
+_Records = dict[str, tuple[bytes, int]]
+_Change = tuple[Wished, dict[str, bytes], list[str]]
+"""The desired state, further records to write, and keys to delete."""
 
 MOST_COPIES: Final = 100
 """The most copies of a service, all of which one transaction writes."""
 INLINE: Final = 64 * 1024
 """The most bytes of a program that the store itself keeps; a larger one is a blob."""
+MAX_NAME_LENGTH: Final = 200
 TIMES: Final = 3
 """Ends in a row after which a copy counts as one that does not stay."""
 
@@ -110,7 +116,7 @@ class ServiceState:
         name: the name of the service.
         wished: the number of copies that it is to have.
         version: the version that they are to have.
-        trouble: why the last update was taken back; empty if it was not.
+        trouble: why the last update was rolled back; empty if it was not.
         where: the conditions for a node.
         copies: the copies, by number.
     """
@@ -130,11 +136,12 @@ class ServiceState:
     @property
     def settled(self) -> bool:
         """Whether all copies are ready, in the wished version."""
-        return all(copy.state == "ready" and copy.version == self.version for copy in self.copies)
+        current = all(copy.state == "ready" and copy.version == self.version for copy in self.copies)
+        return current and len(self.copies) == self.wished
 
     def __str__(self) -> str:
         """The state in a few words."""
-        failing = [copy for copy in self.copies if copy.state != "ready" and copy.ends]
+        failing = [c for c in self.copies if c.state != "ready" and c.ends and c.version == self.version]
         if failing:
             worst = max(failing, key=lambda copy: copy.ends)
             times = f"{worst.ends} times in a row" if worst.ends > 1 else "once"
@@ -143,7 +150,7 @@ class ServiceState:
             return f"waiting for a node where {' and '.join(self.where)}"
         if any(copy.version != self.version for copy in self.copies):
             done = sum(copy.version == self.version for copy in self.copies)
-            return f"updating: {done} of {len(self.copies)}"
+            return f"updating: {done} of {self.wished}"
         if self.trouble:
             return self.trouble
         return "ready" if self.settled else "starting"
@@ -158,9 +165,10 @@ class Service:
     """
 
     def __init__(self, access: Access, name: str) -> None:
-        if not name or "/" in name:
-            raise LocalError(f"{name!r} is no name of a service: it has characters, and no slash")
+        if type(name) is not str or not name or "/" in name:
+            raise LocalError(f"invalid service name {name!r}: use non-empty text without a slash")
         self.name = name
+        self._updated_to = 0  # the version of this object's last update, until `ready` has reported it
         self._access = access
 
     @property
@@ -171,80 +179,109 @@ class Service:
     async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: question(work.narrowed(f"{self.name}/")))
 
+    @renamed_keywords(copies="replicas")
     async def run(
         self,
         program: str | Path | bytes,
         *,
-        copies: int = 1,
+        replicas: int | None = None,
         where: Sequence[str] = (),
+        max_surge: int | None = None,
         **spec: Unpack[ServiceSpec],
     ) -> None:
-        """Have the cluster keep copies of a program running from now on; `ready` waits for them.
+        """Declare the service: create it, or update and scale it to match. `ready` waits for the replicas.
 
-        Where the service runs so already, this changes nothing.
+        Repeating the same call changes nothing.
 
         Args:
             program: a program's file, directory or bytes.
-            copies: the number of copies, on as many nodes as there are.
+            replicas: the number of replicas; by default the present number, or 1 for a new service.
             where: the conditions for a node, such as "gpu=yes".
-            **spec: what each copy is given: see `ServiceSpec`.
+            max_surge: 1 to have each new replica ready before an update stops the old one; by default the
+                present setting, or 0 for a new service.
+            **spec: what each replica is given: see `ServiceSpec`.
 
         Raises:
-            LocalError: there is another service, or a queue, of this name; something cannot be kept for
-                later, or be read.
+            LocalError: a queue has this name, an argument is invalid, or the program cannot be read.
         """
-        _check_copies(copies)
-        version, blobs = await self._version(program, where, spec)
-        put = {
-            SERVICE: Wished(copies).content(),
-            f"{VERSION}1": version.content(),
-            **{f"{COPY}{number}": Copy().content() for number in range(copies)},
-        }
-        absent = {SERVICE: 0, USE: 0, PROGRAM: 0}
-        done = await self._ask(partial(Store.commit, expect=absent, put=put, blobs=blobs))
-        if done:
-            return
-        found = await self._records()
-        if any(found.get(key, (b"",))[0] != put[key] for key in (SERVICE, f"{VERSION}1")):
-            taken = "is there already: `update` changes it" if SERVICE in found else "is the name of a queue"
-            raise LocalError(f"{self.name!r} {taken}")
+        count = 1 if replicas is None else replicas
+        _check_replicas(count)
+        version, blobs = await self._version(program, where, max_surge, spec)
+        while (found := await self._records()).get(SERVICE) is None:
+            if USE in found or PROGRAM in found:
+                raise LocalError(f"{self.name!r} is the name of a queue: give the service another one")
+            if len(self.name) > MAX_NAME_LENGTH or not self.name.isprintable():
+                raise LocalError(
+                    f"invalid service name {self.name!r}: use up to {MAX_NAME_LENGTH} printable characters"
+                )
+            put = {
+                SERVICE: Wished(count).content(),
+                f"{VERSION}1": version.content(),
+                **{f"{COPY}{number}": Copy().content() for number in range(count)},
+            }
+            absent = {SERVICE: 0, USE: 0, PROGRAM: 0}
+            if await self._ask(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
+                self._updated_to = 0
+                return
+        await self._update(version, blobs, keep_surge=max_surge is None, restart=False)
+        if replicas is not None:
+            await self.scale(replicas)
 
     async def update(
-        self, program: str | Path | bytes, *, where: Sequence[str] = (), **spec: Unpack[ServiceSpec]
+        self,
+        program: str | Path | bytes,
+        *,
+        where: Sequence[str] = (),
+        max_surge: int | None = None,
+        **spec: Unpack[ServiceSpec],
     ) -> None:
-        """Have the copies replaced by those of another program, one after the other.
+        """Replace the replicas one at a time, even if nothing has changed. `ready` waits for the outcome.
 
-        Where a new one does not become ready, the service goes back to what it was. `ready` waits for either.
+        The update is rolled back if no node can run it, or a new replica does not become ready.
 
         Args:
             program: as for `run`.
             where: as for `run`.
-            **spec: as for `run`, all of it: nothing is taken over from the version before.
+            max_surge: as for `run`.
+            **spec: as for `run`. Give all of it: nothing is inherited from the previous version.
 
         Raises:
-            LocalError: there is no such service; something cannot be kept for later, or be read.
+            LocalError: there is no such service, an argument is invalid, or the program cannot be read.
         """
-        version, blobs = await self._version(program, where, spec)
+        version, blobs = await self._version(program, where, max_surge, spec)
+        await self._update(version, blobs, keep_surge=max_surge is None, restart=True)
 
-        def change(wished: Wished) -> tuple[Wished, dict[str, bytes], list[str]]:
-            number = wished.latest + 1
+    async def _update(self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool) -> None:
+        def change(wished: Wished, found: _Records) -> _Change | None:
+            current = None
+            with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
+                current = Version.read(found[f"{VERSION}{wished.version}"][0])
+            new = replace(version, max_surge=current.max_surge) if keep_surge and current else version
+            if not restart and Version.read(new.content()) == current:
+                return None
+            number = self._updated_to = wished.latest + 1
             then = replace(
                 wished, version=number, latest=number, before=wished.before or wished.version, trouble=""
             )
-            return then, {f"{VERSION}{number}": version.content()}, []
+            return then, {f"{VERSION}{number}": new.content()}, []
 
+        self._updated_to = 0
         await self._change(change, blobs)
 
-    async def scale(self, copies: int) -> None:
-        """Change the number of copies. Raises `LocalError` where there is no such service."""
-        _check_copies(copies)
+    @renamed_keywords(copies="replicas")
+    async def scale(self, replicas: int) -> None:
+        """Change the number of replicas. Raises `LocalError` if there is no such service."""
+        _check_replicas(replicas)
 
-        def change(wished: Wished) -> tuple[Wished, dict[str, bytes], list[str]]:
+        def change(wished: Wished, found: _Records) -> _Change | None:
+            if wished.copies == replicas:
+                return None
             new = {
                 f"{COPY}{number}": Copy(version=wished.version).content()
-                for number in range(wished.copies, copies)
+                for number in range(wished.copies, replicas)
             }
-            return replace(wished, copies=copies), new, [f"{COPY}{at}" for at in range(copies, wished.copies)]
+            gone = [f"{COPY}{slot}" for slot in _slots(found) if replica_of(slot) >= replicas]
+            return replace(wished, copies=replicas), new, gone
 
         await self._change(change)
 
@@ -255,7 +292,8 @@ class Service:
             raise self._missing()
         # first the service itself: its copies end with it, whatever becomes of this program
         await self._ask(lambda store: store.delete(SERVICE, *(key for key in found if key.startswith(COPY))))
-        await self._ask(lambda store: store.delete(*(key for key in found if key.startswith(VERSION))))
+        for prefix in (COPY, VERSION, PLACEMENT):
+            await self._ask(partial(remove_all, prefix=prefix))
 
     async def state(self) -> ServiceState:
         """The state of the service and its copies. Raises `LocalError` where there is no such service."""
@@ -264,11 +302,10 @@ class Service:
             raise self._missing()
         wished = Wished.read(found[SERVICE][0])
         copies = [
-            _state(int(key.removeprefix(COPY)), Copy.read(value), version)
-            for key, (value, version) in found.items()
-            if key.startswith(COPY)
+            _state(replica_of(slot), Copy.read(value), version)
+            for slot, (value, version) in _slots(found).items()
         ]
-        copies.sort(key=lambda copy: copy.number)
+        copies.sort(key=lambda copy: (copy.number, copy.version))
         version = found.get(f"{VERSION}{wished.version}")
         where = () if version is None else tuple(Version.read(version[0]).where)
         return ServiceState(self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies))
@@ -277,14 +314,17 @@ class Service:
         """Wait until all copies are ready in the wished version; returns the state.
 
         Raises:
-            RemoteError: the update was taken back, or a copy ends again and again; the message says why.
+            RemoteError: the update was rolled back, or a replica keeps failing; the message says why.
             LocalError: there is no such service.
         """
-        wished = (await self.state()).version
+        # The rollback may have happened before this call.
+        wished = self._updated_to or (await self.state()).version
         async for state in self.states():
-            if state.trouble and state.version != wished:
+            if state.trouble and state.version < wished:
+                self._updated_to = 0
                 raise RemoteError(f"{self.name}: {state.trouble}{_output(state)}")
-            if any(copy.ends >= TIMES for copy in state.copies if copy.state != "ready"):
+            current = [copy for copy in state.copies if copy.version == state.version]
+            if any(copy.ends >= TIMES for copy in current if copy.state != "ready"):
                 raise RemoteError(f"{self.name}: {state}{_output(state)}")
             if state.settled:
                 return state
@@ -308,22 +348,19 @@ class Service:
 
         return await self._ask(listed)
 
-    async def _wished(self) -> tuple[Wished, int] | None:
-        found = await self._ask(lambda store: store.get(SERVICE))
-        return None if found is None else (Wished.read(found.value), found.version)
-
     async def _change(
-        self,
-        change: Callable[[Wished], tuple[Wished, dict[str, bytes], list[str]]],
-        blobs: Sequence[str] = (),
+        self, change: Callable[[Wished, _Records], _Change | None], blobs: Sequence[str] = ()
     ) -> None:
-        """Change what is wished, with other records, on condition that nobody else does so meanwhile."""
+        """Apply a change, unless it is None; compute it again if the service has changed meanwhile."""
         while True:
-            if (found := await self._wished()) is None:
+            if SERVICE not in (found := await self._records()):
                 raise self._missing()
-            wished, put, delete = change(found[0])
+            content, revision = found[SERVICE]
+            if (changed := change(Wished.read(content), found)) is None:
+                return
+            wished, put, delete = changed
             put = {SERVICE: wished.content(), **put}
-            write = partial(Store.commit, expect={SERVICE: found[1]}, put=put, delete=delete, blobs=blobs)
+            write = partial(Store.commit, expect={SERVICE: revision}, put=put, delete=delete, blobs=blobs)
             if await self._ask(write):
                 return
 
@@ -331,11 +368,21 @@ class Service:
         return LocalError(f"there is no service {self.name!r}; `ww service ls` shows those that there are")
 
     async def _version(
-        self, program: str | Path | bytes, where: Sequence[str], spec: ServiceSpec
+        self, program: str | Path | bytes, where: Sequence[str], max_surge: int | None, spec: ServiceSpec
     ) -> tuple[Version, list[str]]:
         """A version, and the blobs that it names."""
         from wetware.wasm.loading.loader import program_bytes  # it brings the engine along
 
+        if max_surge is not None and (type(max_surge) is not int or max_surge not in (0, 1)):
+            raise LocalError(f"invalid max_surge {max_surge!r}: use 0 or 1")
+        lists: dict[str, Any] = {"where": where, "args": spec.get("args") or ()}
+        for label, texts in lists.items():
+            if (
+                not isinstance(texts, Collection)
+                or isinstance(texts, str)
+                or not all(isinstance(t, str) for t in texts)
+            ):
+                raise LocalError(f"`{label}` must be a list of strings, not {texts!r}")
         for each in where:
             Condition.parse(each)
         kept = kept_spec(spec, ServiceSpec, "run")
@@ -350,15 +397,22 @@ class Service:
         source = await program_bytes(program)
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), kept, named=has_later_names(kept, "capabilities"))
+        version = replace(version, max_surge=max_surge or 0, grants="grants" in kept)
         if len(source) <= INLINE:
             return replace(version, source=source), blobs_in(kept)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))
         return replace(version, blob=cid), [cid, *blobs_in(kept)]
 
 
-def _check_copies(copies: int) -> None:
-    if not 0 <= copies <= MOST_COPIES:
-        raise LocalError(f"a service has up to {MOST_COPIES} copies, not {copies}")
+def _check_replicas(replicas: int) -> None:
+    if type(replicas) is not int or not 0 <= replicas <= MOST_COPIES:
+        raise LocalError(f"invalid number of replicas {replicas!r}: use an integer from 0 to {MOST_COPIES}")
+
+
+def _slots(found: _Records) -> dict[int, tuple[bytes, int]]:
+    """Return the records of the replicas, by slot."""
+    slots = {key.removeprefix(COPY): record for key, record in found.items() if key.startswith(COPY)}
+    return {int(slot): record for slot, record in slots.items() if slot.isdecimal()}
 
 
 def _state(number: int, copy: Copy, version: int) -> CopyState:

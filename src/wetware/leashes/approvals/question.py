@@ -32,6 +32,7 @@ class Question:
         arguments: the arguments by their place.
         named: the arguments by their names.
         since: the time of the question, in seconds since 1970.
+        approval: True if the answer is a decision: a boolean, or a mapping of `approved` and `reason`.
     """
 
     id: str
@@ -41,6 +42,7 @@ class Question:
     arguments: tuple[object, ...] = ()
     named: Mapping[str, object] = {}
     since: float = 0.0
+    approval: bool = False
 
     def __str__(self) -> str:
         """The question in one line, which a terminal can show."""

@@ -86,6 +86,7 @@ def _fields(question: Question) -> dict[str, object]:
         "what": question.what,
         "arguments": plain_data.encode([question.arguments, question.named]),
         "since": question.since,
+        "approval": question.approval,
     }
 
 
@@ -125,4 +126,6 @@ class RemoteQuestions:
 
 def _question(found: Any) -> Question:
     arguments, named = plain_data.decode(bytes(found.arguments))
-    return Question(found.id, found.to, found.by, found.what, tuple(arguments), dict(named), found.since)
+    return Question(
+        found.id, found.to, found.by, found.what, tuple(arguments), dict(named), found.since, found.approval
+    )

@@ -181,6 +181,20 @@ class SessionStore:
 
         return (await self._put(saved, pin, account)).cid
 
+    async def release(self, cid: BlobCid) -> None:
+        """Release an offered session that the cluster's store does not name any more."""
+        store = (await self._blobs.opened()).store
+
+        def is_offer(hold: Hold) -> bool:
+            return hold.kind == "named" and hold.private
+
+        def drop() -> None:
+            if cid.hex in (sessions := store.sessions()):
+                # The last session stays as a cache: removing it would remove the interpreter that all share.
+                (store.discard if len(sessions) > 1 else store.release)(cid, is_offer)
+
+        await asyncio.to_thread(drop)
+
     async def _put(
         self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
     ) -> SessionHere:

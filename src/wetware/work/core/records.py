@@ -154,6 +154,7 @@ class Use(Record):
         rate: the most jobs that are begun in a second; 0 for no bound.
         keep: the seconds for which a result is kept; 0 for ever.
         named: see `has_later_names`.
+        grants: True if `spec` has durable capabilities, so that nodes of format 4 skip the queue.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -164,6 +165,7 @@ class Use(Record):
     rate: float = 0.0
     keep: float = 0.0
     named: bool = False
+    grants: bool = False
 
     @property
     def kind(self) -> str:

@@ -16,9 +16,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import time
 from collections import defaultdict
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.client.core.placement import Condition
@@ -29,18 +31,23 @@ from wetware.services.blobs.program_source import ProgramSource
 from wetware.serving.settings import GRACE, Serve
 from wetware.work.core.copies import (
     COPY,
+    PLACEMENT,
     SERVICE,
     VERSION,
     Copy,
+    Placement,
     Service,
     Step,
     Version,
     ended,
     next_step,
+    replica_of,
+    twin_of,
 )
 from wetware.work.core.schedule import Bounds
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import content_of, resolved
+from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.task_runner import TaskRunner
 
 if TYPE_CHECKING:
@@ -66,13 +73,7 @@ SAID: Final = 4000
 """Bytes of its last output that the record of a copy has."""
 
 
-@dataclass(slots=True)
-class _Known:
-    """A service, as the store has told it."""
-
-    service: Service | None = None
-    versions: dict[int, Version] = field(default_factory=dict)
-    copies: dict[int, tuple[Copy, int]] = field(default_factory=dict)
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 class CopyRunner(TaskRunner[Copy]):
@@ -85,7 +86,7 @@ class CopyRunner(TaskRunner[Copy]):
     """
 
     kind: ClassVar[str] = COPY
-    follows: ClassVar[tuple[str, ...]] = (SERVICE, VERSION)
+    follows: ClassVar[tuple[str, ...]] = (SERVICE, VERSION, PLACEMENT)
     record: ClassVar[type[Copy]] = Copy
 
     def __init__(
@@ -94,7 +95,8 @@ class CopyRunner(TaskRunner[Copy]):
         super().__init__(worker, ROOM)
         self._session = session
         self._me = me
-        self._known: defaultdict[str, _Known] = defaultdict(_Known)
+        self._known: defaultdict[str, KnownService] = defaultdict(KnownService)
+        self._rollouts: dict[str, asyncio.Task[None]] = {}
         self._complete = False
         self._changed = asyncio.Event()
         self._programs: dict[tuple[str, int], ProgramSource] = {}
@@ -107,30 +109,68 @@ class CopyRunner(TaskRunner[Copy]):
 
     def told_all(self) -> None:
         self._complete = True
-        self._tell()
+        self._tell(*self._known)
 
-    def _tell(self) -> None:
+    def _tell(self, *queues: str) -> None:
         changed, self._changed = self._changed, asyncio.Event()
         changed.set()
+        for queue in queues:
+            rollout = self._rollouts.get(queue)
+            if rollout is not None and rollout.done():
+                del self._rollouts[queue]
+            if self._complete and queue not in self._rollouts and self._known[queue].updating:
+                work = Rollout(self.worker, queue, partial(self._refusal, queue)).run(
+                    partial(self._current, queue)
+                )
+                self._rollouts[queue] = asyncio.create_task(work, name=f"update of {queue}")
+
+    def _current(self, queue: str) -> tuple[KnownService | None, asyncio.Event]:
+        return self._known[queue] if self._complete else None, self._changed
+
+    async def stop(self) -> None:
+        rollouts, self._rollouts = list(self._rollouts.values()), {}
+        for rollout in rollouts:
+            rollout.cancel()
+        await asyncio.gather(super().stop(), *rollouts, return_exceptions=True)
+
+    def _unmet(self, version: Version) -> list[str]:
+        """Return the conditions of a version that this node does not meet."""
+        return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
+
+    async def _refusal(self, queue: str, version: Version) -> str:
+        """Return why this node cannot run a version; empty if it has all that the version names."""
+        try:
+            if self._unmet(version):
+                return f"it needs a node where {' and '.join(version.where)}"
+            await resolved(self._session(queue.split("/")[1]), version.spec)
+        except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
+            return str(error)
+        return ""
 
     def told(self, place: Place, value: bytes | None, version: int) -> None:
         known = self._known[place.queue]
         if place.kind == SERVICE:
-            known.service = None if value is None else Service.read(value)
+            known.service, known.revision = None if value is None else Service.read(value), version
+            for slot in known.copies:
+                self._skip_backoff(place._replace(kind=COPY, key=str(slot)))
+        elif place.kind == PLACEMENT:
+            known.placement = None if value is None else Placement.read(value)
         elif value is None:
             known.versions.pop(place.number, None)
             self._programs.pop((place.queue, place.number), None)
         else:
             known.versions[place.number] = Version.read(value)
-        if known.service is None:
-            self.schedule.use(place.queue, None)
-        else:
-            wanted = known.versions.get(known.service.version)
-            fits = wanted is not None and all(
-                Condition.parse(each).holds(self._me()) for each in wanted.where
-            )
-            self.schedule.use(place.queue, Bounds(patience=PATIENCE) if fits else None)
-        self._tell()
+        wanted = None if known.service is None else known.versions.get(known.service.version)
+        fits = wanted is not None and not self._unmet(wanted)
+        self.schedule.use(place.queue, Bounds(patience=PATIENCE) if fits else None)
+        self._tell(place.queue)
+
+    def _skip_backoff(self, place: Place) -> None:
+        """Make a failing replica due at once if the service has another version, which may fix it."""
+        known = self._known[place.queue]
+        copy, version = known.copies[place.number]
+        if known.service is not None and copy.due and copy.version != known.service.version:
+            self.schedule.put(place, replace(copy, due=0.0), version)
 
     def told_of_task(self, place: Place, task: Copy | None, version: int) -> None:
         copies = self._known[place.queue].copies
@@ -139,9 +179,16 @@ class CopyRunner(TaskRunner[Copy]):
         else:
             copies[place.number] = task, version
         super().told_of_task(place, task, version)
-        self._tell()
+        if task is not None:
+            self._skip_backoff(place)
+        self._tell(place.queue)
 
     # --- what is done
+    def claim(self, place: Place, task: Copy) -> tuple[dict[str, bytes], list[str]]:
+        # This node was chosen by the conditions of the service's version, so that is the one to run.
+        service = self._known[place.queue].service
+        return super().claim(place, task if service is None else task.of_version(service.version))
+
     def claimed(self, task: Copy) -> Copy:
         return super().claimed(task.free())
 
@@ -156,6 +203,10 @@ class CopyRunner(TaskRunner[Copy]):
             return
         except WetwareError as error:
             await self._end(place, version, str(error), "", 0.0)
+            return
+        except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
+            _log.exception("%s could not be started", place)
+            await self._end(place, version, f"{type(error).__name__}: {error}", "", 0.0)
             return
         end = asyncio.ensure_future(process.monitor())
         ready = asyncio.ensure_future(self._ready(process))
@@ -186,7 +237,7 @@ class CopyRunner(TaskRunner[Copy]):
         spec = await resolved(node, version.spec)
         if serve := spec.pop("serve", None):
             spec["serve"] = Serve(**serve)
-        numbers = {"WW_SERVICE": place.name, "WW_COPY": place.key, "WW_FENCE": str(run)}
+        numbers = {"WW_SERVICE": place.name, "WW_COPY": str(replica_of(place.number)), "WW_FENCE": str(run)}
         spec["env"] = {**(spec.get("env") or {}), **numbers}
         return await node.spawn(
             self._programs[key], name=version.name, detached=True, stdout="capture", stderr="capture", **spec
@@ -244,16 +295,32 @@ class CopyRunner(TaskRunner[Copy]):
             is_ready = replace(copy, ready=True, fence=run, process=process.address, address=ready.result())
             await self.worker.write({str(place): version}, {str(place): is_ready.content()})
             return False
-        copies = {number: each for number, (each, _) in known.copies.items()}
-        step = next_step(known.service, copies, len(known.versions), place.number)
-        if step is Step.REPLACE:
-            wanted = known.service.version
-            await _drain(process)
-            await self._rewrite(place, run, lambda copy: replace(copy.free(), version=wanted, ends=0))
-            return True
+        step = next_step(known.service, known.replicas, len(known.versions), place.number)
+        wanted = known.service.version
+        if step is Step.REPLACE and known.placement == Placement(wanted, place.number):
+            if wanted not in known.versions or not known.versions[wanted].max_surge:
+                await _drain(process)
+                await process.kill()  # first: the successor of a singleton must not overlap with it
+                await self._hand_over(place, run, wanted)
+                return True
+            twin = str(place._replace(key=str(twin_of(place.number))))
+            expect = {f"{place.queue}{SERVICE}": known.revision, str(place): version, twin: 0}
+            await self.worker.write(expect, {twin: Copy(version=wanted).content()})
         if step is Step.SETTLE:
             await self._settle(place.queue)
         return False
+
+    async def _hand_over(self, place: Place, run: int, wanted: int) -> None:
+        """Free a stopped replica for its successor, in the first slot: older nodes know no other one."""
+        key = str(place._replace(key=str(replica_of(place.number))))
+        while (found := await self.worker.read(str(place))) is not None:
+            copy = Copy.read(found.value)
+            if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
+                return
+            delete = [f"{place.queue}{PLACEMENT}", *({found.key} - {key})]
+            put = {key: copy.free().of_version(wanted).content()}
+            if await self.worker.write({found.key: found.version}, put, delete):
+                return
 
     async def _settle(self, queue: str) -> None:
         """Write that an update is over."""
@@ -262,6 +329,7 @@ class CopyRunner(TaskRunner[Copy]):
             old = [
                 f"{queue}{VERSION}{each}" for each in self._known[queue].versions if each != service.version
             ]
+            old.append(f"{queue}{PLACEMENT}")
             settled = replace(service, before=0).content()
             await self.worker.write({found.key: found.version}, {found.key: settled}, old)
 
@@ -287,6 +355,9 @@ class CopyRunner(TaskRunner[Copy]):
             after, then = ended(service, copy, why, said, time.time(), lasted)
             expect, put = {found.key: found.version}, {found.key: after.content()}
             if then != service:
+                if said.strip() and twin_of(place.number) in self._known[place.queue].copies:
+                    # This record is about to be deleted as surplus, and its output with it.
+                    then = replace(then, trouble=f"{then.trouble} ({said.strip().splitlines()[-1]})")
                 expect[at], put[at] = of_service.version, then.content()
             if await self.worker.write(expect, put):
                 return

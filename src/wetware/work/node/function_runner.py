@@ -1,4 +1,4 @@
-"""Runs functions that wait on a node, a turn at a time.
+"""Runs durable functions on a node, a turn at a time.
 
 Rules that hold here:
 
@@ -8,21 +8,38 @@ Rules that hold here:
    and its record says what holds it.
 3. A function runs with what its account may do on this node at that moment.
 4. When a turn happens, and what counts of it, is decided by the records (`work/core/functions.py`).
+5. A turn that has run is repeated only if its node is lost. A node that cannot start a turn stores the
+   reason once, and tries again later.
 """
 
 from __future__ import annotations
 
+import asyncio
+import logging
 import os
 import time
 from collections import Counter, defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
+from wetware.errors import NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS
 from wetware.process.reasons import Limit, Trapped
-from wetware.services.blobs.store import NoBlobError
-from wetware.work.core.functions import ANSWER, ENDED, FUNCTION, KEPT, MOST, Ended, Function
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.work.core.functions import (
+    ANSWER,
+    CANCEL,
+    DIGEST,
+    EARLY,
+    ENDED,
+    FUNCTION,
+    KEPT,
+    MOST,
+    STATE,
+    Ended,
+    Function,
+    State,
+)
 from wetware.work.core.records import Place
 from wetware.work.core.schedule import Bounds
 from wetware.work.node.function_turn import Turn
@@ -40,10 +57,8 @@ __all__ = ["FunctionRunner"]
 
 TRIES: Final = 10
 """How often a turn is begun: a function that ends its node each time would end all."""
-AGAIN: Final = 1.0
-"""Seconds before a turn is begun again for which there was no room."""
-LATER: Final = 5.0
-"""Seconds before a function is begun again whose state no node has that is there."""
+
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 class FunctionRunner(TaskRunner[Function]):
@@ -57,13 +72,12 @@ class FunctionRunner(TaskRunner[Function]):
 
     Attributes:
         session, sessions: these.
-        answered: the numbers of the waits for whose answers there are records, by function.
         staying: the functions that keep their processes, though they wait.
         ending: the functions whose results this node is writing.
     """
 
     kind: ClassVar[str] = FUNCTION
-    follows: ClassVar[tuple[str, ...]] = (ENDED, ANSWER)
+    follows: ClassVar[tuple[str, ...]] = (ENDED, ANSWER, EARLY, CANCEL, STATE)
     record: ClassVar[type[Function]] = Function
 
     def __init__(
@@ -77,7 +91,10 @@ class FunctionRunner(TaskRunner[Function]):
         self.session = session
         self.sessions = sessions
         self._known: dict[Place, tuple[Function, int]] = {}
-        self.answered: defaultdict[Place, set[str]] = defaultdict(set)
+        self._messages: defaultdict[Place, set[str]] = defaultdict(set)
+        self._refusals = Counter[Place]()
+        self._states: dict[Place, str] = {}
+        self._releasing: set[asyncio.Task[None]] = set()
         self.staying: set[Place] = set()
         self.ending: set[Place] = set()
         self._ended: dict[Place, float] = {}
@@ -93,28 +110,80 @@ class FunctionRunner(TaskRunner[Function]):
         self._known.clear()
         self._ended.clear()
         self._counts.clear()
-        self.answered.clear()
+        self._messages.clear()
+
+    def told_all(self) -> None:
+        for place in self._states.keys() - self._known.keys():  # ended while changes were missed
+            self._state_changed(place, "")
 
     def told(self, place: Place, value: bytes | None, version: int) -> None:
+        name, _, rest = place.key.partition("/")
+        function = place._replace(kind=FUNCTION, key=name)
         if place.kind == ENDED:
             self._ended.pop(place, None)
             if value is not None:
                 self._ended[place] = Ended.read(value).at
-            return
-        name, _, number = place.key.rpartition("/")
-        function = place._replace(kind=FUNCTION, key=name)
-        if value is None:
-            self.answered.get(function, set()).discard(number)
+        elif place.kind == STATE:
+            self._state_changed(function, "" if value is None else State.read(value).cid)
+        elif value is None:
+            self._messages.get(function, set()).discard(f"{place.kind}{rest}")
         else:
-            self.answered[function].add(number)
+            self._messages[function].add(f"{place.kind}{rest}")
             if function in self._known:
                 self._schedule(function)
 
+    def answers(self, place: Place, task: Function) -> tuple[set[str], set[str]]:
+        """Return the numbers of the waits that have answers, and of those that have early answers."""
+        messages = self._messages.get(place, ())
+
+        def below(prefix: str) -> set[str]:
+            return {each.removeprefix(prefix) for each in messages if each.startswith(prefix)}
+
+        return below(ANSWER), below(f"{EARLY}{task.start_id}/")
+
+    def count_refusal(self, place: Place) -> int:
+        """Count a refused start; return how many there were before it in this turn."""
+        self._refusals[place] += 1
+        return self._refusals[place] - 1
+
+    def is_cancelled(self, place: Place, task: Function) -> bool:
+        """Return True if this start of the function was cancelled."""
+        return f"{CANCEL}{task.start_id}" in self._messages.get(place, ())
+
+    def has_news(self, place: Place, task: Function) -> bool:
+        """Return True if one of the function's waits has an answer."""
+        answers, early = self.answers(place, task)
+        return any(task.is_answered(number, answers, early) for number in task.asks)
+
+    def _state_changed(self, place: Place, cid: str) -> None:
+        """Release this node's replica of the previous saved state."""
+        previous = self._states.pop(place, "")
+        if cid:
+            self._states[place] = cid
+        if previous and previous != cid:
+            releasing = asyncio.create_task(self.release(previous), name="release a function's state")
+            self._releasing.add(releasing)
+            releasing.add_done_callback(self._releasing.discard)
+
+    async def release(self, cid: str) -> None:
+        """Release a saved state that no record names."""
+        try:
+            await self.sessions.release(BlobCid.parse(cid))
+        except (WetwareError, OSError) as error:  # `kv/named_blobs.py` unpins it later
+            _log.debug("could not release the saved state %s: %s", cid, error)
+
+    async def stop(self) -> None:
+        await super().stop()
+        if self._releasing:
+            await asyncio.wait(self._releasing)
+
     def told_of_task(self, place: Place, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._known)
+        if task is None or not (task.stays or task.holder):
+            del self._refusals[place]
         if task is None:
             self._known.pop(place, None)
-            self.answered.pop(place, None)
+            self._messages.pop(place, None)
             for (each, _), doing in self.running.items():
                 if each == place and place not in self.ending:  # somebody has removed it
                     doing.cancel()
@@ -126,12 +195,17 @@ class FunctionRunner(TaskRunner[Function]):
             self._schedule(place)
 
     def _schedule(self, place: Place) -> None:
-        """Have a function begun that waits for an answer which is there."""
+        """Make a suspended function due if it has an answer or was cancelled."""
         task, version = self._known[place]
-        if task.due and not task.holder and self.answered.get(place):
+        # A function whose start was refused has `stays`. Its answer must not cut the back-off short.
+        answered = not task.stays and self.has_news(place, task)
+        if task.due and not task.holder and (answered or self.is_cancelled(place, task)):
             self.schedule.put(place, replace(task, due=0.0), version)
 
     # --- what is done
+    def claimed(self, task: Function) -> Function:
+        return replace(super().claimed(task.upgraded()), stays=[])
+
     async def do(self, place: Place, task: Function, version: int) -> None:
         turn = Turn(self, place, task, version)
         await self._forget_old()
@@ -142,12 +216,11 @@ class FunctionRunner(TaskRunner[Function]):
             await turn.run()
         except NodeLostError:  # this node is stopping: the function is another's
             return
-        except (LimitError, BrokenError, ClosedError):  # there is no room for it here now
-            await turn.give_back(AGAIN)
-        except NoBlobError:  # the nodes that have its state are away
-            await turn.give_back(LATER)
         except WetwareError as error:
             await turn.end(Trapped(str(error)))
+        except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
+            _log.exception("%s could not be run", place)
+            await turn.end(Trapped(f"the function could not be run: {type(error).__name__}: {error}"))
         finally:
             self.staying.discard(place)
             self.ending.discard(place)
@@ -155,9 +228,11 @@ class FunctionRunner(TaskRunner[Function]):
     async def _forget_old(self) -> None:
         """Remove results that nobody has removed for long."""
         long_ago = time.time() - KEPT
-        old = [place for place, at in self._ended.items() if at < long_ago][:MAX_KEYS]
+        old = [place for place, at in self._ended.items() if at < long_ago][: MAX_KEYS // 2]
         if old:
-            await self.worker.write({}, {}, [str(place) for place in old])
+            await self.worker.write(
+                {}, {}, [str(at._replace(kind=kind)) for at in old for kind in (ENDED, DIGEST)]
+            )
 
     async def give_up(self, choice: Choice, task: Function) -> None:
         turn = Turn(self, choice.place, task, choice.version)

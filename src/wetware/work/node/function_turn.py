@@ -1,4 +1,4 @@
-"""One turn of a function that waits: from its saved state to the next one, or to its end.
+"""One turn of a durable function: from its saved state to the next one, or to its end.
 
 What counts of it is decided by the records (`work/core/functions.py`).
 """
@@ -6,6 +6,10 @@ What counts of it is decided by the records (`work/core/functions.py`).
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import itertools
+import logging
+import math
 import re
 import time
 from dataclasses import replace
@@ -13,9 +17,17 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
-from wetware.process.reasons import NodeLost, Shutdown, Trapped
+from wetware.base.backoff import exponential
+from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
+from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
+from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import FOR_BEGINNING, Interpreter
+from wetware.services.blobs.client import blobs_of
 from wetware.work.core.functions import (
+    ANSWER,
+    BUILT_IN,
+    CANCEL,
+    EARLY,
     ENDED,
     FUNCTION,
     GIVEN,
@@ -23,14 +35,15 @@ from wetware.work.core.functions import (
     Ended,
     Function,
     Given,
+    Report,
     State,
     number_of,
-    place_of_answer,
+    wait_number,
 )
 from wetware.work.core.records import HOLDERS, Place
 from wetware.work.node.account_node import AccountNode
 from wetware.work.node.names import resolved
-from wetware.work.results import OUTPUT, pack
+from wetware.work.results import OUTPUT, large_part, pack
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
@@ -45,12 +58,21 @@ PATIENCE: Final = 1.0
 """Seconds after which a function that keeps its process is given answers, and says what holds it."""
 FOREVER: Final = 1e9
 """Seconds of no limit: the limits of a function are those of its account, and its own."""
-FIRST: Final = """{source}
-from wetware.guest.functions import ask, begin, expect, go_on, result, sleep
-await begin({name!r}, {function}, __arguments, {{}}, {patience})"""
-NEXT: Final = "await go_on(__answers, {patience})"
-LAST: Final = "result()"
+CANCEL_GRACE_SECONDS: Final = 10.0
+"""How long a cancelled function may run its `finally` blocks."""
+FIRST_RETRY_SECONDS: Final = 1.0
+MAX_RETRY_SECONDS: Final = 60.0
+# These snippets bind no global names, which belong to the user. They also work in sessions of older nodes.
+_GUEST: Final = "__import__('wetware.guest.functions').guest.functions"
+FIRST: Final = (
+    f"{{source}}\nawait {_GUEST}.begin({{name!r}}, {{function}}, __arguments, {{{{}}}}, {PATIENCE})"
+)
+NEXT: Final = f"await {_GUEST}.go_on(__answers, {PATIENCE})"
+CANCEL_AND_NEXT: Final = f"{_GUEST}._mine().task.cancel()\n{NEXT}"
+LAST: Final = f"{_GUEST}.result()"
 _PLACE: Final = re.compile(rb"\0place ([^\n]*)\n")  # as of `guest/functions.py`
+
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 class Session(Interpreter):
@@ -60,6 +82,11 @@ class Session(Interpreter):
         await super()._begin()
         if self._start is not None:
             self._count = 1  # the first snippet has the function: its name leads tracebacks to the source
+
+    async def import_built_ins(self, names: list[str]) -> None:
+        """Import built-in functions before the source runs, so that its own names take precedence."""
+        await self.run(f"from wetware.guest.functions import {', '.join(names)}", timeout=FOREVER)
+        self._count = 0
 
     async def offered(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
         """Save the session as it is now, until the cluster's store names it. Raises as `save`."""
@@ -90,42 +117,78 @@ class Turn:
         self._version = version
         self._given = Given()
         self._state = State()
-        self._taken: dict[str, int] = {}  # the versions of the answers that the function has got
+        self._last_wait = task.waits
+        self._cancel_by = math.inf  # finite once the cancellation was delivered
 
     async def run(self) -> None:
-        """Run it. Errors as `Interpreter.run`, where nothing was written."""
-        place, task, runner = self._place, self._task, self._runner
+        """Run the turn. Raises `WetwareError` if the function has failed and no result was written."""
         await self._read()
+        if not self._task.turn and self._runner.is_cancelled(self._place, self._task):
+            await self.end(Killed())
+            return
+        async with contextlib.AsyncExitStack() as stack:
+            try:
+                python = await stack.enter_async_context(await self._session())
+            except NodeLostError:
+                raise
+            except (WetwareError, OSError) as error:  # none of the function's code has run
+                await self._refused(error)
+                return
+            try:
+                await self._drive(python)
+            except TimeoutError:  # it has outlived the grace period of its cancellation
+                await self.end(Killed())
+            except ClosedError as error:  # its process has ended between two snippets
+                if not isinstance(python.ended, Shutdown | NodeLost):
+                    await self.end(python.ended or Trapped(str(error)))
+
+    async def _session(self) -> Session:
+        place, task, runner = self._place, self._task, self._runner
         node = runner.session(place.account)
         start = self._state.cid or None
         left_out = FOR_BEGINNING if start else ()
         given = {name: what for name, what in self._given.spec.items() if name not in left_out}
-        spec: Any = await resolved(node, given, partial(number_of, place, task.turn))
-        async with Session(AccountNode(node, runner.sessions, place.account), FOREVER, spec, start) as python:
-            first = not start
-            while True:
-                result = await self._go_on(python, first=first)
-                first = False
-                self._add(result)
-                told = result.value
-                if not (result.ok and isinstance(told, dict)):
-                    if not isinstance(result.reason, Shutdown | NodeLost):
-                        await self.end(result.reason, result)
+        identity = place._replace(key=task.identity(place.key))
+        spec: Any = await resolved(node, given, partial(number_of, identity, task.turn))
+        return Session(AccountNode(node, runner.sessions, place.account), FOREVER, spec, start)
+
+    async def _drive(self, python: Session) -> None:
+        """Run the function until it is suspended or has ended."""
+        result = await (self._resume(python, None) if self._state.cid else self._begin(python))
+        while True:
+            told = result.value
+            if not (result.ok and isinstance(told, dict)):
+                if not isinstance(result.reason, Shutdown | NodeLost):
+                    await self.end(result.reason, result)
+                return
+            if told.get("done"):
+                last = await self._run(python, LAST, {})
+                cancelled = self._cancel_by < math.inf and "CancelledError" in last.stderr
+                await self.end(Killed() if cancelled else last.reason, last)
+                return
+            report = Report.parse(told)
+            task = self._task.told(report, time.time())
+            self._last_wait = max(self._last_wait, task.last_wait)
+            if len(task.content()) > MAX_TRANSACTION // 2:
+                raise LimitError(f"its open questions exceed {MAX_TRANSACTION // 2} bytes: shorten them")
+            if self._is_cancelled():
+                if self._cancel_by < math.inf:  # cleanup is never suspended: it has only the grace period
+                    await asyncio.sleep(PATIENCE / 4)
+            # Answers that are there belong to this turn. Otherwise a repeated turn could stop earlier than
+            # its first attempt did, and make the same calls again with the idempotency keys of the next turn.
+            elif not self._runner.has_news(self._place, task):
+                if not report.rests:
+                    if not await self._tell(report):
+                        return
+                elif report.until == math.inf and not report.asks:
+                    await self.end(Trapped(f"it waits for what can never come: {', '.join(report.lines)}"))
                     return
-                if told.get("done"):
-                    last = await python.run(LAST, timeout=FOREVER)
-                    self._add(last)
-                    await self.end(last.reason, last)
+                elif await self._suspend(python, report):
                     return
-                if told["rests"]:
-                    if told["until"] is None and not told["asks"]:
-                        where = ", ".join(map(str, told["lines"]))
-                        await self.end(Trapped(f"it waits for what can never come: {where}"))
-                    else:
-                        await self._save(python, told)
-                    return
-                if not await self._tell(told):
-                    return
+            result = await self._resume(python, task)
+
+    def _is_cancelled(self) -> bool:
+        return self._runner.is_cancelled(self._place, self._task)
 
     async def _read(self) -> None:
         """Read what the function was given, and its last state."""
@@ -134,30 +197,55 @@ class Turn:
         if (found := await self._worker.read(str(self._place._replace(kind=STATE)))) is not None:
             self._state = State.read(found.value)
 
-    async def _go_on(self, python: Session, *, first: bool) -> Result:
-        """Have the function go on, with the answers that have come."""
-        if first:
-            given = self._given
-            source = FIRST.format(
-                source=given.source, name=self._place.key, function=given.name, patience=PATIENCE
-            )
-            return await self._run(python, source, {"__arguments": list(given.arguments)})
+    async def _begin(self, python: Session) -> Result:
+        given = self._given
+        variables = {
+            name for kind in ("values", "capabilities", "grants") for name in given.spec.get(kind) or ()
+        }
+        if names := [name for name in BUILT_IN if name in given.source and name not in variables]:
+            await python.import_built_ins(names)
+        name = self._task.identity(self._place.key)
+        source = FIRST.format(source=given.source, name=name, function=given.name)
+        return await self._run(python, source, {"__arguments": list(given.arguments)})
+
+    async def _resume(self, python: Session, task: Function | None) -> Result:
+        """Continue with the answers to the waits of `task`; None stands for those of the saved state."""
+        if self._cancel_by == math.inf and self._is_cancelled():
+            self._cancel_by = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
+            return await self._run(python, CANCEL_AND_NEXT, {"__answers": {}})
+        stored, early = self._runner.answers(self._place, self._task)
+        # The record may list the waits of a lost attempt instead of those of the saved state.
+        numbers = stored if task is None else set()
+        task = task or self._task
         answers = {}
-        for number in sorted(self._runner.answered.get(self._place, set()) - self._taken.keys()):
-            item = await self._worker.read(str(place_of_answer(self._place, number)))
+        for number in sorted(numbers | {n for n in task.asks if task.is_answered(n, stored, early)}):
+            item = await self._worker.read(self._answer_key(number, early=number not in stored))
             if item is not None:
                 answers[number] = plain_data.decode(item.value)
-                self._taken[number] = item.version
-        return await self._run(python, NEXT.format(patience=PATIENCE), {"__answers": answers})
+        self._last_wait = max(self._last_wait, 0 if task.runtime else task.last_wait)
+        return await self._run(python, NEXT, {"__answers": answers})
+
+    def _answer_key(self, number: str, *, early: bool) -> str:
+        name = self._place.key
+        rest = f"{EARLY}{name}/{self._task.start_id}" if early else f"{ANSWER}{name}"
+        return f"{self._place.queue}{rest}/{number}"
 
     async def _run(self, python: Session, source: str, values: dict[str, Any]) -> Result:
-        """Run a snippet; where it does not end in time, say where it is."""
+        """Run a snippet, and report its line if it blocks. Raises `TimeoutError` after a cancellation."""
+        loop, deadline = asyncio.get_running_loop(), self._cancel_by
+        if loop.time() > deadline:
+            raise TimeoutError
         running = asyncio.ensure_future(python.run(source, values=values, timeout=FOREVER))
         try:
             while not (await asyncio.wait([running], timeout=2 * PATIENCE))[0]:
-                asks = {number: wait[:2] for number, wait in self._task.asks.items()}
+                if self._is_cancelled():
+                    deadline = min(deadline, loop.time() + CANCEL_GRACE_SECONDS)
+                if loop.time() > deadline:
+                    raise TimeoutError
                 lines = [place] if (place := python.place()) else self._task.lines
-                await self._tell({"asks": asks, "lines": lines, "stays": ["a call that has not returned"]})
+                asks = {number: (wait[0], wait[1]) for number, wait in self._task.asks.items()}
+                await self._tell(Report(asks, self._task.approvals, lines, ["a call that has not returned"]))
+            self._add(running.result())
             return running.result()
         finally:
             running.cancel()
@@ -174,35 +262,93 @@ class Turn:
         )
 
     # --- what becomes of it
-    async def _save(self, python: Session, told: dict[str, Any]) -> None:
-        """Save the session, and write what it waits for."""
-        cid = await python.offered(self._runner.sessions, self._place.account, self._state.cid)
-        state = replace(self._state, cid=str(cid))
-        task = self._task.at_rest(told, time.time())
-        put = {str(self._place): task.content(), str(self._place._replace(kind=STATE)): state.content()}
-        taken = [str(place_of_answer(self._place, number)) for number in self._taken]
-        await self._worker.write({str(self._place): self._version}, put, taken, blobs=[str(cid)])
+    async def _suspend(self, python: Session, report: Report) -> bool:
+        """Save the function, retrying as long as that fails. Return False if it has to continue instead.
 
-    async def _tell(self, told: dict[str, Any]) -> bool:
+        The process stays meanwhile. Ending it would repeat the turn, with all of its side effects.
+        """
+        for attempt in itertools.count():
+            try:
+                await self._save(python, report)
+            except (NodeLostError, ClosedError):
+                raise
+            except (WetwareError, OSError) as error:
+                if not attempt:
+                    _log.warning("%s keeps its process, since it cannot be saved: %s", self._place, error)
+                    if not await self._tell(replace(report, stays=[f"space for its state ({error})"])):
+                        return True
+            else:
+                return True
+            task = self._task.told(report, time.time())
+            retry_at = time.time() + exponential(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+            while time.time() < retry_at:
+                if (
+                    time.time() >= report.until
+                    or self._is_cancelled()
+                    or self._runner.has_news(self._place, task)
+                ):
+                    return False
+                await asyncio.sleep(PATIENCE / 4)
+        raise AssertionError("unreachable")
+
+    async def _save(self, python: Session, report: Report) -> None:
+        """Save the session, and write what it waits for."""
+        cid = str(await python.offered(self._runner.sessions, self._place.account, self._state.cid))
+        task = self._task.at_rest(report, time.time(), self._last_wait)
+        state_key, state = str(self._place._replace(kind=STATE)), replace(self._state, cid=cid).content()
+        stored, early = self._runner.answers(self._place, task)
+        used = [
+            self._answer_key(number, early=numbers is early)
+            for numbers in (stored, early)
+            for number in numbers
+            if wait_number(number) <= self._last_wait and number not in task.asks
+        ]
+        put, batch = {str(self._place): task.content(), state_key: state}, MAX_KEYS // 2
+        try:
+            saved = bool(
+                await self._worker.write({str(self._place): self._version}, put, used[:batch], [cid])
+            )
+        except LimitError:
+            await self._runner.release(cid)
+            raise
+        if not saved:  # unless the reply to the write was lost, the function is not this node's any more
+            found = await self._worker.read(state_key)
+            if found is None or found.value != state:
+                await self._runner.release(cid)
+            return
+        for first in range(batch, len(used), batch):
+            await self._worker.write({}, {}, used[first : first + batch])
+
+    async def _tell(self, report: Report) -> bool:
         """Write what keeps the function in its process, if that is news; whether it is still this node's."""
         self._runner.staying.add(self._place)
         self._runner.news.set()
-        task = replace(self._task.told(told, time.time()), fence=self._fence)
+        task = replace(self._task.told(report, time.time()), fence=self._fence)
         if replace(self._task, fence=self._fence) == task:
             return True
         key = str(self._place)
-        await self._worker.write({key: self._version}, {key: task.content()})
+        try:
+            await self._worker.write({key: self._version}, {key: task.content()})
+        except LimitError as error:  # a full store must not end a function that is running
+            _log.warning("cannot record what %s waits for: %s", self._place, error)
+            return True
         found = await self._worker.read(key)  # the answer to the write may have been lost
         if found is None or found.value != task.content():
             return False
         self._task, self._version = task, found.version
         return True
 
-    async def give_back(self, seconds: float) -> None:
-        """Have the turn done later, or by another node."""
-        task = replace(
-            self._task, begun=self._task.begun - 1, holder=0, fence=0, due=time.time() + seconds, stays=[]
-        )
+    async def _refused(self, error: Exception) -> None:
+        """Leave the turn to other nodes, and store why this one cannot start it."""
+        if self._is_cancelled():
+            await self.end(Killed())
+            return
+        task, now = self._task, time.time()
+        reason = f"a node that can start it ({error})"
+        if not (refusals := self._runner.count_refusal(self._place)):
+            _log.warning("%s cannot start on this node: %s", self._place, error)
+        due = now + exponential(refusals, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+        task = replace(task, begun=task.begun - 1, holder=0, fence=0, due=due, stays=[reason])
         await self._worker.write({str(self._place): self._version}, {str(self._place): task.content()})
 
     async def give_up(self, holder: int) -> None:
@@ -214,21 +360,38 @@ class Turn:
         """Put the result in the place of the function."""
         place, state = self._place, self._state
         self._runner.ending.add(place)
+        value, display = (None, ()) if result is None else (result.value, result.display)
+        large = ""
+        if part := large_part(value, display):
+            with contextlib.suppress(WetwareError):  # without blobs, the reason names the limit
+                blobs = blobs_of(self._runner.session(place.account).session)
+                large = str(await blobs.put(part, pin=False, name=place.key))
         content = pack(
             reason,
             None,
             begun=self._task.turn + 1,
             stdout=state.stdout,
             stderr=state.stderr,
-            value=None if result is None else result.value,
+            value=None if large else value,
             value_repr="" if result is None else result.value_repr,
+            display=() if large else display,
             cpu=state.cpu,
             memory=state.memory,
             seconds=time.time() - self._task.started,
+            large=large,
         )
         expect = {str(place): self._version, **({f"{HOLDERS}{free}": 0} if free else {})}
         gone = [str(place._replace(kind=kind)) for kind in (FUNCTION, GIVEN, STATE)]
-        ended = Ended(content, time.time()).content()
-        if await self._worker.write(expect, {str(place._replace(kind=ENDED)): ended}, gone):
-            # From now on none is written. What a node leaves that dies here is removed with the result.
-            await self._worker.clear(str(place_of_answer(place, "")))
+        gone.append(f"{place.queue}{CANCEL}{place.key}/{self._task.start_id}")
+        put = {str(place._replace(kind=ENDED)): Ended(content, time.time()).content()}
+        for attempt in itertools.count():
+            try:
+                ended = await self._worker.write(expect, put, gone, [large] if large else ())
+                break
+            except LimitError as error:  # giving up would run the last turn again
+                _log.warning("cannot store the result of %s yet: %s", place, error)
+                await asyncio.sleep(exponential(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS))
+        if ended:
+            # No answer is written from now on. If this node dies here, they are removed with the result.
+            await self._worker.clear(f"{place.queue}{ANSWER}{place.key}/")
+            await self._worker.clear(f"{place.queue}{EARLY}{place.key}/{self._task.start_id}/")

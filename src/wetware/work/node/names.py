@@ -4,6 +4,7 @@ network=True                            the requests and connections that the no
 dirs={"/data": "kept"}                  a volume of the node
 dirs={"/data": {"blob": CID}}           a blob
 capabilities={"shop": "cluster/shop"}   an object in the capability store, waited for `patience` seconds
+grants={"jobs": {"kind": "queue", …}}   a durable capability (`grants.py`)
 secrets={"TOKEN": "mail"}               an environment variable with the value of a secret
 secret_headers={HOST: {HEADER: "mail"}} a header with that value, which the program never sees
 """
@@ -72,6 +73,10 @@ async def resolved(
         variable: NamedObject(node.cap_store, name, partial(number, name), patience)
         for variable, name in (found.pop("capabilities", None) or {}).items()
     }
+    if grants := found.pop("grants", None):
+        from wetware.work.node.grants import capability_for  # it imports this module
+
+        held |= {variable: capability_for(node, grant) for variable, grant in grants.items()}
     if found.pop("network", False):
         held |= node.network
     if hosts := found.pop("secret_headers", None):

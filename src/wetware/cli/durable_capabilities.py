@@ -1,0 +1,44 @@
+"""The option `--capability` of work that outlives the command."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.cluster_client import ClusterClient
+
+__all__ = ["capabilities_given", "capability_option"]
+
+_FORMS = "queue:NAME, service:NAME, functions, store:PREFIX, store:read:PREFIX or cluster/NAME"
+
+capability_option = click.option(
+    "--capability", metavar="VARIABLE=WHAT", multiple=True, help=f"Grant {_FORMS}. Repeatable."
+)
+
+
+async def capabilities_given(client: ClusterClient, words: Sequence[str]) -> dict[str, Any]:
+    """Return the keyword argument `capabilities` for the option's values; nothing if there are none."""
+    found: dict[str, object] = {}
+    for word in words:
+        variable, _, what = word.partition("=")
+        match what.split(":", 1) if variable else None:
+            case ["queue", name]:
+                found[variable] = await client.jobs(name)
+            case ["service", name]:
+                found[variable] = await client.service(name)
+            case ["functions"]:
+                found[variable] = client.functions
+            case ["store", rest]:
+                store = (await client.reached()).store
+                found[variable] = store.narrowed(
+                    rest.removeprefix("read:"), read_only=rest.startswith("read:")
+                )
+            case [name, *_] if name.startswith("cluster/"):
+                found[variable] = what
+            case _:
+                raise click.UsageError(f"invalid --capability {word!r}: write VARIABLE= followed by {_FORMS}")
+    return {"capabilities": found} if found else {}

@@ -1,0 +1,56 @@
+"""Turns the durable capabilities of work (`work/grant_spec.py`) into capabilities on the node that runs it.
+
+Each is made from the account's session on this node, so it never exceeds what the node's policy grants.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from wetware.errors import LocalError
+from wetware.services.blobs.client import blobs_of
+from wetware.spawn.host_objects import exported
+from wetware.work.functions import Functions
+from wetware.work.guest_objects import StoreObject
+from wetware.work.jobs import Jobs
+from wetware.work.services import Service
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.capnp.runtime import Server
+    from wetware.client.remote import RemoteNode
+    from wetware.kv.client import Store
+    from wetware.services.blobs.client import Blobs
+
+__all__ = ["capability_for"]
+
+T = TypeVar("T")
+
+
+class _SessionAccess:
+    """An `Access` through an account's session."""
+
+    def __init__(self, node: RemoteNode) -> None:
+        self._node = node
+        self._work = node.work
+
+    async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:
+        return await question(self._work)
+
+    async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
+        return await question(blobs_of(self._node.session))
+
+
+def capability_for(node: RemoteNode, grant: Any) -> Server:
+    """Return the capability for a stored grant. Raises `LocalError` if the node does not grant it."""
+    match grant:
+        case {"kind": "queue", "name": str(name)}:
+            return Jobs(_SessionAccess(node), name).capability
+        case {"kind": "service", "name": str(name)}:
+            return Service(_SessionAccess(node), name).capability
+        case {"kind": "functions"}:
+            return Functions(_SessionAccess(node)).capability
+        case {"kind": "store", "prefix": str(prefix), "read_only": bool(read_only)}:
+            return exported(StoreObject(node.store.narrowed(prefix, read_only=read_only)))
+    raise LocalError(f"this version of wetware does not know the capability {str(grant)[:100]}")

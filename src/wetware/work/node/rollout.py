@@ -1,0 +1,150 @@
+"""A node's part in the updates of services: it accepts successors, and rolls back what no node accepts.
+
+Every node does this for every service that is being updated, also if it holds none of its replicas: the
+replica that cannot be placed has no holder that could give up.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import WetwareError
+from wetware.work.core.copies import (
+    COPY,
+    PLACEMENT,
+    SERVICE,
+    Copy,
+    Placement,
+    Service,
+    Version,
+    is_updating,
+    next_to_replace,
+    rolled_back,
+    surplus,
+    twin_of,
+)
+from wetware.work.core.records import HOLDERS
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.work.node.worker import Worker
+
+__all__ = ["KnownService", "Rollout"]
+
+PLACEMENT_TIMEOUT_SECONDS: Final = 15.0
+"""How long an update waits for a node that can run its next replica."""
+POLL_INTERVAL_SECONDS: Final = 1.0
+
+_log: Final = logging.getLogger("wetware.jobs")
+
+
+@dataclass(slots=True)
+class KnownService:
+    """The records of a service, as this node last saw them.
+
+    Attributes:
+        service: the desired state; None if there is no such service.
+        revision: the store's version of that record.
+        versions: its versions, by number.
+        copies: its replicas with the store's versions of their records, by slot.
+        placement: the replacement that a node has accepted, if any.
+    """
+
+    service: Service | None = None
+    revision: int = 0
+    versions: dict[int, Version] = field(default_factory=dict)
+    copies: dict[int, tuple[Copy, int]] = field(default_factory=dict)
+    placement: Placement | None = None
+
+    @property
+    def replicas(self) -> dict[int, Copy]:
+        """The replicas, by slot."""
+        return {slot: copy for slot, (copy, _) in self.copies.items()}
+
+    @property
+    def updating(self) -> bool:
+        """True while an update or a rollback is under way."""
+        return self.service is not None and is_updating(self.service, self.replicas)
+
+
+class Rollout:
+    """Follows the update of one service.
+
+    Args:
+        worker: reads and writes the records.
+        queue: the prefix of the service's keys.
+        refusal: returns why this node cannot run a version; empty if it can.
+    """
+
+    def __init__(self, worker: Worker, queue: str, refusal: Callable[[Version], Awaitable[str]]) -> None:
+        self._worker = worker
+        self._queue = queue
+        self._refusal = refusal
+        self._unplaced_since: dict[tuple[int, int], float] = {}
+
+    async def run(self, current: Callable[[], tuple[KnownService | None, asyncio.Event]]) -> None:
+        """Work until the update is over.
+
+        Args:
+            current: returns the records, or None while they are being loaded, and the event of their next
+                change.
+        """
+        while True:
+            known, changed = current()
+            if known is not None:
+                if not known.updating:
+                    return
+                try:
+                    await self._step(known)
+                except WetwareError as error:  # such as a full store: the next step tries again
+                    _log.warning("the update of %s cannot continue: %s", self._queue, error)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(POLL_INTERVAL_SECONDS):
+                    await changed.wait()
+
+    async def _step(self, known: KnownService) -> None:
+        service, copies, replicas = known.service, dict(known.copies), known.replicas
+        assert service is not None
+        key = f"{self._queue}{SERVICE}"
+        expect = {key: known.revision}
+        if (extra := surplus(service, replicas)) is not None:
+            pair = [slot for slot in (extra, twin_of(extra)) if slot in copies]
+            expect |= {f"{self._queue}{COPY}{slot}": copies[slot][1] for slot in pair}
+            await self._worker.write(expect, {}, [f"{self._queue}{COPY}{extra}"])
+            return
+        wanted, accepted = known.versions.get(service.version), known.placement
+        if wanted is None:  # of a later version of wetware, whose nodes decide
+            return
+        slot = next_to_replace(service, replicas)
+        if slot is None:
+            slot = await self._without_node(service, replicas)
+        elif accepted == Placement(service.version, slot) and replicas[slot].ready:
+            slot = None
+        if slot is None:
+            self._unplaced_since.clear()
+        elif not (refusal := await self._refusal(wanted)):
+            self._unplaced_since.clear()
+            placement = Placement(service.version, slot)
+            if replicas[slot].version != service.version and accepted != placement:
+                await self._worker.write(expect, {f"{self._queue}{PLACEMENT}": placement.content()})
+        elif service.before:
+            now = asyncio.get_running_loop().time()
+            if (
+                now - self._unplaced_since.setdefault((service.version, slot), now)
+                >= PLACEMENT_TIMEOUT_SECONDS
+            ):
+                why = f"no node can run it: {refusal}"
+                await self._worker.write(expect, {key: rolled_back(service, why).content()})
+
+    async def _without_node(self, service: Service, replicas: dict[int, Copy]) -> int | None:
+        """Return the slot of a new replica that no living node holds."""
+        for slot, copy in replicas.items():
+            waits = copy.version == service.version and not copy.ready
+            if waits and (not copy.holder or await self._worker.read(f"{HOLDERS}{copy.holder}") is None):
+                return slot
+        return None
