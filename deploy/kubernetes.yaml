@@ -1,4 +1,5 @@
 # Three nodes of wetware, which find each other by the name of the headless service.
+# docs/nodes.md explains how to get the image to the cluster.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,6 +12,15 @@ spec:
   ports:
     - {name: node, port: 7000, protocol: TCP}
     - {name: gossip, port: 7000, protocol: UDP}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: wetware
+spec:
+  maxUnavailable: 1 # the store needs two of three
+  selector:
+    matchLabels: {app: wetware}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -34,19 +44,25 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch # do not walk all blobs at each start
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: key # a secret's files belong to root, and keys are taken from files of the node's own user alone
-          image: wetware
+          image: localhost/wetware:0.1.0
+          imagePullPolicy: IfNotPresent
           command: ["sh", "-c", "ww cluster key import --replace < /key/cluster.key"]
+          env:
+            - {name: WW_PRIVATE_VOLUME, value: /data} # only this pod mounts it, and the kubelet sets its modes
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: key, mountPath: /key, readOnly: true}
       containers:
         - name: node
-          image: wetware
-          args: ["start", "--data=/data/node", "--listen=0.0.0.0:7000", "--advertise=$(POD_IP):7000", "--peer=dns:wetware:7000", "--no-multicast", "--metrics=0.0.0.0:9100"]
+          image: localhost/wetware:0.1.0
+          imagePullPolicy: IfNotPresent
+          args: ["start", "--data=/data/node", "--listen=*:7000", "--advertise=$(POD_IP)", "--peer=dns:wetware:7000", "--no-multicast", "--metrics=*:9100"]
           env:
+            - {name: WW_PRIVATE_VOLUME, value: /data} # only this pod mounts it, and the kubelet sets its modes
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
           ports:

@@ -8,6 +8,7 @@ from wetware.cluster.net import endpoint as module
 from wetware.cluster.net.addresses import Address, address_of, parse_address
 from wetware.cluster.net.endpoint import Endpoint
 from wetware.cluster.net.multicast import MULTICAST, Group
+from wetware.errors import LocalError
 
 
 @pytest.fixture
@@ -81,3 +82,16 @@ def test_networks_that_come_are_joined(monkeypatch):
             there[:] = now
             group.join()
     assert joined == [1, 2, 2]
+
+
+async def test_star_is_every_address_and_an_ipv6_address_is_advertised_with_its_port(bound):
+    endpoint = await bound(parse_address("*:0"), parse_address("fd00:10:244::5", default_port=0))
+    assert endpoint.address.is_wildcard
+    assert endpoint.every_kind == (await bound(None)).every_kind
+    assert endpoint.told() == [Address("fd00:10:244::5", endpoint.address.port)]
+
+
+async def test_own_ipv6_address_with_a_port_needs_brackets(bound, monkeypatch):
+    monkeypatch.setattr(module, "own_addresses", lambda: {"fd00:10:244::5"})
+    with pytest.raises(LocalError, match=r"write \[fd00:10:244::5\]:7000"):
+        await bound(Address("127.0.0.1", 0), parse_address("fd00:10:244::5:7000", default_port=0))

@@ -11,6 +11,8 @@ Rules that hold here:
    would trust what was put there before.
 2. What is made here has mode 0700 from the beginning, whatever the umask is.
 3. Where the platform has no owners (Windows), the platform's own defaults have to do.
+4. `WW_PRIVATE_VOLUME` names a directory that no other user can reach, such as a pod's volume. Modes in it
+   are not checked, because the kubelet sets them (`fsGroup`). Owners are, and so is everything outside it.
 """
 
 from __future__ import annotations
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
 __all__ = [
     "UnsafeDirectoryError",
     "cache_root",
+    "in_private_volume",
     "overlap",
     "private_directory",
     "same_or_inside",
@@ -100,6 +103,24 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
     return real
 
 
+def in_private_volume(path: Path) -> bool:
+    """Return whether a path is, or is inside, the directory that `WW_PRIVATE_VOLUME` names (rule 4).
+
+    Raises:
+        UnsafeDirectoryError: the variable is a relative path, or the root directory.
+    """
+    named = os.environ.get("WW_PRIVATE_VOLUME")
+    if not named:
+        return False
+    volume = Path(os.path.realpath(named))
+    if not Path(named).is_absolute() or volume == volume.parent:
+        raise UnsafeDirectoryError(
+            f"invalid WW_PRIVATE_VOLUME {named!r}: use the absolute path of the volume, such as /data"
+        )
+    # Links are resolved: otherwise a link in the volume would exempt a shared directory.
+    return Path(os.path.realpath(path)).is_relative_to(volume)
+
+
 def _make(path: Path) -> bool:
     """Make a directory, and those above it, for this user alone; whether it was missing."""
     try:
@@ -126,8 +147,11 @@ def _problem(path: Path, *, own: bool, readable: bool) -> str:
     me = getattr(os, "geteuid", None)
     if me is None:
         return ""
-    if found.st_uid != me() and (own or found.st_uid not in _system()):
+    isolated = in_private_volume(path)  # the top directory of a pod's volume belongs to root
+    if found.st_uid != me() and ((own and not isolated) or found.st_uid not in _system()):
         return f"{path} belongs to another user (uid {found.st_uid}): use a directory of your own"
+    if isolated:
+        return ""
     place, mode = shlex.quote(str(path)), stat.S_IMODE(found.st_mode)
     if own and not readable and mode & 0o077:
         return f"{path} is open to other users (mode {mode:o}): chmod 700 {place}"

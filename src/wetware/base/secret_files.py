@@ -13,7 +13,7 @@ import stat
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.locks import one_at_a_time
-from wetware.base.private_directory import private_directory
+from wetware.base.private_directory import in_private_volume, private_directory
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -125,6 +125,6 @@ def _only_ours(path: Path, found: os.stat_result) -> None:
         return
     if found.st_uid != getuid():
         raise LocalError(f"{path} belongs to another user (uid {found.st_uid}): use a directory of your own")
-    if found.st_mode & 0o077:
+    if found.st_mode & 0o077 and not in_private_volume(path):
         mode, place = found.st_mode & 0o777, shlex.quote(str(path))
         raise LocalError(f"{path} is open to other users (mode {mode:o}): chmod 600 {place}")

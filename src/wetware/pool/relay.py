@@ -19,6 +19,7 @@ import socket
 import struct
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from wetware.cluster.net.addresses import ANY_HOST
 from wetware.errors import BrokenError, LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -57,7 +58,9 @@ async def listening(
 ) -> asyncio.Server:
     """A server at an address of this machine. Raises `LocalError` where the address cannot be used."""
     try:
-        return await asyncio.start_server(accept, address.host, address.port)
+        return await asyncio.start_server(
+            accept, None if address.host == ANY_HOST else address.host, address.port
+        )
     except OSError as error:
         raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
 

@@ -12,10 +12,20 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["ADDRESS_KEY", "Address", "address_of", "is_loopback", "parse_address", "stated_addresses"]
+__all__ = [
+    "ADDRESS_KEY",
+    "ANY_HOST",
+    "Address",
+    "address_of",
+    "is_loopback",
+    "parse_address",
+    "stated_addresses",
+]
 
 ADDRESS_KEY: Final = "ww.addr"
 """The metadata key under which a heartbeat names an address of its node."""
+ANY_HOST: Final = "*"
+"""The host of a listen address that stands for all addresses of this machine, IPv4 and IPv6."""
 
 _LONGEST: Final = 255
 _DNS: Final = "dns:"

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.cluster.net.addresses import Address, is_loopback
+from wetware.cluster.net.addresses import ANY_HOST, Address, is_loopback
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -37,8 +37,8 @@ class Endpoint:
     """One port for TCP and UDP.
 
     Args:
-        wanted: the address to listen on; None for every address of this machine, IPv4 and IPv6. Port 0 is any
-            free one.
+        wanted: the address to listen on; None, or the host `*`, for every address of this machine, IPv4 and
+            IPv6. Port 0 is any free one.
         advertise: the published address, where other nodes cannot reach the one that is listened on.
 
     Attributes:
@@ -47,8 +47,9 @@ class Endpoint:
     """
 
     def __init__(self, wanted: Address | None, advertise: Address | None = None) -> None:
-        self.address = wanted or Address("0.0.0.0", 0)  # noqa: S104 - only with a cluster key
-        self.every_kind = wanted is None
+        wanted = wanted or Address(ANY_HOST, 0)
+        self.every_kind = wanted.host == ANY_HOST
+        self.address = Address("0.0.0.0", wanted.port) if self.every_kind else wanted  # noqa: S104 - with a key
         self._advertise = advertise
 
     async def bind(self) -> tuple[list[socket.socket], list[socket.socket]]:
@@ -58,6 +59,7 @@ class Endpoint:
             LocalError: the address is in use or not this machine's, or a name is unknown.
         """
         if self._advertise is not None:
+            _check_brackets(self._advertise)
             self._advertise = await self._own("--advertise", self._advertise)
         if not self.address.is_numeric and not self.address.is_loopback:
             await self._own("--listen", self.address)
@@ -102,6 +104,18 @@ class Endpoint:
         if self.address.is_wildcard:
             return Address("::1" if ":" in self.address.host else "127.0.0.1", self.address.port)
         return self.address
+
+
+def _check_brackets(advertised: Address) -> None:
+    """Refuse `ADDRESS:PORT` with one of this machine's IPv6 addresses: it reads as a different address."""
+    host, _, port = advertised.host.rpartition(":")
+    if not advertised.port and port.isdigit():
+        own = own_addresses()
+        if host in own and advertised.host not in own:
+            raise LocalError(
+                f"--advertise {advertised.host} is read as an IPv6 address without a port: "
+                f"write [{host}]:{port}"
+            )
 
 
 async def bind_pair(address: Address) -> tuple[socket.socket, socket.socket]:

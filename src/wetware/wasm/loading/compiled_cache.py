@@ -42,7 +42,14 @@ from typing import TYPE_CHECKING, TypeVar
 
 from blake3 import blake3
 
-from wetware.base.private_directory import cache_root, overlap, private_directory, secret_in, secret_path
+from wetware.base.private_directory import (
+    cache_root,
+    in_private_volume,
+    overlap,
+    private_directory,
+    secret_in,
+    secret_path,
+)
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -222,7 +229,8 @@ class CompiledCache:
             found = os.fstat(descriptor)
             if not stat.S_ISREG(found.st_mode):
                 return "it is no file"
-            if hasattr(os, "geteuid") and (found.st_uid != os.geteuid() or found.st_mode & 0o022):
+            shared = found.st_mode & 0o022 and not in_private_volume(path)
+            if hasattr(os, "geteuid") and (found.st_uid != os.geteuid() or shared):
                 return "others could have written it"
             size = found.st_size - _TRAILER_SIZE
             if size <= 0:
