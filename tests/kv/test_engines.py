@@ -100,8 +100,9 @@ async def test_a_watch_from_before_what_is_kept(store, engine, monkeypatch):
         monkeypatch.setattr("wetware.kv.core.keyspace.EVENTS", 4)
     versions = [await store.put("a", str(number)) for number in range(12)]
     if not hasattr(engine, "keyspace"):
-        request = engine._rpc.CompactionRequest(revision=versions[-1])
-        await engine._kv.Compact(request)
+        member = engine.keys.connection.current
+        request = engine.keys.rpc.CompactionRequest(revision=versions[-1])
+        await member.kv.Compact(request, metadata=member.metadata)
     with pytest.raises(CompactedError, match="read the items"):
         await anext(store.watch("a", since=versions[0]))
 

@@ -32,13 +32,17 @@ def engine_at(address):
 
 
 async def let_in(engine, name, password):
-    """Have etcd ask for a login, and let one user write below `wetware/`."""
-    rpc, auth = engine._rpc, engine._rpc.AuthStub(engine._channel)
+    """Have etcd ask for a login, and let one user write below `wetware/tests/`."""
+    await engine.get([])
+    rpc = engine.keys.rpc
+    auth = rpc.AuthStub(engine.keys.connection.current.channel)
     for user in ("root", name):
         await auth.UserAdd(rpc.AuthUserAddRequest(name=user, password=password))
         await auth.RoleAdd(rpc.AuthRoleAddRequest(name=user))
         await auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user=user, role=user))
-    permission = rpc.Permission(permType=rpc.Permission.READWRITE, key=b"wetware/", range_end=b"wetware0")
+    permission = rpc.Permission(
+        permType=rpc.Permission.READWRITE, key=b"wetware/tests/", range_end=b"wetware/tests0"
+    )
     await auth.RoleGrantPermission(rpc.AuthRoleGrantPermissionRequest(name=name, perm=permission))
     await auth.AuthEnable(rpc.AuthEnableRequest())
 

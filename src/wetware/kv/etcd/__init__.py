@@ -1,0 +1,10 @@
+"""The engine that keeps a store in an existing etcd cluster.
+
+`address` parses `etcd://…`; `connection` handles logins and failover; `engine` implements the store on it,
+with `watches` and `restore`; `numbering` maps etcd's revisions to the store's versions.
+"""
+
+from wetware.kv.etcd.address import EtcdPlace
+from wetware.kv.etcd.engine import EtcdEngine
+
+__all__ = ["EtcdEngine", "EtcdPlace"]

@@ -1,0 +1,59 @@
+"""The address of an etcd cluster: `etcd://[NAME:PASSWORD@]HOST[:PORT][,…][?ca=FILE&cert=FILE&key=FILE]`."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple, Self
+from urllib.parse import parse_qs, unquote
+
+from wetware.cluster.net.addresses import parse_address
+from wetware.errors import LocalError
+
+__all__ = ["EtcdPlace"]
+
+DEFAULT_PORT: Final = 2379
+_FILES: Final = ("ca", "cert", "key")
+
+
+class EtcdPlace(NamedTuple):
+    """The address of an etcd cluster, with the credentials for it.
+
+    Attributes:
+        endpoints: the addresses of the members, `HOST:PORT` each.
+        user: the name and password; None without a login.
+        tls: the files of the certificate authority, the client certificate and its key; None without TLS.
+    """
+
+    endpoints: tuple[str, ...]
+    user: tuple[str, str] | None = None
+    tls: tuple[str, str, str] | None = None
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Parse an address. Raises `LocalError`, whose message never contains the password."""
+        scheme, _, rest = text.partition("://")
+        location, _, query = rest.partition("?")
+        user, at, hosts = location.rpartition("@")
+        options = parse_qs(query, keep_blank_values=True)
+        try:
+            addresses = [
+                parse_address(host, default_port=DEFAULT_PORT)
+                for host in hosts.removesuffix("/").split(",")
+                if host
+            ]
+        except LocalError:
+            addresses = []
+        if scheme.lower() != "etcd" or not addresses or options.keys() - {*_FILES}:
+            shown = f"…@{text.rpartition('@')[2]}" if "@" in text else text
+            raise LocalError(
+                f"invalid etcd address {shown!r}: use etcd://[NAME:PASSWORD@]HOST:2379[,HOST:2379…]"
+                "[?ca=FILE&cert=FILE&key=FILE], and percent-encode '?' and '%' in the password"
+            )
+        ca, certificate, key = (options.get(name, [""])[0] for name in _FILES)
+        if bool(certificate) != bool(key):
+            raise LocalError("invalid etcd address: a client certificate needs both cert=FILE and key=FILE")
+        name, _, password = user.partition(":")
+        return cls(
+            tuple(dict.fromkeys(map(str, addresses))),
+            (unquote(name), unquote(password)) if at else None,
+            (ca, certificate, key) if options else None,
+        )

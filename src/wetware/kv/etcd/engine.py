@@ -1,0 +1,215 @@
+"""The `Engine` interface on etcd.
+
+Rules that hold here:
+
+1. All keys are below `wetware/NAMESPACE/`, so an etcd user needs rights to that prefix only.
+2. A lease's number is the version of a write of its own, and is also its id in etcd. So numbers grow.
+3. This node renews the leases of its holders. If the node dies, they expire after their seconds.
+
+Tests: `tests/kv/test_engines.py`, `test_etcd_access.py` and `test_etcd_cluster.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import math
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import LimitError, RemoteError, WetwareError
+from wetware.kv.core.transaction import MAX_KEYS, PAGE, Committed
+from wetware.kv.etcd.keyspace import EtcdKeyspace
+from wetware.kv.etcd.member import LeaseExistsError
+from wetware.kv.etcd.numbering import HIDDEN, LEASE_COUNTER
+from wetware.kv.etcd.watches import Watches
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+
+    from wetware.kv.core.transaction import Event, Item, Lease, Transaction
+    from wetware.kv.etcd.address import EtcdPlace
+    from wetware.kv.etcd.member import Member
+    from wetware.kv.etcd.numbering import Numbering
+
+__all__ = ["EtcdEngine"]
+
+RENEW_RETRY_SECONDS: Final = 0.25
+_NO_REVISION: Final = -1
+"""A revision that no key has, not even a missing one."""
+_MAX_REVISION: Final = (1 << 63) - 1
+
+log: Final = logging.getLogger("wetware.store")
+
+
+class EtcdEngine:
+    """A store in etcd; an `Engine`.
+
+    Args:
+        place: the address of the etcd cluster.
+        ns: the namespace of the wetware cluster.
+
+    Attributes:
+        keys: the namespace's keys in etcd.
+    """
+
+    def __init__(self, place: EtcdPlace, ns: str) -> None:
+        self.keys = EtcdKeyspace(place, ns)
+        self._watches = Watches(self.keys)
+        self._held: dict[int, asyncio.Task[None]] = {}
+
+    async def close(self) -> None:
+        """Close the connection; the leases of this node's holders expire after their seconds."""
+        for task in self._held.values():
+            task.cancel()
+        self._watches.close()
+        await self.keys.connection.close()
+
+    # --- reads
+    async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
+        """See `Engine.get`."""
+        response, numbering = await self.keys.run([self.keys.read(key) for key in keys[:MAX_KEYS]])
+        found, revision = _found(response.responses), response.header.revision
+        for start in range(MAX_KEYS, len(keys), MAX_KEYS):
+            reads = [self.keys.read(key, revision=revision) for key in keys[start : start + MAX_KEYS]]
+            found += _found((await self.keys.run(reads))[0].responses)
+        return await self.keys.items(found, numbering), revision + numbering.offset
+
+    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+        """See `Engine.page`."""
+        return await self._page(prefix, after, limit)
+
+    async def _page(self, prefix: str, after: str, limit: int, at: int = 0) -> tuple[list[Item], bool, int]:
+        start, end = f"{after}\0" if after and after >= prefix else prefix, self.keys.end_of(prefix)
+        while True:
+            try:
+                read = self.keys.read(start, range_end=end, limit=limit, revision=at)
+                response, numbering = await self.keys.run([read])
+            except LimitError:  # the response is too large
+                if limit == 1:
+                    raise
+                limit = max(limit // 16, 1)
+                continue
+            page = response.responses[0].response_range
+            visible = [kv for kv in page.kvs if not self.keys.name(kv).startswith(HIDDEN)]
+            if visible or not page.more:
+                items = await self.keys.items(visible, numbering)
+                return items, page.more, response.header.revision + numbering.offset
+            start = f"{HIDDEN}\U0010ffff"
+
+    async def snapshot(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
+        """Return the store's version, about how many items it has, and those items as of that version."""
+        count = self.keys.read("", range_end=self.keys.end_of(""), count_only=True)
+        response, numbering = await self.keys.run([count])
+        revision = response.header.revision
+
+        async def pages() -> AsyncIterator[Sequence[Item]]:
+            after, more = "", True
+            while more:
+                items, more, _ = await self._page("", after, PAGE, revision)
+                after = items[-1].key if items else after
+                yield items
+
+        return revision + numbering.offset, response.responses[0].response_range.count, pages()
+
+    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+        """See `Engine.events`."""
+        return await self._watches.events(prefix, min(since, _MAX_REVISION - 1))
+
+    # --- writes
+    async def commit(self, transaction: Transaction) -> Committed:
+        """See `Engine.commit`."""
+        expected, puts, deletes, lease = transaction
+        keys = self.keys
+        writes = [*(keys.put(key, value, lease) for key, value in puts.items()), *map(keys.delete, deletes)]
+        if not writes:  # with the marker, 128 comparisons would exceed etcd's limit
+            items, version = await self.get(list(expected))
+            if dict.fromkeys(expected, 0) | {item.key: item.version for item in items} == dict(expected):
+                return Committed(done=True, revision=version)
+            return Committed(done=False, revision=version, found=tuple(items))
+        response = None
+        while response is None:
+            numbering = await keys.usable()
+            compare = [keys.unchanged(*each) for each in (await self._revisions(expected, numbering)).items()]
+            reads = [keys.read(key) for key in expected]
+            response = await keys.guarded(numbering, writes, compare, reads, idempotent=False)
+        version = response.header.revision + numbering.offset
+        if response.succeeded:
+            return Committed(done=True, revision=version)
+        found = await keys.items(_found(response.responses[:-1]), numbering)
+        return Committed(done=False, revision=version, found=tuple(found))
+
+    async def _revisions(self, expected: Mapping[str, int], numbering: Numbering) -> dict[str, int]:
+        """Map expected versions to etcd's revisions. Those of restored keys have to be looked up."""
+        revisions = {
+            key: min(version - numbering.offset, _MAX_REVISION) if version else 0
+            for key, version in expected.items()
+        }
+        if restored := [key for key, version in expected.items() if 0 < version <= numbering.floor]:
+            revisions |= dict.fromkeys(restored, _NO_REVISION)
+            response, _ = await self.keys.run([self.keys.read(key, keys_only=True) for key in restored])
+            found = _found(response.responses)
+            for kv, item in zip(found, await self.keys.items(found, numbering), strict=True):
+                if item.version == expected[item.key]:
+                    revisions[item.key] = kv.mod_revision
+        return revisions
+
+    # --- leases
+    async def grant(self, lease: Lease) -> int:
+        """See `Engine.grant`."""
+        while True:
+            response, numbering = await self.keys.run([self.keys.put(LEASE_COUNTER, b"")])
+            number: int = response.header.revision + numbering.offset
+            request = self.keys.rpc.LeaseGrantRequest(TTL=math.ceil(lease.seconds), ID=number)
+            with contextlib.suppress(LeaseExistsError):  # from a retried request, or of another namespace
+                await self.keys.connection.call(partial(_lease_call, "LeaseGrant", request))
+                break
+        self._held[number] = asyncio.create_task(self._renew(number, lease.seconds), name=f"lease {number}")
+        return number
+
+    async def _renew(self, number: int, seconds: float) -> None:
+        request = self.keys.rpc.LeaseKeepAliveRequest(ID=number)
+        pause = seconds / 3
+        while True:
+            await asyncio.sleep(pause)
+            try:
+                remaining = await self.keys.connection.call(partial(_keep_alive, request))
+            except WetwareError as error:
+                log.debug("cannot renew lease %d: %s", number, error)
+                remaining = None
+            if remaining is not None and remaining <= 0:
+                log.warning("lease %d expired in etcd before this node could renew it", number)
+                self._held.pop(number, None)
+                return
+            pause = RENEW_RETRY_SECONDS if remaining is None else seconds / 3
+
+    async def end(self, leases: Iterable[int]) -> None:
+        """See `Engine.end`."""
+        numbers = list(leases)
+        for number in numbers:  # all of them first: they must expire even if a revocation fails
+            if (task := self._held.pop(number, None)) is not None:
+                task.cancel()
+        for number in numbers:
+            request = self.keys.rpc.LeaseRevokeRequest(ID=number)
+            with contextlib.suppress(RemoteError):  # the lease has ended already
+                await self.keys.connection.call(partial(_lease_call, "LeaseRevoke", request))
+
+
+def _found(responses: Iterable[Any]) -> list[Any]:
+    return [kv for response in responses for kv in response.response_range.kvs]
+
+
+async def _lease_call(method: str, request: Any, member: Member) -> None:
+    await getattr(member.leases, method)(request, metadata=member.metadata)
+
+
+async def _keep_alive(request: Any, member: Member) -> int | None:
+    """Renew a lease. Return its remaining seconds; None if the stream ended without a response."""
+    stream = member.leases.LeaseKeepAlive(metadata=member.metadata)
+    try:
+        with contextlib.suppress(asyncio.InvalidStateError):  # the read reports the cause
+            await stream.write(request)
+        return getattr(await stream.read(), "TTL", None)
+    finally:
+        stream.cancel()

@@ -1,0 +1,182 @@
+"""The keys of one namespace in etcd: transactions, and the conversion of etcd's key-values to items.
+
+Every transaction compares the marker of `numbering.py`, so a node never uses versions from before a restore.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import BrokenError, RemoteError
+from wetware.kv.core.transaction import MAX_KEYS, Item
+from wetware.kv.etcd.connection import Connection
+from wetware.kv.etcd.member import libraries
+from wetware.kv.etcd.numbering import MARKER, Numbering, index_key, look_up
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from wetware.kv.etcd.address import EtcdPlace
+    from wetware.kv.etcd.member import Member
+
+__all__ = ["NUMBERING_TTL_SECONDS", "EtcdKeyspace"]
+
+NUMBERING_TTL_SECONDS: Final = 1.0
+"""Watches trust the marker for this long after reading it, so a restore waits this long before it writes."""
+MAX_CACHED_INDEXES: Final = 2048
+
+
+class EtcdKeyspace:
+    """The keys below `wetware/NAMESPACE/`.
+
+    Attributes:
+        rpc: etcd's message classes.
+        numbering: the marker, as last read.
+        highest_revision: the highest revision that etcd has reported.
+    """
+
+    def __init__(self, place: EtcdPlace, ns: str) -> None:
+        self.rpc: Any = libraries()[1]
+        self.connection = Connection(place, self._read_marker)
+        self.numbering = Numbering()
+        self.highest_revision = 0
+        self._root = f"wetware/{ns}/".encode()
+        self._read_at = -math.inf
+        self._indexes: dict[int, bytes] = {}
+
+    # --- keys and operations
+    def key(self, key: str) -> bytes:
+        """Return etcd's key for a key of the store."""
+        return self._root + key.encode()
+
+    def end_of(self, prefix: str) -> bytes:
+        """Return the first key after all keys with a prefix. UTF-8 never ends in 0xff."""
+        start = self.key(prefix)
+        return start[:-1] + bytes([start[-1] + 1])
+
+    def name(self, found: Any) -> str:
+        """Return the store's key for one of etcd's key-values."""
+        return bytes(found.key[len(self._root) :]).decode()
+
+    def read(self, key: str, **options: Any) -> Any:
+        """Build an operation that reads a key."""
+        return self.rpc.RequestOp(request_range=self.rpc.RangeRequest(key=self.key(key), **options))
+
+    def put(self, key: str, value: bytes, lease: int = 0) -> Any:
+        """Build an operation that writes a key."""
+        return self.rpc.RequestOp(
+            request_put=self.rpc.PutRequest(key=self.key(key), value=value, lease=lease)
+        )
+
+    def delete(self, key: str, end: bytes = b"") -> Any:
+        """Build an operation that deletes a key, or the range from it to `end`."""
+        request = self.rpc.DeleteRangeRequest(key=self.key(key), range_end=end)
+        return self.rpc.RequestOp(request_delete_range=request)
+
+    def unchanged(self, key: str, revision: int) -> Any:
+        """Build a comparison of a key's last revision; 0 stands for a missing key."""
+        compare = self.rpc.Compare
+        return compare(key=self.key(key), target=compare.MOD, result=compare.EQUAL, mod_revision=revision)
+
+    # --- transactions
+    async def txn(self, *, idempotent: bool = True, **parts: Any) -> Any:
+        """Run a transaction, whatever the marker says."""
+        request = self.rpc.TxnRequest(**parts)
+        return await self.connection.call(
+            lambda member: member.kv.Txn(request, metadata=member.metadata), idempotent=idempotent
+        )
+
+    async def guarded(
+        self,
+        numbering: Numbering,
+        success: Sequence[Any],
+        compare: Sequence[Any] = (),
+        failure: Sequence[Any] = (),
+        *,
+        idempotent: bool = True,
+    ) -> Any:
+        """Run a transaction if the marker is still `numbering`. Otherwise update that, and return None."""
+        response = await self.txn(
+            compare=[*compare, self.unchanged(MARKER, numbering.revision)],
+            success=success,
+            failure=[*failure, self.read(MARKER)],  # this read also makes an empty transaction linearizable
+            idempotent=idempotent,
+        )
+        self.highest_revision = max(self.highest_revision, response.header.revision)
+        if not response.succeeded and self._observe(response.responses[-1].response_range) != numbering:
+            return None
+        return response
+
+    async def run(self, operations: Sequence[Any]) -> tuple[Any, Numbering]:
+        """Run idempotent operations that do not depend on the numbering; return it with the response."""
+        while True:
+            numbering = await self.usable()
+            if (response := await self.guarded(numbering, operations)) is not None:
+                return response, numbering
+
+    # --- the marker
+    async def usable(self, *, fresh: bool = False) -> Numbering:
+        """Return the numbering; with `fresh`, a recently read one. Raises `BrokenError` during a restore."""
+        age = asyncio.get_running_loop().time() - self._read_at
+        if self.numbering.restoring or age == math.inf or (fresh and age >= NUMBERING_TTL_SECONDS):
+            await self.refresh()
+        if self.numbering.restoring:
+            raise BrokenError("the store is being restored: wait, or run `ww kv restore` again if it failed")
+        return self.numbering
+
+    async def refresh(self) -> None:
+        """Read the marker."""
+        await self.connection.call(self._read_marker)
+
+    async def _read_marker(self, member: Member) -> int:
+        started = asyncio.get_running_loop().time()
+        response = await member.kv.Range(
+            self.rpc.RangeRequest(key=self.key(MARKER)), metadata=member.metadata
+        )
+        if started > self._read_at:  # a slow member's response may be older than the last one
+            self._read_at = started
+            self._observe(response)
+        return int(response.header.raft_term)
+
+    def _observe(self, response: Any) -> Numbering:
+        found = response.kvs
+        numbering = Numbering.parse(found[0].value, found[0].mod_revision) if found else Numbering()
+        if numbering != self.numbering:
+            self.numbering = numbering
+            self._indexes = {}
+            self.connection.interrupt()  # idle watches must notice
+        return numbering
+
+    # --- items
+    async def items(self, found: Sequence[Any], numbering: Numbering) -> list[Item]:
+        """Convert etcd's key-values. Restored keys get their original versions."""
+        boundary, offset, _ = numbering
+        indexes = await self._load({kv.create_revision for kv in found if kv.create_revision < boundary})
+        items = []
+        for kv in found:
+            key, version, created = self.name(kv), kv.mod_revision + offset, kv.create_revision + offset
+            if kv.create_revision < boundary:
+                original = look_up(indexes.get(kv.create_revision, b""), key)
+                if original is None:
+                    raise RemoteError(
+                        f"the version of {key!r} was deleted from etcd: restore the backup again"
+                    )
+                version, created = original[0] if kv.mod_revision < boundary else version, original[1]
+            items.append(Item(key, kv.value, version, created, kv.lease))
+        return items
+
+    async def _load(self, revisions: Iterable[int]) -> dict[int, bytes]:
+        cache = self._indexes
+        indexes = {revision: cache.get(revision, b"") for revision in revisions}
+        missing = [revision for revision, index in indexes.items() if not index]
+        for start in range(0, len(missing), MAX_KEYS):
+            some = missing[start : start + MAX_KEYS]
+            response = await self.txn(success=[self.read(index_key(revision)) for revision in some])
+            for revision, each in zip(some, response.responses, strict=True):
+                for kv in each.response_range.kvs:
+                    indexes[revision] = cache[revision] = kv.value
+        while len(cache) > MAX_CACHED_INDEXES:
+            del cache[next(iter(cache))]
+        return indexes

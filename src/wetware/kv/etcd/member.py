@@ -1,0 +1,151 @@
+"""The gRPC channel to one etcd member, with its login, and the translation of etcd's errors."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
+from wetware.kv.core.transaction import CompactedError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.kv.etcd.address import EtcdPlace
+
+__all__ = ["LeaseExistsError", "Member", "NotSentError", "libraries"]
+
+T = TypeVar("T")
+
+MAX_RESPONSE_BYTES: Final = 64 << 20
+MAX_LOGINS_PER_CALL: Final = 3
+_OPTIONS: Final = (
+    ("grpc.max_receive_message_length", MAX_RESPONSE_BYTES),
+    # A shared subchannel would hand a dead connection on to the channel that replaces it.
+    ("grpc.use_local_subchannel_pool", 1),
+    # By default gRPC waits up to two minutes between attempts, and leases last seconds.
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 500),
+)
+_LOGIN_EXPIRED: Final = ("auth token", "user name is empty", "revision of auth store is old")
+_UNAVAILABLE: Final = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "UNKNOWN")
+
+
+class NotSentError(BrokenError):
+    """The member did not process the request, so even a write can be retried."""
+
+
+class LeaseExistsError(RemoteError):
+    """etcd already has a lease with the requested id."""
+
+
+def libraries() -> tuple[Any, Any]:
+    """Import gRPC and etcd's messages. Raises `LocalError` if they are not installed."""
+    try:
+        import aetcd.rpc  # type: ignore[import-untyped]  # the package has no types
+        import grpc.aio  # type: ignore[import-untyped]  # the package has no types
+    except ImportError:
+        raise LocalError("a store in etcd needs the extra 'etcd': pip install 'wetware[etcd]'") from None
+    return grpc, aetcd.rpc
+
+
+class Member:
+    """One member of an etcd cluster. Its own channel verifies its own host name under TLS.
+
+    Attributes:
+        metadata: the gRPC metadata that each request must carry.
+    """
+
+    def __init__(self, endpoint: str, place: EtcdPlace) -> None:
+        self.endpoint = endpoint
+        self._place = place
+        self._grpc, self._rpc = libraries()
+        self._token = ""
+        self._logging_in = asyncio.Lock()
+        self.open()
+
+    def open(self) -> None:
+        """Create a new channel; the caller closes the previous one. Certificates are read again."""
+        target = f"dns:///{self.endpoint}"
+        if self._place.tls is None:
+            self.channel = self._grpc.aio.insecure_channel(target, options=_OPTIONS)
+        else:
+            ca, certificate, key = (_read(path) if path else None for path in self._place.tls)
+            credentials = self._grpc.ssl_channel_credentials(ca, key, certificate)
+            self.channel = self._grpc.aio.secure_channel(target, credentials, options=_OPTIONS)
+        self.kv = self._rpc.KVStub(self.channel)
+        self.leases = self._rpc.LeaseStub(self.channel)
+        self.watches = self._rpc.WatchStub(self.channel)
+
+    @property
+    def connected(self) -> bool:
+        """Whether the channel has an established connection."""
+        return self.channel.get_state() is self._grpc.ChannelConnectivity.READY
+
+    @property
+    def metadata(self) -> tuple[tuple[str, str], ...]:
+        """The login token, and a flag that makes a member without a leader fail instead of hang."""
+        return ("hasleader", "true"), *([("token", self._token)] if self._token else [])
+
+    async def call(self, request: Callable[[Member], Awaitable[T]]) -> T:
+        """Make a request, logging in first if needed. etcd rejects a stale token before it applies anything.
+
+        Raises:
+            BrokenError: the member is unavailable.
+            WetwareError: etcd rejected the request or the login.
+        """
+        logins, stale = 0, ""
+        while True:
+            if self._place.user is not None and self._token == stale:
+                await self._log_in(stale, *self._place.user)
+            stale = self._token
+            try:
+                return await request(self)
+            except self._grpc.aio.AioRpcError as error:
+                expired = any(text in (error.details() or "") for text in _LOGIN_EXPIRED)
+                logins += 1
+                if not expired or self._place.user is None or logins > MAX_LOGINS_PER_CALL:
+                    raise _translated(error) from None
+
+    async def _log_in(self, stale: str, name: str, password: str) -> None:
+        async with self._logging_in:  # hashing a password takes etcd 0.1 s: do it once for all callers
+            if self._token != stale:
+                return
+            request = self._rpc.AuthenticateRequest(name=name, password=password)
+            try:
+                self._token = (await self._rpc.AuthStub(self.channel).Authenticate(request)).token
+            except self._grpc.aio.AioRpcError as error:
+                if error.code().name in _UNAVAILABLE:
+                    raise NotSentError(error.details()) from None
+                raise LocalError(
+                    f"etcd at {self.endpoint} does not let {name!r} in: {error.details()}"
+                ) from None
+
+
+def _translated(error: Any) -> WetwareError:
+    code, details = error.code().name, error.details() or ""
+    if code == "NOT_FOUND" and "lease" in details:
+        return RemoteError("the lease has ended: what it held may belong to another holder by now")
+    if "lease already exists" in details:
+        return LeaseExistsError(details)
+    if "has been compacted" in details:
+        return CompactedError("etcd has compacted the requested revision: read the items again")
+    if code == "RESOURCE_EXHAUSTED":
+        remedy = ": run `etcdctl compact`, `etcdctl defrag` and `etcdctl alarm disarm`, and start etcd with "
+        remedy += "--auto-compaction-retention=1h or a larger --quota-backend-bytes"
+        return LimitError(
+            f"etcd rejected the request: {details}{remedy * ('space' in details)}", limit="store"
+        )
+    if details == "etcdserver: no leader":
+        return NotSentError(details)
+    if code in _UNAVAILABLE:
+        return BrokenError(details)
+    return RemoteError(f"etcd rejected the request: {details}")
+
+
+def _read(path: str) -> bytes:
+    try:
+        return Path(path).read_bytes()
+    except OSError as error:
+        raise LocalError(f"cannot read {path}: {error.strerror}") from None

@@ -1,0 +1,76 @@
+"""The mapping from etcd's revisions to the store's versions.
+
+In a store that was never restored they are equal. A restore must preserve versions, but a client cannot
+choose etcd's revisions. So a restored store has two kinds of records below `HIDDEN`:
+
+    numbering       `restoring …` during a restore; afterwards `floor N`: later versions are above N
+    restored/REV    the original `version` and `created` of each key that was restored at revision REV
+
+Values are stored unchanged. No I/O.
+"""
+
+from __future__ import annotations
+
+import struct
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from wetware.kv.core.transaction import Item
+
+__all__ = ["HIDDEN", "LEASE_COUNTER", "MARKER", "Numbering", "index_key", "look_up", "pack_index"]
+
+HIDDEN: Final = "\0etcd/"
+"""The prefix of the engine's own keys. Nodes of all versions hide keys that start with a zero byte."""
+MARKER: Final = f"{HIDDEN}numbering"
+LEASE_COUNTER: Final = f"{HIDDEN}lease"
+_ROW: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
+
+
+class Numbering(NamedTuple):
+    """The content of the marker.
+
+    Attributes:
+        revision: the revision at which the marker was written; 0 if the store was never restored.
+        offset: the difference between a later revision's version and that revision.
+        restoring: whether a restore has started and not finished.
+    """
+
+    revision: int = 0
+    offset: int = 0
+    restoring: bool = False
+
+    @classmethod
+    def parse(cls, value: bytes, revision: int) -> Self:
+        """Parse the marker's value."""
+        kind, _, floor = value.partition(b" ")
+        if kind == b"floor" and floor.isdigit():
+            return cls(revision, max(int(floor) - revision, 0))
+        return cls(revision, restoring=True)
+
+    @property
+    def floor(self) -> int:
+        """The version of the restore itself. Restored keys have lower versions, later writes higher ones."""
+        return self.revision + self.offset
+
+
+def index_key(revision: int) -> str:
+    """Return the key of the index for the keys that were restored at a revision."""
+    return f"{HIDDEN}restored/{revision}"
+
+
+def pack_index(items: Iterable[Item]) -> bytes:
+    """Encode the index of one batch of restored items."""
+    return b"".join(_ROW.pack(_digest(item.key), item.version, item.created) for item in items)
+
+
+def look_up(index: bytes, key: str) -> tuple[int, int] | None:
+    """Return a key's original `version` and `created`; None if the index lacks the key."""
+    at = index.find(_digest(key))
+    return None if at < 0 else _ROW.unpack_from(index, at)[1:]
+
+
+def _digest(key: str) -> bytes:
+    return blake2b(key.encode(), digest_size=8).digest()

@@ -1,0 +1,92 @@
+"""Writes a backup into etcd. `numbering.py` explains how versions are preserved.
+
+While the marker says `restoring`, all nodes refuse to use the store, so a partial restore is never served.
+A later restore takes over from an interrupted one. Each step is safe to retry after a failover.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from typing import TYPE_CHECKING, Any
+
+from wetware.errors import RemoteError
+from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
+from wetware.kv.etcd.keyspace import NUMBERING_TTL_SECONDS
+from wetware.kv.etcd.numbering import MARKER, index_key, pack_index
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from wetware.kv.core.transaction import Item
+    from wetware.kv.etcd.keyspace import EtcdKeyspace
+
+__all__ = ["EtcdRestore"]
+
+
+class EtcdRestore:
+    """One restore into etcd; a `RestoreTarget`."""
+
+    def __init__(self, keyspace: EtcdKeyspace) -> None:
+        self._keyspace = keyspace
+        self._marker = 0
+
+    async def start(self, check_empty: Callable[[], Awaitable[None]]) -> None:
+        """See `RestoreTarget.start`."""
+        keys, compare = self._keyspace, self._keyspace.rpc.Compare
+        revision = (await keys.txn(success=[keys.read(MARKER)])).header.revision
+        await keys.refresh()
+        if not keys.numbering.restoring:
+            await check_empty()
+        everything = {"key": keys.key(""), "range_end": keys.end_of("")}
+        untouched = compare(**everything, target=compare.MOD, result=compare.LESS, mod_revision=revision + 1)
+        self._marker = await self._write(untouched, {MARKER: f"restoring {secrets.token_hex(8)}".encode()})
+        await asyncio.sleep(1.2 * NUMBERING_TTL_SECONDS)
+        await self._delete([keys.delete("", keys.key(MARKER)), keys.delete(f"{MARKER}\0", keys.end_of(""))])
+
+    async def add(self, items: Sequence[Item]) -> None:
+        """See `RestoreTarget.add`."""
+        batch: list[Item] = []
+        size = 0
+        for item in items:
+            size += len(item.key.encode()) + len(item.value)
+            if batch and (len(batch) == MAX_KEYS or size > MAX_TRANSACTION):
+                await self._add_batch(batch)
+                batch, size = [], len(item.key.encode()) + len(item.value)
+            batch.append(item)
+        if batch:
+            await self._add_batch(batch)
+
+    async def _add_batch(self, batch: Sequence[Item]) -> None:
+        new = self._keyspace.unchanged(batch[0].key, 0)
+        revision = await self._write(new, {item.key: item.value for item in batch})
+        index = index_key(revision)
+        await self._write(self._keyspace.unchanged(index, 0), {index: pack_index(batch)})
+
+    async def commit(self, floor: int) -> None:
+        """See `RestoreTarget.commit`."""
+        await self._write(self._keyspace.unchanged(MARKER, self._marker), {MARKER: b"floor %d" % floor})
+        await self._keyspace.refresh()
+
+    async def abort(self) -> None:
+        """See `RestoreTarget.abort`."""
+        if self._marker:
+            await self._delete([self._keyspace.delete("", self._keyspace.end_of(""))])
+
+    async def _delete(self, operations: Sequence[Any]) -> None:
+        await self._keyspace.txn(compare=[self._keyspace.unchanged(MARKER, self._marker)], success=operations)
+
+    async def _write(self, condition: Any, puts: dict[str, bytes]) -> int:
+        """Write keys once, also if the request is retried. Return the revision of the write."""
+        keys, first = self._keyspace, next(iter(puts))
+        response = await keys.txn(
+            compare=[condition, *([keys.unchanged(MARKER, self._marker)] if self._marker else [])],
+            success=[keys.put(key, value) for key, value in puts.items()],
+            failure=[keys.read(first)],
+        )
+        if response.succeeded:
+            return int(response.header.revision)
+        for found in response.responses[0].response_range.kvs:
+            if found.value == puts[first]:
+                return int(found.mod_revision)
+        raise RemoteError("another client wrote to the store during the restore: stop it, and restore again")

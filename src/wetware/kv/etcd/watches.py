@@ -1,0 +1,153 @@
+"""Watches of a store in etcd.
+
+Rules that hold here:
+
+1. A call of `events` continues the stream that served the previous call, which saves a round trip.
+2. etcd splits large responses into fragments, so a watch far behind takes little memory. The events of one
+   revision are still returned together.
+3. After a failover the watch resumes at another member. It never skips events: it raises `CompactedError`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import BrokenError, RemoteError
+from wetware.kv.core.transaction import CompactedError, Event
+from wetware.kv.etcd.connection import RETRY_INTERVAL_SECONDS
+from wetware.kv.etcd.member import libraries
+from wetware.kv.etcd.numbering import HIDDEN, MARKER
+
+if TYPE_CHECKING:
+    from wetware.kv.etcd.keyspace import EtcdKeyspace
+    from wetware.kv.etcd.member import Member
+    from wetware.kv.etcd.numbering import Numbering
+
+__all__ = ["Watches"]
+
+IDLE_STREAM_SECONDS: Final = 30.0
+MAX_IDLE_STREAMS: Final = 256
+
+
+@dataclass(slots=True, eq=False)
+class _Stream:
+    """An open watch. `partial` has the events received of a revision whose last fragment is still to come."""
+
+    call: Any
+    member: Member
+    numbering: Numbering
+    partial: list[Any] = field(default_factory=list)
+
+
+class Watches:
+    """The watch streams of one engine."""
+
+    def __init__(self, keyspace: EtcdKeyspace) -> None:
+        self._keyspace = keyspace
+        self._grpc: Any = libraries()[0]
+        self._idle: dict[_Stream, tuple[tuple[str, int], asyncio.TimerHandle]] = {}
+
+    def close(self) -> None:
+        """Cancel the idle streams."""
+        for stream in list(self._idle):
+            self._drop(stream)
+
+    def _drop(self, stream: _Stream) -> None:
+        self._idle.pop(stream)[1].cancel()
+        stream.call.cancel()
+
+    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+        """See `Engine.events`."""
+        stream = next((stream for stream, (at, _) in self._idle.items() if at == (prefix, since)), None)
+        if stream is not None:
+            self._idle.pop(stream)[1].cancel()
+        found: list[Event] = []
+        rejected = False
+        try:
+            while not found:
+                stream = stream or await self._open(prefix, since)
+                try:
+                    found, complete = await self._receive(stream)
+                    since = max(since, complete)
+                except CompactedError:
+                    raise
+                except (BrokenError, RemoteError) as error:
+                    if rejected and not isinstance(error, BrokenError):
+                        raise
+                    rejected = not isinstance(error, BrokenError)  # the token may just have expired
+                    stream.call.cancel()
+                    stream = None
+                    await asyncio.sleep(RETRY_INTERVAL_SECONDS)
+        except BaseException:
+            if stream is not None:
+                stream.call.cancel()
+            raise
+        assert stream is not None, "it has delivered the events"
+        if len(self._idle) >= MAX_IDLE_STREAMS:
+            self._drop(next(iter(self._idle)))
+        timer = asyncio.get_running_loop().call_later(IDLE_STREAM_SECONDS, self._drop, stream)
+        self._idle[stream] = (prefix, since), timer
+        return found, since
+
+    async def _open(self, prefix: str, since: int) -> _Stream:
+        keyspace, rpc = self._keyspace, self._keyspace.rpc
+        highest = keyspace.highest_revision
+        response, numbering = await keyspace.run([])
+        revision = since - numbering.offset
+        if since < numbering.floor or response.header.revision < revision <= highest:
+            raise CompactedError(f"the store was restored after version {since}: read the items again")
+        if 0 < revision < response.header.revision:
+            # Raises if compacted. A watch that starts exactly at the compacted revision would not, and
+            # older etcd releases leave out that revision's deletions.
+            await keyspace.run([keyspace.read(MARKER, revision=revision)])
+        create = rpc.WatchCreateRequest(
+            key=keyspace.key(prefix),
+            range_end=keyspace.end_of(prefix),
+            start_revision=revision + 1,
+            fragment=True,
+            progress_notify=True,  # without it, a quiet watch could not resume after a compaction
+        )
+
+        async def start(member: Member) -> _Stream:
+            call = member.watches.Watch(metadata=member.metadata)
+            try:
+                with contextlib.suppress(asyncio.InvalidStateError):  # the next read reports the cause
+                    await call.write(rpc.WatchRequest(create_request=create))
+            except BaseException:
+                call.cancel()
+                raise
+            return _Stream(call, member, numbering)
+
+        return await keyspace.connection.call(start)
+
+    async def _receive(self, stream: _Stream) -> tuple[list[Event], int]:
+        """Read one response. Return its events, and the version up to which all were received, or 0."""
+        keyspace, offset = self._keyspace, stream.numbering.offset
+        if stream.member is not keyspace.connection.current or stream.numbering != keyspace.numbering:
+            raise BrokenError("the stream is outdated")
+        try:
+            async with keyspace.connection.pending():
+                response = await stream.call.read()
+        except self._grpc.aio.AioRpcError as error:
+            raise BrokenError(f"the watch failed: {error.details()}") from None
+        if response is self._grpc.aio.EOF or await keyspace.usable(fresh=True) != stream.numbering:
+            raise BrokenError("the stream has ended")
+        if response.compact_revision:
+            raise CompactedError("etcd has compacted changes that this watch needs: read the items again")
+        if response.canceled:
+            raise RemoteError(f"etcd rejected the watch: {response.cancel_reason}")
+        events = [*stream.partial, *response.events]
+        if not events:
+            return [], 0 if response.created else response.header.revision + offset
+        last = events[-1].kv.mod_revision
+        stream.partial = [each for each in events if response.fragment and each.kv.mod_revision == last]
+        complete = events[: len(events) - len(stream.partial)]
+        found = [
+            Event(key, None if each.type == each.DELETE else each.kv.value, each.kv.mod_revision + offset)
+            for each in complete
+            if not (key := keyspace.name(each.kv)).startswith(HIDDEN)
+        ]
+        return found, complete[-1].kv.mod_revision + offset if complete else 0
