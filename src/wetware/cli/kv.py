@@ -36,6 +36,8 @@ class _Commands(LazyGroup):
         "ls": ("wetware.cli.kv", "ls", "List keys."),
         "watch": ("wetware.cli.kv", "watch", "Show the changes of keys as they happen."),
         "recover": ("wetware.cli.kv", "recover", "Go on with one copy when most are lost for good."),
+        "backup": ("wetware.cli.kv_backup", "backup", "Save the store and its blobs to a file."),
+        "restore": ("wetware.cli.kv_backup", "restore", "Start a new store from a backup."),
         "txn": ("wetware.cli.kv", "txn", "Write several keys together, if others are unchanged."),
     }
 

@@ -25,9 +25,11 @@ class Progress:
 
     Args:
         what: the transfer in words, such as `sending data`.
+        unit: what is counted, such as `keys`; by default bytes.
     """
 
-    def __init__(self, what: str) -> None:
+    def __init__(self, what: str, unit: str = "") -> None:
+        self._unit = unit
         self._what = what
         self._began = self._last = time.monotonic()
         self._first: int | None = None
@@ -50,6 +52,9 @@ class Progress:
         if now - self._began < QUIET or now - self._last < EVERY or not sys.stderr.isatty():
             return
         self._last, self._shown = now, True
+        if self._unit:
+            transient(f"{self._what}: {done} of {total} {self._unit}")
+            return
         part = done * 100 // total if total else 100
         speed = format_size((done - self._first) / (now - self._began))
         transient(f"{self._what}: {part} % of {format_size(total)}, {speed}/s")

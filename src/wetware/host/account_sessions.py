@@ -98,6 +98,8 @@ class AccountSessions:
             named[BLOBS] = lambda _: blobs
         if (store := guests.store.service.granted(account, grant)) is not None:
             named[STORE] = lambda _: store
+        if "backup" in grant and not introduced:
+            named["backup"] = lambda _: guests.store.backups
         if named:
             extra = builder.init_extra(len(named))
             for item, (name, make) in zip(extra, named.items(), strict=True):

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from typing import Final
 
 from wetware.cluster.core.policy import TENANTS
+from wetware.errors import WetwareError
 from wetware.services.blobs.core.access import Hold
+from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["hold_for", "key_owner"]
+__all__ = ["hold_for", "holds_in", "key_owner"]
 
 _OWNED: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANTS}(\w{{46,}})/")
 
@@ -23,3 +26,13 @@ def hold_for(key: str, writer: str) -> Hold:
     """Return the hold on the blobs that a key names: private unless the key is shared between accounts."""
     owner = key_owner(key)
     return Hold(owner or writer, "named", private=bool(owner))
+
+
+def holds_in(key: str, record: bytes) -> list[tuple[BlobCid, Hold]]:
+    """Parse the record of the blobs that a key names (`named_blobs.py`). Invalid lines are skipped."""
+    holds = []
+    for line in record.decode(errors="replace").splitlines():
+        cid, _, owner = line.partition(" ")
+        with contextlib.suppress(WetwareError):
+            holds.append((BlobCid.parse(cid), hold_for(key, owner)))
+    return holds

@@ -25,6 +25,7 @@ from wetware.errors import (
     RemoteError,
     WetwareError,
 )
+from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD, Copy, where
 from wetware.kv.etcd import EtcdEngine, EtcdPlace
 from wetware.kv.named_blobs import NamedBlobs
@@ -49,6 +50,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
+    from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
 
 __all__ = ["ClusterStore"]
@@ -90,6 +92,7 @@ class ClusterStore:
         self.blobs = NamedBlobs(blobs, self)
         self.sessions = SessionCopies(blobs)
         self.secrets = KeptSecrets(self.service, blobs, self.blobs.forget_everywhere)
+        self.backups = BackupServer(self, blobs)
         self.service.at_hand = self._at_hand
         self.service.keep = self.blobs.reference
         self.named: Callable[[int], Client] = _not_named
@@ -208,6 +211,18 @@ class ClusterStore:
             engine = await self._look()
             self._found = engine, now + _LOOK
         return engine
+
+    async def engine(self) -> Engine:
+        """Return the engine that serves this node: its replica, other nodes, or etcd."""
+        return await self._reach()
+
+    async def replica_member(self) -> Member:
+        """Return a node that has a replica. Raises `BrokenError` if none can be reached."""
+        if self._neighbours is not None and self._remote is not None:
+            for peer in self._remote[0]:
+                with contextlib.suppress(BrokenError):
+                    return await self._neighbours.member(peer)
+        raise BrokenError("no node that has a replica of the store can be reached")
 
     def _known(self, now: float) -> Engine | None:
         """The engine that was found last; None where it has to be looked for again."""
@@ -447,6 +462,9 @@ class _MemberServer(Member_Server):
 
     async def store(self, *, context: Any) -> Any:
         return {"store": self._store.service.whole()}
+
+    async def backups(self, *, context: Any) -> Any:
+        return {"backups": self._store.backups}
 
     async def raft(self, *, store: str, member: int, context: Any) -> Any:
         return {"raft": self._store.own.raft(store, member)}

@@ -29,9 +29,10 @@ from wetware.kv.core.entries import (
 from wetware.kv.core.keyspace import Keyspace
 from wetware.raft.core import NOBODY, EntryType, Snapshot
 from wetware.raft.node import CannotApplyError, RaftNode
+from wetware.raft.node.core.replica import snapshot_head
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.raft.node.node import result_of
-from wetware.raft.sessions import Verdict
+from wetware.raft.sessions import Sessions, Verdict
 from wetware.schema.store_capnp import Store
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.hooks import Context
     from wetware.errors import WetwareError
+    from wetware.kv.core.keyspace import State
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.raft.node import Item as RaftItem
     from wetware.raft.node import Options
@@ -48,7 +50,7 @@ if TYPE_CHECKING:
 
     Told = Callable[[Answer], dict[str, Any]]
 
-__all__ = ["CommitAnswer", "EmbeddedEngine", "committed"]
+__all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "founding_content"]
 
 _DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
 _NOTHING_FOUND: Final = bytes(8)
@@ -109,6 +111,11 @@ class _Machine:
         self.keyspace = keyspace
         self.restored.set()
         self._tell()
+
+
+def founding_content(state: State) -> bytes:
+    """Encode a state as the `content` of a new store."""
+    return b"".join([snapshot_head(Sessions()), *snapshot_parts(state)])
 
 
 def _first_written(log: Log) -> int:

@@ -27,7 +27,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.blob_owners import hold_for
+from wetware.kv.blob_owners import hold_for, holds_in
 from wetware.kv.core.group import MANY, MORE_VOTERS, VOTERS
 from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import UNCLAIMED, Hold
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
     from wetware.kv.cluster_store import ClusterStore
     from wetware.kv.store_neighbours import StoreNeighbours
+    from wetware.schema.blobs_capnp import BlobSource
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
 
@@ -145,6 +146,12 @@ class NamedBlobs:
         self._unnamed.pop((cid, hold), None)  # a new value is about to name it
         await fetcher.fetch(cid, pin=partial(fetcher.store.hold, hold=hold, limit=limit), private=True)
 
+    async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
+        """Fetch a blob from a backup, and replicate it as for a write that names it."""
+        fetcher = await self._blobs.opened()
+        await fetcher.fetch(cid, source, pin=partial(fetcher.store.hold, hold=hold, limit=None), private=True)
+        await self._copy(cid, hold, limited=False)
+
     async def forget(self, cid: BlobCid, owner: str) -> None:
         """Release an account's holds on a blob at once, unless it is a saved session."""
         store = (await self._blobs.opened()).store
@@ -227,10 +234,8 @@ class NamedBlobs:
             for record, key in zip(records, keys, strict=True):
                 after = record.key
                 if versions.get(key) == record.version:
-                    for line in record.value.decode(errors="replace").splitlines():
-                        cid, _, owner = line.partition(" ")
-                        with contextlib.suppress(WetwareError):
-                            named.setdefault(BlobCid.parse(cid), set()).add(hold_for(key, owner))
+                    for cid, hold in holds_in(key, record.value):
+                        named.setdefault(cid, set()).add(hold)
                 else:
                     gone = Transaction({record.key: record.version}, {}, (record.key,))
                     await self._store.commit(gone)

@@ -186,8 +186,10 @@ class StoreCopy:
             self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
             self._neighbours.told()
 
-    async def recover(self) -> str:
+    async def recover(self, content: bytes = b"") -> str:
         """Begin a new store with the content of this node's copy; returns the new store's identity.
+
+        A restore passes the `content` of its backup instead.
 
         Raises:
             LocalError: this node has no copy, and others may have one.
@@ -196,7 +198,7 @@ class StoreCopy:
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self._known):
                 raise LocalError("this node has no copy of the store: name one that has, with --peer")
-            content = b"" if engine is None else await engine.content()
+            content = content or (b"" if engine is None else await engine.content())
             await self.close()
             replaced = (self._known,) if old is None else (*old.replaced, old.store)
             identity = Identity(new_store(), new_member(), founder=True, replaced=replaced)

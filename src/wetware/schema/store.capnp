@@ -113,4 +113,7 @@ interface Member {
 
   forget @7 (cid :Data, owner :Text) -> ();
   # Remove a session that was kept so, or release the owner's hold on a blob that the store no longer names. No effect where there is none.
+
+  backups @8 () -> (backups :Capability);
+  # `backup.capnp:Backups`, for a node that has no replica of its own.
 }

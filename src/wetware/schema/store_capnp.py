@@ -470,6 +470,19 @@ class Member_ForgetParams(_rt.StructReader, size=(0, 2), id=0xecaaa888d333f6c0):
         return _rt.new_message(Member_ForgetParams_Builder, fields)
 class Member_ForgetParams_Builder(Member_ForgetParams, _rt.StructBuilder): __slots__ = ()
 
+class Member_BackupsResults(_rt.StructReader, size=(0, 1), id=0xa9c231823815cd01):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_BackupsResults_Builder"
+    backups: _rt.Capability = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_BackupsResults_Fields]) -> Member_BackupsResults_Builder:
+        return _rt.new_message(Member_BackupsResults_Builder, fields)
+class Member_BackupsResults_Builder(Member_BackupsResults, _rt.StructBuilder): __slots__ = ()
+class Member_BackupsResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    backups: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
+class Member_BackupsResults_Promise(Member_BackupsResults_Pipeline, _rt.PendingCall[Member_BackupsResults]): __slots__ = ()
+
 class Member(_rt.Client, id=0x897d988b975c0865):
     """What a node of a cluster gives to the other nodes for the store that they keep together."""
     __slots__ = ()
@@ -489,6 +502,8 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     KeepResults: _rt.TypeAlias = "_rt.Empty"
     ForgetParams: _rt.TypeAlias = "Member_ForgetParams"
     ForgetResults: _rt.TypeAlias = "_rt.Empty"
+    BackupsParams: _rt.TypeAlias = "_rt.Empty"
+    BackupsResults: _rt.TypeAlias = "Member_BackupsResults"
     Server: _rt.TypeAlias = "Member_Server"
     @_rt.method(0)
     def copy(self) -> Member_CopyResults_Promise:
@@ -533,6 +548,10 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     def forget(self, **params: _rt.Unpack[Member_ForgetParams_Fields]) -> _rt.Empty_Promise:
         """Remove a session that was kept so, or release the owner's hold on a blob that the store no longer names. No effect where there is none."""
         ...
+    @_rt.method(8)
+    def backups(self) -> Member_BackupsResults_Promise:
+        """`backup.capnp:Backups`, for a node that has no replica of its own."""
+        ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()
     @_rt.abstractmethod
@@ -568,6 +587,10 @@ class Member_Server(_rt.Server, client=Member):
     async def forget(
         self, *, cid: memoryview, owner: str, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def backups(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Member_BackupsResults, Member_BackupsResults_Fields]: ...
 
 if _rt.TYPE_CHECKING:
     from . import raft_capnp
@@ -652,4 +675,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Member_ForgetParams_Fields = _rt.TypedDict("Member_ForgetParams_Fields", {
         "cid": "_rt.Bytes | None", "owner": "str | None",
+    }, total=False)
+    Member_BackupsResults_Fields = _rt.TypedDict("Member_BackupsResults_Fields", {
+        "backups": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)

@@ -55,7 +55,7 @@ GRANTS: Final = frozenset(
     {
         *("view", "exec", "capStore", "capStore:read", "capStore:write", "capStore:node", "capStore:cluster"),
         *("channels", "peering", "pubsub", "relay", "volume:", "http", "tcp", "serve"),
-        *("blobs", "blobs:read", "store", "store:", "jobs", "secrets", "questions", "accounts"),
+        *("blobs", "blobs:read", "store", "store:", "backup", "jobs", "secrets", "questions", "accounts"),
     }
 )
 """The names that `ww start` can grant; one that ends in a colon is a prefix."""

@@ -38,7 +38,7 @@ from wetware.kv.core.transaction import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
 __all__ = ["BYTES", "EVENTS", "EVENT_BYTES", "ROW", "Keyspace", "State"]
 
@@ -258,6 +258,11 @@ class Keyspace:
     def items(self) -> list[Item]:
         """All items, by key."""
         return [_item(key, self._rows[key]) for key in self._keys]
+
+    def frozen_items(self) -> Iterator[Item]:
+        """Iterate over all items by key, as they are now; later changes do not affect the iterator."""
+        keys, rows = list(self._keys), self._rows.copy()
+        return (_item(key, rows[key]) for key in keys)
 
     def state(self) -> State:
         """A copy of the whole state, which later changes do not affect; 30 ms for a million items."""

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.node.machine import StateMachine
 
-__all__ = ["Replica"]
+__all__ = ["Replica", "snapshot_head"]
 
 _HEAD = struct.Struct("<8sQ")
 _MAGIC = b"wwstate\x01"
@@ -51,6 +51,12 @@ class Waiting:
         self.index = index
         self.command = command
         self.result = result
+
+
+def snapshot_head(sessions: Sessions) -> bytes:
+    """Encode the part of a snapshot that precedes the state machine's bytes."""
+    table = sessions.snapshot()
+    return _HEAD.pack(_MAGIC, len(table)) + table
 
 
 class Replica:
@@ -128,8 +134,7 @@ class Replica:
             state = chunks(state, _PIECE)
         if not isinstance(state, Iterator):
             raise LocalError(f"the state machine's snapshot is {type(state).__name__}, not bytes")
-        sessions = self.sessions.snapshot()
-        return chain([_HEAD.pack(_MAGIC, len(sessions)) + sessions], state)
+        return chain([snapshot_head(self.sessions)], state)
 
     def restore(self, data: bytes) -> Generator[Awaitable[Any], Any, None]:
         """Restore the state from the bytes of `snapshot`; empty bytes give the initial state.

@@ -1,0 +1,114 @@
+"""`ww kv backup` and `ww kv restore`."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+import click
+
+from wetware.cli.app import json_option
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.joining import client_options, connected
+from wetware.cli.progress import Progress
+from wetware.cli.results import Block, Text
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from wetware.kv.backup.file import Summary
+
+__all__ = ["Transferred", "backup", "restore"]
+
+
+@dataclass(frozen=True, slots=True)
+class Transferred:
+    """A backup that was written or restored. `version` is the store's version at the end."""
+
+    action: str
+    file: Path
+    summary: Summary
+    version: int
+    stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """0: the command has succeeded."""
+        return ExitCode.OK
+
+    def blocks(self) -> Sequence[Block]:
+        """Return what the backup contains, and the blobs that it lacks."""
+        summary = self.summary
+        content = f"{summary.keys} keys and {summary.blobs} blobs as of {summary.time}"
+        return [
+            Text(f"{self.action} {self.file}: {content}; store version {self.version}"),
+            *(Text(f"missing blob: {cid}") for cid in summary.missing_blobs),
+        ]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the file's name and summary, and the store's version."""
+        return {"file": str(self.file), **asdict(self.summary), "version": self.version}
+
+
+@contextlib.contextmanager
+def _progress(action: str) -> Iterator[Callable[[str, int, int], None]]:
+    with (
+        Progress("verifying the backup") as verified,
+        Progress(action, unit="keys") as keys,
+        Progress(action, unit="blobs") as blobs,
+    ):
+        lines = {"bytes": verified, "keys": keys, "blobs": blobs}
+        yield lambda unit, done, total: lines[unit](done, total)
+
+
+@click.command(
+    short_help="Save the store and its blobs to a file.", epilog="Example: ww kv backup store.backup"
+)
+@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.option("--allow-missing-blobs", is_flag=True, help="Succeed even if no node has some named blobs.")
+@client_options
+@json_option
+def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transferred:
+    """Write a consistent copy of the running store, with the blobs that it names, to FILE.
+
+    An existing FILE is replaced once the new backup is complete. Needs the grant `backup`.
+    """
+    from wetware.kv.backup.client import backups_of, take_backup
+
+    async def run() -> Summary:
+        async with connected(**options) as client:
+            backups = backups_of(client.session)
+            return await take_backup(backups, file, allow_missing=allow_missing_blobs, report=report)
+
+    with _progress("backing up") as report:
+        summary = asyncio.run(run())
+    return Transferred("wrote", file, summary, summary.revision)
+
+
+@click.command(short_help="Start a new store from a backup.", epilog="Example: ww kv restore store.backup")
+@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.option(
+    "--skip-versions",
+    type=click.IntRange(1, 1 << 52),
+    metavar="N",
+    help="An upper bound on the old store's writes after the backup; by default a billion.",
+)
+@client_options
+@json_option
+def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transferred:
+    """Restore FILE into the cluster's store, which must be empty. Works with either engine.
+
+    Keys keep their versions; new versions and fencing tokens are higher. Needs the grant `backup`.
+    """
+    from wetware.kv.backup.client import VERSION_GAP, backups_of, open_backup, restore_backup
+
+    async def run() -> int:
+        async with connected(**options) as client:
+            gap = skip_versions or VERSION_GAP
+            return await restore_backup(backups_of(client.session), reader, gap=gap, report=report)
+
+    with _progress("restoring") as report, open_backup(file, report) as reader:
+        return Transferred("restored", file, reader.summary, asyncio.run(run()))

@@ -1,0 +1,234 @@
+"""Takes a backup from a node, and restores one through a node.
+
+Rules that hold here:
+
+1. The backup file appears complete or not at all, and only its owner can read it.
+2. A running cluster may delete a blob between the snapshot and its download. The backup then takes a newer
+   snapshot, and keeps the blobs that it already has.
+3. A restore verifies the whole file before it changes anything.
+
+Tests: `tests/kv/test_backup.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import datetime as dt
+import os
+import tempfile
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, BinaryIO, Final
+
+from wetware.capnp.client import hook_of, release
+from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.kv.backup.chunks import decode_chunk
+from wetware.kv.backup.file import CONTENT, ITEMS, MANIFEST, BackupReader, BackupWriter, Summary
+from wetware.schema.backup_capnp import Backups
+from wetware.schema.blobs_capnp import BlobSource_Server
+from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
+from wetware.services.blobs.core.manifest import AT_ONCE, PIECE
+from wetware.services.blobs.fetch import received_manifest
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from wetware.schema.backup_capnp import Snapshot
+    from wetware.schema.blobs_capnp import BlobSource
+    from wetware.schema.core_capnp import Session
+
+    Report = Callable[[str, int, int], None]
+    """A progress callback: the unit (`bytes`, `keys` or `blobs`), how many are done, and their total."""
+
+__all__ = ["VERSION_GAP", "backups_of", "open_backup", "restore_backup", "take_backup"]
+
+VERSION_GAP: Final = 1_000_000_000
+"""Versions that a restore skips: the old store issued cursors and fencing tokens after the backup, too."""
+MAX_SNAPSHOTS: Final = 10
+
+
+def _silent(unit: str, done: int, total: int) -> None:
+    """Ignore progress."""
+
+
+def backups_of(session: Session) -> Backups:
+    """Return a session's capability for backups. Raises `RemoteError` if it was not granted."""
+    for extra in session.extra:
+        if extra.name == "backup":
+            return Backups(hook_of(extra.client))
+    raise RemoteError(
+        "this account may not back up or restore the store: add 'backup' to its grant in the node's policy, "
+        "or upgrade the node if it is older than this command"
+    )
+
+
+async def take_backup(
+    backups: Backups, path: Path, *, allow_missing: bool = False, report: Report = _silent
+) -> Summary:
+    """Write a backup to a file, replacing an existing one.
+
+    Raises:
+        LocalError: the file cannot be written.
+        RemoteError: no node has a named blob, and `allow_missing` is false.
+    """
+    try:
+        with _replacing(path) as file, tempfile.TemporaryFile(dir=path.parent) as spool:
+            return await _Download(BackupWriter(file), spool, report).run(
+                backups, allow_missing=allow_missing
+            )
+    except OSError as error:
+        raise LocalError(f"cannot write {path}: {error.strerror or error}") from None
+
+
+@contextlib.contextmanager
+def _replacing(path: Path) -> Iterator[BinaryIO]:
+    if path.exists() and not path.is_file():  # the rename would replace a device or a pipe
+        raise LocalError(f"cannot write {path}: it is not a regular file")
+    descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
+    try:
+        with os.fdopen(descriptor, "wb") as file:
+            yield file
+        Path(draft).replace(path)
+    finally:
+        Path(draft).unlink(missing_ok=True)
+
+
+class _Download:
+    """One backup in progress. Items wait in `spool` until all their blobs are in the file (rule 2)."""
+
+    def __init__(self, writer: BackupWriter, spool: BinaryIO, report: Report) -> None:
+        self._writer = writer
+        self._spool = spool
+        self._report = report
+        self._chunks: list[int] = []
+        self._blobs: set[BlobCid] = set()
+        self._contents: set[str] = set()
+
+    async def run(self, backups: Backups, *, allow_missing: bool) -> Summary:
+        missing: dict[str, str] = {}
+        for _ in range(MAX_SNAPSHOTS):
+            time = dt.datetime.now(dt.UTC).isoformat(timespec="seconds")
+            taken = await backups.snapshot()
+            snapshot, before = taken.snapshot, missing
+            try:
+                keys = await self._read_items(snapshot, taken.keys)
+                blobs, missing = await self._read_blobs(snapshot)
+            finally:
+                release(snapshot)
+            if missing.keys() <= before.keys():  # none, or only those that are really lost
+                break
+        if missing and not allow_missing:
+            cid, cause = next(iter(missing.items()))
+            raise RemoteError(
+                f"cannot read {len(missing)} of the blobs that the store names, such as {cid} ({cause}): "
+                "start the nodes that have them, or use --allow-missing-blobs"
+            )
+        summary = Summary(taken.revision, keys, blobs, sorted(missing), time)
+        await asyncio.to_thread(self._finish, summary)
+        return summary
+
+    def _finish(self, summary: Summary) -> None:
+        self._spool.seek(0)
+        for size in self._chunks:
+            self._writer.frame(ITEMS, self._spool.read(size))
+        self._writer.finish(summary)
+
+    async def _read_items(self, snapshot: Snapshot, estimate: int) -> int:
+        self._spool.seek(0)
+        self._chunks, keys = [], 0
+        while chunk := bytes((await snapshot.read()).chunk):
+            keys += len(decode_chunk(chunk))
+            self._chunks.append(await asyncio.to_thread(self._spool.write, chunk))
+            self._report("keys", keys, max(keys, estimate))
+        return keys
+
+    async def _read_blobs(self, snapshot: Snapshot) -> tuple[int, dict[str, str]]:
+        cids: list[BlobCid] = []
+        while page := list((await snapshot.blobs(start=len(cids))).cids):
+            cids += [BlobCid(bytes(cid)) for cid in page]
+        missing = {}
+        for done, cid in enumerate(cids, 1):
+            if cid not in self._blobs:
+                try:
+                    if source := (await snapshot.source(cid=cid.binary)).source:
+                        await self._read_blob(source, cid)
+                    else:
+                        missing[str(cid)] = "no reachable node has it"
+                except WetwareError as error:
+                    self._writer.rewind()
+                    missing[str(cid)] = str(error)
+            self._report("blobs", done, len(cids))
+        return len(cids) - len(missing), missing
+
+    async def _read_blob(self, source: BlobSource, cid: BlobCid) -> None:
+        manifest, step = await received_manifest(source, cid), AT_ONCE // PIECE
+        for key, number in manifest.contents().items():
+            if key in self._contents:
+                continue
+            entry, pieces = manifest.entries[number], manifest.pieces_of(number)
+            self._writer.frame(CONTENT, bytes.fromhex(key), entry.size)
+            for first in pieces[::step]:
+                count = min(step, pieces.stop - first)
+                content = bytes((await source.pieces(cid=cid.binary, first=first, count=count)).content)
+                digests = [digest_of(content[at : at + PIECE]) for at in range(0, len(content), PIECE)]
+                if digests != [entry.content.digest(first - pieces.start + each) for each in range(count)]:
+                    raise RemoteError("the node's copy is damaged")
+                await asyncio.to_thread(self._writer.write, content)
+            self._contents.add(key)
+            self._writer.mark()
+        self._writer.frame(MANIFEST, manifest.encode())
+        self._writer.mark()
+        self._blobs.add(cid)
+
+
+@contextlib.contextmanager
+def open_backup(path: Path, report: Report = _silent) -> Iterator[BackupReader]:
+    """Open and verify a backup. Raises `LocalError` if it is unreadable or damaged."""
+    try:
+        with path.open("rb") as file:
+            yield BackupReader(file, str(path), lambda done, total: report("bytes", done, total))
+    except OSError as error:
+        raise LocalError(f"cannot read {path}: {error.strerror or error}") from None
+
+
+async def restore_backup(
+    backups: Backups, backup: BackupReader, *, gap: int = VERSION_GAP, report: Report = _silent
+) -> int:
+    """Restore a backup into an empty store, and return the store's new version.
+
+    Raises:
+        RemoteError: the store is not empty.
+        LimitError: the store or the nodes have no capacity for the backup.
+    """
+    restore = (await backups.restore(revision=backup.summary.revision + gap)).restore
+    try:
+        keys, source = 0, _BackupSource(backup)
+        for place in backup.chunks:
+            chunk = await asyncio.to_thread(backup.read, *place)
+            keys += len(decode_chunk(chunk))
+            await restore.write(chunk=chunk)
+            report("keys", keys, backup.summary.keys)
+        for done, cid in enumerate(backup.blobs, 1):
+            await restore.add_blob(cid=cid.binary, source=source)
+            report("blobs", done, len(backup.blobs))
+        return (await restore.commit()).revision
+    finally:
+        release(restore)
+
+
+class _BackupSource(BlobSource_Server):
+    """The blobs of a backup, for a node to fetch."""
+
+    __slots__ = ("_backup",)
+
+    def __init__(self, backup: BackupReader) -> None:
+        self._backup = backup
+
+    async def manifest(self, *, cid: Any, context: Any) -> Any:
+        return {"manifest": (await asyncio.to_thread(self._backup.manifest, BlobCid(bytes(cid)))).encode()}
+
+    async def held(self, *, cid: Any, context: Any) -> Any:
+        return {"all": BlobCid(bytes(cid)) in self._backup.blobs}
+
+    async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
+        return {"content": await asyncio.to_thread(self._backup.pieces, BlobCid(bytes(cid)), first, count)}

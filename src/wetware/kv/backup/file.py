@@ -1,0 +1,175 @@
+"""The backup file.
+
+    header          the line `wetware backup 1`
+    frames          kind (1 byte), length (8 bytes, little-endian), payload
+    checksum        SHA-256 of everything before it
+
+    C   a file of a blob: the 32 bytes of its content key, then its bytes. Blobs share equal files.
+    M   the manifest of a blob
+    I   a chunk of items (`chunks.py`)
+    S   the summary, as JSON; the last frame
+
+All methods block on the disk, and raise `OSError` if it fails.
+"""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import json
+import os
+import struct
+from dataclasses import asdict, dataclass, fields
+from typing import TYPE_CHECKING, BinaryIO, Final
+
+from wetware.errors import LocalError
+from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
+from wetware.services.blobs.core.manifest import AT_ONCE, Manifest
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+__all__ = ["CONTENT", "ITEMS", "MANIFEST", "BackupReader", "BackupWriter", "Summary"]
+
+FORMAT: Final = 1
+CONTENT, MANIFEST, ITEMS, _SUMMARY = b"C", b"M", b"I", b"S"
+_MAGIC: Final = b"wetware backup "
+_HEADER: Final = _MAGIC + b"%d\n" % FORMAT
+_FRAME: Final = struct.Struct("<cQ")
+_CHECKSUM_BYTES: Final = 32
+_BLOCK_BYTES: Final = 1 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """What a backup contains.
+
+    Attributes:
+        revision: the store's version at the time of the backup.
+        keys: the number of keys, including wetware's own records.
+        blobs: the number of blobs that the keys name and the backup has.
+        missing_blobs: the CIDs of named blobs that no node had.
+        time: when the backup was taken, in ISO 8601.
+    """
+
+    revision: int
+    keys: int
+    blobs: int
+    missing_blobs: list[str]
+    time: str
+
+
+class BackupWriter:
+    """Writes a backup to an empty, seekable file."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+        self._hash = hashlib.sha256()
+        self.write(_HEADER)
+        self.mark()
+
+    def write(self, content: bytes) -> None:
+        """Append bytes to the payload of the current frame."""
+        self._file.write(content)
+        self._hash.update(content)
+
+    def frame(self, kind: bytes, payload: bytes, following: int = 0) -> None:
+        """Start a frame whose payload continues with `following` bytes from `write`."""
+        self.write(_FRAME.pack(kind, len(payload) + following) + payload)
+
+    def mark(self) -> None:
+        """Remember the position for `rewind`."""
+        self._mark = self._file.tell(), self._hash.copy()
+
+    def rewind(self) -> None:
+        """Discard everything written since `mark`."""
+        self._file.truncate(self._file.seek(self._mark[0]))
+        self._hash = self._mark[1].copy()
+
+    def finish(self, summary: Summary) -> None:
+        """Write the summary and the checksum, and flush the file to disk."""
+        self.frame(_SUMMARY, json.dumps(asdict(summary)).encode())
+        self._file.write(self._hash.digest())
+        self._file.flush()
+        os.fsync(self._file.fileno())
+
+
+class BackupReader:
+    """A backup whose checksum has been verified.
+
+    Args:
+        file: the open file.
+        name: its name in errors.
+        progress: called with the bytes verified so far, and their total.
+
+    Attributes:
+        chunks: the position and length of each chunk of items.
+        blobs: the position and length of each blob's manifest.
+
+    Raises:
+        LocalError: the file is not a backup, is damaged, or has a newer format.
+    """
+
+    def __init__(self, file: BinaryIO, name: str, progress: Callable[[int, int], None]) -> None:
+        self._descriptor = file.fileno()
+        self.chunks: list[tuple[int, int]] = []
+        self.blobs: dict[BlobCid, tuple[int, int]] = {}
+        self._contents: dict[str, int] = {}
+        self.manifest = functools.lru_cache(4)(self._manifest)
+        header = self.read(0, 32).partition(b"\n")[0] + b"\n"
+        if not header.startswith(_MAGIC):
+            raise LocalError(
+                f"{name} is not a backup from `ww kv backup`; if it is compressed, unpack it first"
+            )
+        if header != _HEADER and header[len(_MAGIC) : -1].isdigit():
+            raise LocalError(
+                f"{name} has backup format {int(header[len(_MAGIC) :])}: upgrade wetware to read it"
+            )
+        end = os.fstat(self._descriptor).st_size - _CHECKSUM_BYTES
+        digest = hashlib.sha256()
+        for at in range(0, end, _BLOCK_BYTES):
+            digest.update(self.read(at, min(_BLOCK_BYTES, end - at)))
+            progress(at, end)
+        if end <= 0 or digest.digest() != self.read(end, _CHECKSUM_BYTES):
+            raise LocalError(f"{name} is damaged or incomplete: its checksum is wrong; use another backup")
+        try:
+            self.summary = self._index(end)
+        except (struct.error, ValueError, KeyError, TypeError):
+            raise LocalError(f"{name} is damaged: its frames are invalid; use another backup") from None
+
+    def _index(self, end: int) -> Summary:
+        at = len(_HEADER)
+        while True:
+            kind, size = _FRAME.unpack(self.read(at, _FRAME.size))
+            at += _FRAME.size
+            if at + size > end:
+                raise ValueError(size)
+            if kind == ITEMS:
+                self.chunks.append((at, size))
+            elif kind == MANIFEST:
+                self.blobs[BlobCid.of(self.read(at, size))] = at, size
+            elif kind == CONTENT:
+                self._contents[self.read(at, DIGEST_SIZE).hex()] = at + DIGEST_SIZE
+            else:
+                summary = json.loads(self.read(at, size))
+                return Summary(**{field.name: summary[field.name] for field in fields(Summary)})
+            at += size
+
+    def read(self, at: int, size: int) -> bytes:
+        """Return a part of the file."""
+        return os.pread(self._descriptor, size, at)
+
+    def _manifest(self, cid: BlobCid) -> Manifest:
+        if cid not in self.blobs:
+            raise LocalError(f"the backup does not have the blob {cid}")
+        return Manifest.parse(self.read(*self.blobs[cid]))
+
+    def pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
+        """Return consecutive pieces of a blob, at most `AT_ONCE` bytes."""
+        manifest = self.manifest(cid)
+        pieces = list(manifest.run(first, count)) if 0 < count <= manifest.count - first else []
+        keys = [manifest.key(piece.entry) for piece in pieces]
+        if not pieces or sum(each.size for each in pieces) > AT_ONCE or {*keys} - self._contents.keys():
+            raise LocalError(f"cannot read {count} pieces from piece {first} of the blob {cid}")
+        parts = zip(keys, pieces, strict=True)
+        return b"".join(self.read(self._contents[key] + piece.offset, piece.size) for key, piece in parts)

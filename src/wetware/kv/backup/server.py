@@ -1,0 +1,265 @@
+"""The node's side of backup and restore: `backup.capnp`.
+
+Rules that hold here:
+
+1. A snapshot shows the store at one revision. Keys with a lease are left out: their holders do not exist in
+   the restored store.
+2. A restore preserves every key's version, and never replaces a store that has data.
+3. A restore commits only after the blobs that the items name are replicated.
+4. A node without a replica of the embedded store forwards the calls to one that has one.
+
+Tests: `tests/kv/test_backup.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import logging
+import weakref
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.capnp.client import hook_of
+from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
+from wetware.kv.backup.chunks import decode_chunk, encode_chunks
+from wetware.kv.backup.targets import EmbeddedRestore
+from wetware.kv.blob_owners import holds_in
+from wetware.kv.core.transaction import PAGE
+from wetware.kv.embedded import EmbeddedEngine
+from wetware.kv.etcd import EtcdEngine
+from wetware.kv.etcd.restore import EtcdRestore
+from wetware.kv.named_blobs import RECORDS
+from wetware.kv.server import RESERVED
+from wetware.schema.backup_capnp import Backups, Backups_Server, Restore_Server, Snapshot_Server
+from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.source_server import SourceServer
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Iterator, Sequence
+
+    from wetware.kv.backup.targets import RestoreTarget
+    from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.core.transaction import Item
+    from wetware.schema.blobs_capnp import BlobSource
+    from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.server import NodeBlobs
+
+__all__ = ["BackupServer"]
+
+MAX_TRANSFERS: Final = 4
+"""Backups and restores in progress on one node; each can hold a copy of the store in memory."""
+MAX_REVISION: Final = 1 << 62
+PEER_TIMEOUT_SECONDS: Final = 15.0
+
+log: Final = logging.getLogger("wetware.store")
+
+
+class BackupServer(Backups_Server):
+    """Backups of the store, as one node serves them."""
+
+    __slots__ = ("_blobs", "_store", "_transfers")
+
+    def __init__(self, store: ClusterStore, blobs: NodeBlobs[Any]) -> None:
+        self._store = store
+        self._blobs = blobs
+        self._transfers: weakref.WeakSet[_Transfer] = weakref.WeakSet()
+
+    def _check_capacity(self) -> None:
+        if sum(transfer.active for transfer in self._transfers) >= MAX_TRANSFERS:
+            raise LimitError(
+                f"this node already runs {MAX_TRANSFERS} backups or restores: wait for one to finish",
+                limit="backups",
+                allowed=MAX_TRANSFERS,
+            )
+
+    async def _forwarded(self) -> Backups:
+        member = await self._store.replica_member()
+        return Backups(hook_of((await member.backups()).backups))
+
+    async def snapshot(self, *, context: Any) -> Any:
+        await self._store.get(())  # a barrier: the local replica has every acknowledged write after it
+        engine = await self._store.engine()
+        if isinstance(engine, EmbeddedEngine):
+            keyspace = engine.keyspace
+            revision, keys, pages = keyspace.revision, len(keyspace), _pages(keyspace.frozen_items())
+        elif isinstance(engine, EtcdEngine):
+            revision, keys, pages = await engine.snapshot()
+        else:
+            taken = await (await self._forwarded()).snapshot()
+            return {"snapshot": taken.snapshot, "revision": taken.revision, "keys": taken.keys}
+        self._check_capacity()
+        snapshot = _SnapshotServer(pages, self._blobs)
+        self._transfers.add(snapshot.transfer)
+        return {"snapshot": snapshot, "revision": revision, "keys": keys}
+
+    async def restore(self, *, revision: int, context: Any) -> Any:
+        if revision > MAX_REVISION:
+            raise LocalError(f"cannot restore at version {revision}: the maximum is {MAX_REVISION}")
+        engine = await self._store.engine()
+        if not isinstance(engine, EmbeddedEngine | EtcdEngine):
+            backups = await self._forwarded()
+            return {"restore": (await backups.restore(revision=revision)).restore}
+        self._check_capacity()
+        target = (
+            EtcdRestore(engine.keys) if isinstance(engine, EtcdEngine) else EmbeddedRestore(self._store.own)
+        )
+        restore = _RestoreServer(self._store, target, revision)
+        self._transfers.add(restore.transfer)
+        try:
+            await target.start(restore.check_empty)
+        except BaseException:
+            restore.released()
+            raise
+        return {"restore": restore}
+
+
+async def _pages(items: Iterator[Item]) -> AsyncIterator[Sequence[Item]]:
+    while page := list(itertools.islice(items, 100)):
+        yield page
+
+
+class _Transfer:
+    """The state that backups and restores share: which blobs the items seen so far name."""
+
+    def __init__(self) -> None:
+        self.active = True
+        self.lock = asyncio.Lock()  # calls are handled concurrently, but must take effect in order
+        self._written: set[int] = set()
+        self._records: list[Item] = []
+
+    def note(self, items: Sequence[Item]) -> None:
+        self._written.update(hash((item.key, item.version)) for item in items)
+        self._records += [item for item in items if item.key.startswith(RECORDS)]
+
+    def named(self) -> dict[BlobCid, set[Hold]]:
+        named: dict[BlobCid, set[Hold]] = {}
+        for record in self._records:
+            key = record.key.removeprefix(RECORDS)
+            if hash((key, record.version)) in self._written:  # otherwise the key was overwritten since
+                for cid, hold in holds_in(key, record.value):
+                    named.setdefault(cid, set()).add(hold)
+        return named
+
+
+class _SnapshotServer(Snapshot_Server):
+    __slots__ = ("_blobs", "_chunks", "_cids", "_pages", "transfer")
+
+    def __init__(self, pages: AsyncIterator[Sequence[Item]], blobs: NodeBlobs[Any]) -> None:
+        self.transfer = _Transfer()
+        self._pages = pages
+        self._blobs = blobs
+        self._chunks: Iterator[bytes] = iter(())
+        self._cids: list[bytes] | None = None
+
+    def released(self) -> None:
+        """Free the transfer's slot."""
+        self.transfer.active = False
+
+    async def read(self, *, context: Any) -> Any:
+        async with self.transfer.lock:
+            while (chunk := next(self._chunks, None)) is None:
+                page = await anext(self._pages, None)
+                if page is None:
+                    self._cids = [cid.binary for cid in self.transfer.named()]
+                    return {}
+                items = [item for item in page if not item.lease]
+                self.transfer.note(items)
+                self._chunks = encode_chunks(items)
+            return {"chunk": chunk}
+
+    async def blobs(self, *, start: int, context: Any) -> Any:
+        if self._cids is None:
+            raise LocalError("read all items of the snapshot before its blobs")
+        return {"cids": self._cids[start : start + PAGE]}
+
+    async def source(self, *, cid: Any, context: Any) -> Any:
+        fetcher, blob = await self._blobs.opened(), BlobCid(bytes(cid))
+        if await asyncio.to_thread(fetcher.store.manifest, blob) is not None:
+            return {"source": SourceServer(self._blobs)}
+        if (peers := fetcher.peers) is not None:
+            for peer in list(peers.others()):
+                with contextlib.suppress(WetwareError, TimeoutError):
+                    async with asyncio.timeout(PEER_TIMEOUT_SECONDS):
+                        source = await peers.blobs(peer)
+                        if (await source.held(cid=blob.binary)).all:
+                            return {"source": source}
+        return {}
+
+
+class _RestoreServer(Restore_Server):
+    __slots__ = ("_aborting", "_floor", "_last", "_named", "_store", "_target", "transfer")
+
+    def __init__(self, store: ClusterStore, target: RestoreTarget, floor: int) -> None:
+        self.transfer = _Transfer()
+        self._store = store
+        self._target = target
+        self._floor = floor
+        self._last = ""
+        self._named: dict[BlobCid, set[Hold]] | None = None
+
+    async def check_empty(self) -> None:
+        """Raise `RemoteError` if the store has data. Records that idle nodes keep are not data."""
+        after, more = "", True
+        while more:
+            items, more, revision = await self._store.page("", after, 100)
+            self._floor = max(self._floor, revision + 1)  # running watches must not be ahead of the new store
+            for item in items:
+                after = item.key
+                if not (after.startswith(RECORDS) or (item.lease and after.startswith(RESERVED))):
+                    found = (
+                        "jobs, services or secrets" if after.startswith(RESERVED) else f"the key {after!r}"
+                    )
+                    raise RemoteError(
+                        f"cannot restore into a store that has data ({found}): start the nodes with empty "
+                        "--data directories, or with an unused etcd namespace"
+                    )
+
+    @contextlib.asynccontextmanager
+    async def _step(self) -> AsyncIterator[None]:
+        async with self.transfer.lock:
+            if not self.transfer.active:
+                raise RemoteError("this restore has ended: start a new one")
+            try:
+                yield
+            except BaseException:
+                self.released()  # otherwise a later `commit` would serve an incomplete store
+                raise
+
+    def released(self) -> None:
+        """Abandon the restore unless it has been committed."""
+        if self.transfer.active:
+            self.transfer.active = False
+            self._aborting = asyncio.ensure_future(self._abort())
+
+    async def _abort(self) -> None:
+        async with self.transfer.lock:
+            try:
+                await self._target.abort()
+            except WetwareError as error:
+                log.warning("cannot remove an incomplete restore (%s): run `ww kv restore` again", error)
+
+    async def write(self, *, chunk: Any, context: Any) -> None:
+        async with self._step():
+            items = decode_chunk(bytes(chunk))
+            for item in items:
+                if item.key <= self._last or self._named is not None:
+                    raise LocalError(f"the backup is invalid: the key {item.key!r} is out of order")
+                self._last, self._floor = item.key, max(self._floor, item.version + 1)
+            self.transfer.note(items)
+            await self._target.add(items)
+
+    async def add_blob(self, *, cid: Any, source: BlobSource, context: Any) -> None:
+        async with self._step():
+            if self._named is None:
+                self._named = self.transfer.named()
+            blob = BlobCid(bytes(cid))
+            for hold in self._named.get(blob, ()):
+                await self._store.blobs.restore(blob, hold, source)
+
+    async def commit(self, *, context: Any) -> Any:
+        async with self._step():
+            # Shielded: a client that disconnects now must not leave the store half replaced.
+            await asyncio.shield(self._target.commit(self._floor))
+            self.transfer.active = False
+        return {"revision": (await self._store.get(()))[1]}

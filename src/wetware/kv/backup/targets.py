@@ -1,0 +1,74 @@
+"""Where a restore puts its items: the interface, and its implementation for the embedded engine."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Protocol
+
+from wetware.errors import LimitError
+from wetware.kv.core import keyspace
+from wetware.kv.core.transaction import key_size
+from wetware.kv.embedded import founding_content
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from wetware.kv.core.transaction import Item
+    from wetware.kv.store_copy import StoreCopy
+
+__all__ = ["EmbeddedRestore", "RestoreTarget"]
+
+
+class RestoreTarget(Protocol):
+    """One restore into an engine. No reader sees any item before `commit`."""
+
+    async def start(self, check_empty: Callable[[], Awaitable[None]]) -> None:
+        """Prepare the store. `check_empty` raises if it has data that the restore would destroy."""
+
+    async def add(self, items: Sequence[Item]) -> None:
+        """Add items with their original versions."""
+
+    async def commit(self, floor: int) -> None:
+        """Start serving the items. Later writes get versions above `floor`."""
+
+    async def abort(self) -> None:
+        """Discard the items."""
+
+
+class EmbeddedRestore:
+    """Collects the items in memory, and founds a store with them that replaces the empty one."""
+
+    def __init__(self, replica: StoreCopy) -> None:
+        self._replica = replica
+        self._rows: dict[str, bytes] = {}
+        self._size = 0
+
+    async def start(self, check_empty: Callable[[], Awaitable[None]]) -> None:
+        """See `RestoreTarget.start`."""
+        self._check_empty = check_empty
+        await check_empty()
+
+    async def add(self, items: Sequence[Item]) -> None:
+        """See `RestoreTarget.add`."""
+        for item in items:
+            self._rows[item.key] = keyspace.ROW.pack(item.version, item.created, 0) + item.value
+            self._size += key_size(item.key) + len(item.value)
+        if self._size > keyspace.BYTES:
+            raise LimitError(
+                f"the backup exceeds the embedded store's limit of {keyspace.BYTES} bytes: restore it to etcd",
+                limit="store",
+                used=self._size,
+                allowed=keyspace.BYTES,
+            )
+
+    async def commit(self, floor: int) -> None:
+        """See `RestoreTarget.commit`."""
+        state = keyspace.State(floor, self._size, {}, self._rows, (floor, []))
+        content = await asyncio.to_thread(founding_content, state)
+        self._rows.clear()
+        await self._check_empty()  # the store has accepted writes during the upload
+        await self._replica.recover(content)
+
+    async def abort(self) -> None:
+        """See `RestoreTarget.abort`."""
+        self._rows.clear()

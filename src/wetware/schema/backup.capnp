@@ -1,0 +1,40 @@
+@0x825255e73652d748;
+# Backup and restore of a cluster's key-value store.
+#
+# A chunk is a sequence of items in the order of their keys. Each item is the length of its key (16 bits) and of its
+# value (32), its version (64) and `created` (64), all little-endian, followed by the key and the value.
+
+using Blobs = import "blobs.capnp";
+
+interface Backups {
+  # Reaches the data of all accounts: for operators only.
+
+  snapshot @0 () -> (snapshot :Snapshot, revision :UInt64, keys :UInt64);
+  # A consistent view of the store at `revision`. `keys` estimates the number of its keys.
+
+  restore @1 (revision :UInt64) -> (restore :Restore);
+  # Start to restore into an empty store. Writes after the restore get versions above `revision`.
+}
+
+interface Snapshot {
+  read @0 () -> (chunk :Data);
+  # The next items; empty at the end. Keys that belong to a lease are left out.
+
+  blobs @1 (start :UInt32) -> (cids :List(Data));
+  # After the last chunk: a page of the blobs that the items name; empty at the end.
+
+  source @2 (cid :Data) -> (source :Blobs.BlobSource);
+  # A node that has the blob; null if no reachable node has it.
+}
+
+interface Restore {
+  # Releasing this capability before `commit` abandons the restore.
+
+  write @0 (chunk :Data) -> ();
+
+  addBlob @1 (cid :Data, source :Blobs.BlobSource) -> ();
+  # After the last chunk: fetch and replicate a blob. No effect if no item names it.
+
+  commit @2 () -> (revision :UInt64);
+  # Start serving the restored store.
+}

@@ -1,0 +1,196 @@
+"""Backup and restore, on both engines and between them."""
+
+import asyncio
+import contextlib
+import os
+
+import pytest
+from etcd_server import HAS_ETCD, etcd_server
+from store_nodes import Nodes
+
+from wetware import Node
+from wetware.capnp.client import hook_of, release
+from wetware.cluster.core.policy import Grant
+from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.kv import CompactedError, store_neighbours
+from wetware.kv.backup.chunks import decode_chunk, encode_chunks
+from wetware.kv.backup.client import backups_of, open_backup, restore_backup, take_backup
+from wetware.kv.core.transaction import Item
+from wetware.schema.backup_capnp import Backups
+
+needs_etcd = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
+CONTENT = os.urandom(1_300_000)
+
+
+def backups(node):
+    return Backups(hook_of(node.guests.store.backups))
+
+
+async def restore(node, path):
+    with open_backup(path) as backup:
+        return await restore_backup(backups(node), backup)
+
+
+async def items(node):
+    return [item async for item in node.store.items()]
+
+
+@pytest.fixture
+async def saved(tmp_path):
+    """A backup, its items, the CID of its blob, and a fencing token issued after it."""
+    async with Node(data=tmp_path / "old") as node:
+        store, path = node.store, tmp_path / "store.backup"
+        cid = await node.blobs.put(CONTENT, pin=False)
+        await store.put("z", "first")
+        for start in (100, 0):
+            await store.commit(put={f"n/{number:03}": "x" for number in range(start, start + 100)})
+        await store.put("blob", str(cid), blobs=[cid])
+        await store.put("z", "second")
+        kept = await items(node)
+        async with store.lease() as lease:
+            await store.put("leader", "me", lease=lease)
+            await take_backup(backups(node), path)
+        async with store.lease() as later:
+            return path, kept, cid, later.number
+
+
+async def check_restored(node, saved):
+    _, kept, cid, token = saved
+    store, last = node.store, kept[-1]
+    assert await items(node) == kept
+    assert await node.blobs.read(cid) == CONTENT
+    with pytest.raises(CompactedError):
+        await store.changes("", last.version)
+    since = await store.revision()
+    assert (await store.commit(expect={"z": last.created}, put={"z": "no"})).found == (last,)
+    done = await store.commit(expect={"z": last.version}, put={"z": "third"})
+    assert done.revision > token
+    assert await store.get("z") == Item("z", b"third", done.revision, last.created)
+    assert not await store.commit(expect={"z": last.version}, put={"z": "no"})
+    assert (await store.changes("", since))[0] == [("z", b"third", done.revision)]
+    async with store.lease() as lease:
+        assert lease.number > done.revision
+        assert await store.commit(expect={"z": done.revision}, put={"leader": "new"}, lease=lease)
+
+
+async def test_restore_preserves_versions_and_blobs_across_a_restart(saved, tmp_path):
+    assert saved[0].stat().st_mode & 0o777 == 0o600
+    async with Node(data=tmp_path / "new") as node:
+        await restore(node, saved[0])
+    async with Node(data=tmp_path / "new") as node:
+        await check_restored(node, saved)
+        with pytest.raises(RemoteError, match="has data"):
+            await restore(node, saved[0])
+        assert (await node.store.get("z")).value == b"third"
+
+
+async def test_snapshot_ignores_later_writes(tmp_path):
+    async with Node(data=tmp_path) as node:
+        version = await node.store.put("a", "1")
+        taken = await backups(node).snapshot()
+        await node.store.commit(put={"a": "2", "b": "2"})
+        assert decode_chunk(bytes((await taken.snapshot.read()).chunk)) == [("a", b"1", version, version, 0)]
+
+
+async def test_write_during_a_restore_is_not_destroyed(tmp_path):
+    async with Node(data=tmp_path) as node:
+        started = (await backups(node).restore(revision=10)).restore
+        await node.store.put("a", "1")
+        with pytest.raises(RemoteError, match="has data"):
+            await started.commit()
+        assert (await node.store.get("a")).value == b"1"
+
+
+async def test_damaged_files_are_refused(saved):
+    path = saved[0]
+    good = path.read_bytes()
+    for content, message in (
+        (good[:-1], "damaged or incomplete"),
+        (good[:17], "damaged or incomplete"),
+        (good[:500] + bytes([good[500] ^ 1]) + good[501:], "damaged or incomplete"),
+        (good.replace(b"backup 1", b"backup 2", 1), "format 2: upgrade"),
+        (b"", "not a backup"),
+    ):
+        path.write_bytes(content)
+        with pytest.raises(LocalError, match=message), open_backup(path):
+            pass
+
+
+async def test_missing_blob_fails_the_backup_and_keeps_the_previous_file(tmp_path):
+    path = tmp_path / "store.backup"
+    path.write_bytes(b"previous")
+    async with Node(data=tmp_path / "data") as node:
+        cid = await node.blobs.put(b"lost", pin=False)
+        await node.store.put("a", "1", blobs=[cid])
+        (tmp_path / "data/blobs/manifests" / cid.hex).unlink()
+        with pytest.raises(RemoteError, match="--allow-missing-blobs"):
+            await take_backup(backups(node), path)
+        assert path.read_bytes() == b"previous"
+        assert (await take_backup(backups(node), path, allow_missing=True)).missing_blobs == [str(cid)]
+        with pytest.raises(LocalError, match="cannot write"):
+            await take_backup(backups(node), tmp_path / "none/store.backup")
+
+
+@pytest.fixture
+async def nodes(tmp_path, monkeypatch):
+    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
+    nodes = Nodes(tmp_path)
+    yield nodes
+    for name in list(nodes.running):
+        await nodes.stop(name)
+
+
+async def test_only_operators_get_the_capability(nodes):
+    await nodes.start("anna")
+    _, cluster = nodes.running["anna"]
+    make = cluster._sessions.make
+    for grant in (Grant(everything=True), Grant(frozenset({"backup"}))):
+        assert backups_of(make(cluster.me, grant))
+    for session in (
+        make(cluster.me, Grant(frozenset({"tenant", "store", "blobs", "jobs"}))),
+        make(cluster.me, Grant(everything=True), introduced=True),
+    ):
+        with pytest.raises(RemoteError, match="add 'backup' to its grant"):
+            backups_of(session)
+
+
+@pytest.mark.slow
+async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes, tmp_path):
+    names = ("anna", "bert", "cleo")
+    stores = await nodes.start(*names)
+    await stores[0].delete("none")
+    await nodes.voters(*names)
+    await nodes.start("dora", data=False)
+    dora = nodes.running["dora"][0]
+    await restore(dora, saved[0])
+    await nodes.voters(*names)
+    for name in nodes.running:
+        assert await items(nodes.running[name][0]) == saved[1]
+    assert (await take_backup(backups(dora), tmp_path / "again")).blobs == 1
+    await check_restored(nodes.running["bert"][0], saved)
+
+
+@pytest.mark.slow
+@needs_etcd
+async def test_move_to_etcd_and_back(saved, tmp_path):
+    async with contextlib.AsyncExitStack() as stack:
+        address = f"etcd://127.0.0.1:{await stack.enter_async_context(etcd_server(tmp_path / 'etcd'))}"
+        one, two = [await stack.enter_async_context(Node(data=tmp_path / n, store=address)) for n in "ab"]
+        watch = asyncio.ensure_future(two.store.changes("", await two.store.revision()))
+        interrupted = (await backups(one).restore(revision=10)).restore
+        await interrupted.write(chunk=next(encode_chunks([Item("partial", b"", 1, 1)])))
+        with pytest.raises(BrokenError, match="being restored"):
+            await two.store.put("a", "1")
+        await restore(one, saved[0])
+        release(interrupted)  # its cleanup must leave the finished restore alone
+        with pytest.raises(CompactedError):
+            await watch
+        assert await items(two) == saved[1]
+        await check_restored(one, saved)
+        await one.store.delete("leader")
+        moved = await items(one)
+        await take_backup(backups(one), tmp_path / "again")
+    async with Node(data=tmp_path / "back") as node:
+        await restore(node, tmp_path / "again")
+        assert await items(node) == moved
+        assert await node.blobs.read(saved[2]) == CONTENT
