@@ -58,7 +58,7 @@ async def test_everything_by_default(place):
         assert session.view
         assert session.exec
         own = ["peering", "pubsub", "channels", "relay", "questions", "jobs", "secrets"]
-        assert [extra.name for extra in session.extra] == [*own, "thing", "blobs", "store"]
+        assert [extra.name for extra in session.extra] == [*own, "thing", "blobs", "store", "backup"]
 
 
 POLICY = f"""

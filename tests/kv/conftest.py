@@ -1,5 +1,7 @@
 """Stores over each engine."""
 
+import contextlib
+
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
 
@@ -22,11 +24,14 @@ async def embedded(tmp_path):
 
 
 @pytest.fixture
-async def etcd(tmp_path):
+async def etcd(tmp_path, request):
     from wetware.kv.etcd import EtcdEngine, EtcdPlace
 
-    async with etcd_server(tmp_path / "etcd") as port:
-        engine = EtcdEngine(EtcdPlace.parse(f"etcd://127.0.0.1:{port}"), "tests")
+    async with contextlib.AsyncExitStack() as stack:
+        address = request.config.getoption("--etcd", "")  # see `etcd_plugin.py`
+        if not address:
+            address = f"etcd://127.0.0.1:{await stack.enter_async_context(etcd_server(tmp_path / 'etcd'))}"
+        engine = EtcdEngine(EtcdPlace.parse(address), "tests")
         yield engine
         await engine.close()
 

@@ -158,7 +158,8 @@ async def test_only_operators_get_the_capability(nodes):
 async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes, tmp_path):
     names = ("anna", "bert", "cleo")
     stores = await nodes.start(*names)
-    await stores[0].delete("none")
+    await stores[0].put("used", "")
+    await stores[0].delete("used")
     await nodes.voters(*names)
     await nodes.start("dora", data=False)
     dora = nodes.running["dora"][0]

@@ -13,8 +13,8 @@ __all__ = ["make_certificate"]
 LOOPBACK = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
 
 
-def make_certificate() -> tuple[bytes, bytes]:
-    """The certificate and its key, in PEM form."""
+def make_certificate(*hosts: str) -> tuple[bytes, bytes]:
+    """The certificate and its key, in PEM form. It is also valid for the host names in `hosts`."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "wetware test")])
     now = dt.datetime.now(dt.UTC)
@@ -26,9 +26,7 @@ def make_certificate() -> tuple[bytes, bytes]:
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - dt.timedelta(days=1))
         .not_valid_after(now + dt.timedelta(days=1))
-        .add_extension(
-            x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), False
-        )
+        .add_extension(x509.SubjectAlternativeName([LOOPBACK, *map(x509.DNSName, hosts)]), False)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), True)
         .sign(key, hashes.SHA256())
     )

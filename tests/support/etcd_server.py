@@ -5,6 +5,9 @@ import contextlib
 import importlib.util
 import shutil
 import socket
+from typing import NamedTuple
+
+from certificates import make_certificate
 
 ETCD = shutil.which("etcd")
 HAS_ETCD = ETCD is not None and importlib.util.find_spec("aetcd") is not None
@@ -43,3 +46,71 @@ async def etcd_server(folder, *words, scheme="http"):
         if process.returncode is None:
             process.kill()
         await process.wait()
+
+
+class EtcdCluster(NamedTuple):
+    """Three members: their processes and endpoints, and the query string with the client's TLS files."""
+
+    processes: list
+    endpoints: list
+    files: str
+
+    def address(self, *endpoints, user="ada"):
+        """Return the address for `--store`; by default with all members."""
+        return f"etcd://{user}:pw@{','.join(endpoints or self.endpoints)}{self.files}"
+
+
+@contextlib.asynccontextmanager
+async def etcd_cluster(folder, *, token_ttl="1h"):
+    """Run three members with TLS and JWT logins. The user `ada` has rights to `wetware/` only."""
+    certificate, key, secret = folder / "cert.pem", folder / "key.pem", folder / "jwt.key"
+    for path, content in zip((certificate, key), make_certificate("localhost"), strict=True):
+        path.write_bytes(content)
+    secret.write_text("a key for tests")
+    ports = set()
+    while len(ports) < 6:
+        ports.add(free_port())
+    peers = {name: f"http://127.0.0.1:{ports.pop()}" for name in "abc"}
+    cluster = EtcdCluster([], [f"localhost:{port}" for port in ports], f"?ca={certificate}")
+    try:
+        for (name, peer), port in zip(peers.items(), ports, strict=True):
+            mine = f"https://127.0.0.1:{port}"
+            process = await asyncio.create_subprocess_exec(
+                *(ETCD, "--name", name, "--data-dir", folder / name, "--unsafe-no-fsync"),
+                *("--listen-client-urls", mine, "--advertise-client-urls", mine),
+                *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
+                *("--initial-cluster", ",".join(map("=".join, peers.items()))),
+                *("--cert-file", certificate, "--key-file", key, "--bcrypt-cost", "4"),
+                *("--auth-token", f"jwt,priv-key={secret},sign-method=HS256,ttl={token_ttl}"),
+                stdout=asyncio.subprocess.DEVNULL,
+                stderr=asyncio.subprocess.DEVNULL,
+            )
+            cluster.processes.append(process)
+        await _enable_logins(cluster.endpoints, certificate.read_bytes())
+        yield cluster
+    finally:
+        for process in cluster.processes:
+            if process.returncode is None:
+                process.kill()
+            await process.wait()
+
+
+async def _enable_logins(endpoints, certificate):
+    import grpc.aio
+    from aetcd import rpc
+
+    options = [("grpc.max_reconnect_backoff_ms", 200), ("grpc.initial_reconnect_backoff_ms", 100)]
+    async with contextlib.AsyncExitStack() as stack, asyncio.timeout(60):
+        for endpoint in endpoints:
+            channel = grpc.aio.secure_channel(endpoint, grpc.ssl_channel_credentials(certificate), options)
+            await stack.enter_async_context(channel)
+            await rpc.KVStub(channel).Range(rpc.RangeRequest(key=b"x"), wait_for_ready=True)
+        auth = rpc.AuthStub(channel)
+        for user in ("root", "ada"):
+            await auth.UserAdd(rpc.AuthUserAddRequest(name=user, password="pw"))
+            await auth.RoleAdd(rpc.AuthRoleAddRequest(name=user))
+            await auth.UserGrantRole(rpc.AuthUserGrantRoleRequest(user=user, role=user))
+        rights = rpc.Permission(permType=rpc.Permission.READWRITE, key=b"wetware/", range_end=b"wetware0")
+        await auth.RoleGrantPermission(rpc.AuthRoleGrantPermissionRequest(name="ada", perm=rights))
+        await auth.AuthEnable(rpc.AuthEnableRequest())
+        await asyncio.sleep(0.3)  # the other members apply it with their next heartbeat

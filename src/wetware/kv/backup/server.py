@@ -25,6 +25,7 @@ from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.targets import EmbeddedRestore
 from wetware.kv.blob_owners import holds_in
+from wetware.kv.core.group import TwoStoresError
 from wetware.kv.core.transaction import PAGE
 from wetware.kv.embedded import EmbeddedEngine
 from wetware.kv.etcd import EtcdEngine
@@ -51,6 +52,8 @@ MAX_TRANSFERS: Final = 4
 """Backups and restores in progress on one node; each can hold a copy of the store in memory."""
 MAX_REVISION: Final = 1 << 62
 PEER_TIMEOUT_SECONDS: Final = 15.0
+SWITCH_ATTEMPTS: Final = 300
+SWITCH_INTERVAL_SECONDS: Final = 0.1
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -262,4 +265,8 @@ class _RestoreServer(Restore_Server):
             # Shielded: a client that disconnects now must not leave the store half replaced.
             await asyncio.shield(self._target.commit(self._floor))
             self.transfer.active = False
-        return {"revision": (await self._store.get(()))[1]}
+        for _ in range(SWITCH_ATTEMPTS):  # other replicas of the empty store take a moment to give way
+            with contextlib.suppress(TwoStoresError):
+                return {"revision": (await self._store.get(()))[1]}
+            await asyncio.sleep(SWITCH_INTERVAL_SECONDS)
+        raise RemoteError("the backup is restored, but some nodes still have another store: see `ww doctor`")

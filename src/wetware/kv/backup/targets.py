@@ -55,7 +55,7 @@ class EmbeddedRestore:
             self._size += key_size(item.key) + len(item.value)
         if self._size > keyspace.BYTES:
             raise LimitError(
-                f"the backup exceeds the embedded store's limit of {keyspace.BYTES} bytes: restore it to etcd",
+                f"the backup exceeds the embedded store's limit of {keyspace.BYTES} bytes: use etcd",
                 limit="store",
                 used=self._size,
                 allowed=keyspace.BYTES,

@@ -1,0 +1,28 @@
+"""The address of an etcd cluster."""
+
+import pytest
+
+from wetware.errors import LocalError
+from wetware.kv.etcd import EtcdPlace
+
+
+def test_hosts_get_the_default_port_and_passwords_may_have_brackets():
+    place = EtcdPlace.parse("etcd://ada:p[w%3F@[::1],etcd-1,10.0.0.1:7/?ca=a@b.pem")
+    assert place == (("[::1]:2379", "etcd-1:2379", "10.0.0.1:7"), ("ada", "p[w?"), ("a@b.pem", "", ""))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "http://ada:secret@host",
+        "etcd://ada:secret@",
+        "etcd://ada:secret?@host",
+        "etcd://ada:secret@host:99999",
+        "etcd://ada:secret@host?tls=1",
+        "etcd://ada:secret@host?cert=me.pem",
+    ],
+)
+def test_invalid_address_is_refused_without_its_password(text):
+    with pytest.raises(LocalError, match="invalid etcd address") as raised:
+        EtcdPlace.parse(text)
+    assert "secret" not in str(raised.value)
