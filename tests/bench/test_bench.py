@@ -245,7 +245,9 @@ def test_the_command_writes_page_and_figures(tmp_path):
     assert "<h2" in (tmp_path / "x.html").read_text()
 
 
-@pytest.mark.parametrize(("out", "why"), [("x.json", "the page is HTML"), ("no/x.html", "cannot be written")])
+@pytest.mark.parametrize(
+    ("out", "why"), [("x.json", "the report is an HTML file"), ("no/x.html", "cannot be written")]
+)
 def test_a_page_that_cannot_be_written_is_refused_at_once(out, why, tmp_path, capsys):
     assert run_command_line(["bench", "--out", str(tmp_path / out), "guard"]) == 1
     assert why in capsys.readouterr().err

@@ -149,7 +149,7 @@ async def test_limits_hold_for_users_too():
     echo = mine.bootstrap(Echo)
     await echo.ping(n=0)
     calls = [echo.wait() for _ in range(4)]
-    with pytest.raises(OverloadedError, match="under way"):
+    with pytest.raises(OverloadedError, match="too many calls in progress"):
         await echo.ping(n=1)
     for call in calls:
         call.cancel()

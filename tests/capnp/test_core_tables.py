@@ -132,11 +132,11 @@ def speaker():
 LIES = {
     "an export that does not exist": lambda e: e.call(0, (7, None), INTERFACE, 0, content(), (), 0, 0),
     "released more often": lambda e: e.release(0, 1),
-    "question 0 was not asked": lambda e: e.exception(0, 0, "x", release_params=True, no_finish=False),
-    "in use already": lambda e: (e.bootstrap(0), e.bootstrap(0)),
-    "embargo 3 was not imposed": lambda e: e.disembargo((0, None), 3, reply=True),
+    "question 0 is unknown": lambda e: e.exception(0, 0, "x", release_params=True, no_finish=False),
+    "already in use": lambda e: (e.bootstrap(0), e.bootstrap(0)),
+    "unknown embargo 3": lambda e: e.disembargo((0, None), 3, reply=True),
     "does not exist": lambda e: e.disembargo((9, ()), 3, reply=False),
-    "does not lead back": lambda e: (e.bootstrap(0), e.disembargo((0, ()), 3, reply=False)),
+    "does not resolve back": lambda e: (e.bootstrap(0), e.disembargo((0, ()), 3, reply=False)),
 }
 
 

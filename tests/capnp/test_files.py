@@ -36,7 +36,7 @@ def test_a_file_that_ends_inside_a_message_gives_those_before(tmp_path, packed):
         path.write_bytes(whole[:-missing])
         people = read_file(path, e.Person, packed=packed)
         assert [next(people), next(people)] == PEOPLE[:2]
-        with pytest.raises(DecodeError, match=r"ends inside"):
+        with pytest.raises(DecodeError, match=r"ends in the middle of"):
             next(people)
 
 

@@ -262,7 +262,7 @@ def test_a_module_that_was_not_generated_is_named(schemas):
     schemas.write("two.capnp", "struct Two {}")
     schemas.generate({"one.capnp": 'struct One { t @0 :import "two.capnp".Two; }'})
     importlib.import_module("capnp")  # pycapnp makes modules of schema files when they are imported
-    with pytest.raises(SchemaError, match=r"needs the module of two.capnp, two_capnp, which is not there"):
+    with pytest.raises(SchemaError, match=r"imports two.capnp, but its module two_capnp was not found"):
         importlib.import_module("one_capnp")
 
 

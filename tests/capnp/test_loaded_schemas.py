@@ -53,7 +53,7 @@ def test_a_file_that_has_not_changed_keeps_its_classes(book):
 
 
 def test_a_schema_that_is_wrong(book, tmp_path):
-    with pytest.raises(CompilerError, match="no schema file"):
+    with pytest.raises(CompilerError, match="schema file not found"):
         load(tmp_path / "missing.capnp")
     book.write_text(BOOK + "struct")
     with pytest.raises(CompilerError, match=r"book.capnp:6"):

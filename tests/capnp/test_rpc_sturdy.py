@@ -56,9 +56,9 @@ async def test_saved_by_name_it_outlives_the_process():
     second = SturdyRefs(Sealer(KEY), {b"lab": lab}.get)
     assert local(Client(second.restore(SturdyRef(token)))) is lab
     assert second.restore(SturdyRef(token)) is hook_of(lab)
-    with pytest.raises(FailedError, match="not good"):
+    with pytest.raises(FailedError, match="invalid sturdy reference"):
         SturdyRefs(Sealer(secrets.token_bytes(32)), {b"lab": lab}.get).restore(SturdyRef(token))
-    with pytest.raises(FailedError, match="not good"):
+    with pytest.raises(FailedError, match="invalid sturdy reference"):
         SturdyRefs(Sealer(KEY), {}.get).restore(SturdyRef(token))
 
 
@@ -71,7 +71,7 @@ async def test_saved_live_it_is_held_until_it_is_revoked():
     del lab
     assert not event.is_set()
     refs.revoke(ref)
-    with pytest.raises(FailedError, match="not good"):
+    with pytest.raises(FailedError, match="invalid sturdy reference"):
         refs.restore(ref)
     await event.wait()
 

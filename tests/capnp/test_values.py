@@ -248,5 +248,5 @@ async def test_capabilities_are_copied_and_not_pickled():
     assert to_dict(made) == {"child": made.child}
     with pytest.raises(LocalError, match="cannot be pickled"):
         pickle.dumps(made)
-    with pytest.raises(EncodeError, match="no JSON form"):
+    with pytest.raises(EncodeError, match="cannot be represented as JSON"):
         to_json(made)

@@ -184,7 +184,7 @@ class TestUnions:
                 assert (side, name) == (2.0, "n")
 
     def test_two_members_at_once_are_refused(self):
-        with pytest.raises(EncodeError, match="not several"):
+        with pytest.raises(EncodeError, match="only one of"):
             e.Shape.new(circle=1.0, square=2.0)
 
     def test_assignment_changes_the_member(self):

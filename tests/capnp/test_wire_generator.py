@@ -81,7 +81,7 @@ def write(folder, name, text):
 
 def test_the_compilers_complaints_are_quoted(tmp_path):
     wrong = write(tmp_path, "wrong.capnp", "@0xd8a2c5a2b7e3f199;\nstruct A { x @0 :Nothing; }\n")
-    with pytest.raises(CompilerError, match=r"refuses .*wrong.capnp") as caught:
+    with pytest.raises(CompilerError, match=r"rejected .*wrong.capnp") as caught:
         generate([wrong])
     assert "wrong.capnp:2:18" in str(caught.value)
     assert "Not defined: Nothing" in str(caught.value)
@@ -89,7 +89,7 @@ def test_the_compilers_complaints_are_quoted(tmp_path):
 
 
 def test_a_missing_file(tmp_path):
-    with pytest.raises(CompilerError, match="no schema file"):
+    with pytest.raises(CompilerError, match="schema file not found"):
         generate([tmp_path / "missing.capnp"])
 
 

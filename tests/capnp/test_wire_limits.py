@@ -107,7 +107,7 @@ def test_a_graph_that_multiplies_itself_ends_by_words():
     segment = words("00000000 00000a00") + level * 30 + bytes(80)
     message = MessageReader([segment], limits=Limits(traversal_words=100_000))
     out = MessageBuilder()
-    with pytest.raises(MessageLimitError, match="visit"):
+    with pytest.raises(MessageLimitError, match="traversal limit"):
         copy_struct(out, out.segment, 8, message.root(StructReader))
     assert out.size() < 8 * 100_000
 

@@ -63,7 +63,7 @@ def test_a_node_in_the_background(fleet, detached):
     assert fleet.ww("logs", "--node", "anna", code=0).stdout.splitlines()
     assert (events[0]["event"], events[0]["pid"], events[-1]["event"]) == ("started", one["pid"], "stopped")
     assert fleet.ask("stop") == {"stopped": [other["peer"]]}
-    assert b"runs no node" in fleet.ww("stop", code=127).stderr
+    assert b"no nodes running" in fleet.ww("stop", code=127).stderr
 
 
 def test_a_log_is_found_by_its_nodes_name(logs):
@@ -86,7 +86,7 @@ def test_a_node_that_cannot_start_says_why_and_leaves_nothing(fleet):
     done = fleet.ww("start", "--detach", "--policy", "/no/such/file", code=1)
     assert done.stderr.decode().startswith("ww: error: cannot read the policy /no/such/file")
     assert done.stdout == b""
-    assert b"there is no log of a node" in fleet.ww("logs", "--node", "x", code=127).stderr
+    assert b"there is no log for the node" in fleet.ww("logs", "--node", "x", code=127).stderr
 
 
 def test_a_full_log_goes_on_in_a_new_file(logs, monkeypatch):
@@ -106,14 +106,14 @@ def test_old_logs_go(logs, monkeypatch):
         os.utime(NodeLog(f"12D3KooW{name}").path, (number, number))
     assert sorted(path.stem[-1] for path in logs.iterdir()) == ["c", "d"]
     assert find_log("c") == find_log("12D3KooWc")
-    with pytest.raises(CommandError, match="could be 2 nodes"):
+    with pytest.raises(CommandError, match="matches 2 nodes"):
         find_log("12D3KooW")
 
 
 def test_a_node_is_no_process(ww):
     done = ww("logs", "k3fWq9")
     assert done.returncode == 2
-    assert b"'k3fWq9' is no process" in done.stderr
+    assert b"invalid process 'k3fWq9'" in done.stderr
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd is not installed")

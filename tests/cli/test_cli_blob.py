@@ -91,4 +91,4 @@ def test_a_directory_goes_along(fleet, data, c_program):
     assert ran.stdout == b"a.txt\ndeep\n"
     assert json.loads(ran.stderr.splitlines()[-1])["processes"][0]["node"] == fleet.nodes[2].peer
     written = fleet.ww("cluster", "run", f"--dir={data}:/data:rw", program, code=2)
-    assert b"can only be read" in written.stderr
+    assert b"--dir is read-only" in written.stderr

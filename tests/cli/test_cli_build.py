@@ -102,12 +102,22 @@ def test_inspect_tells_what_is_in_it(ww, app, tmp_path):
         ({}, "absent", 127, "there is no file absent"),
         ({}, ".", 126, "there is no program in .: no __main__.py, go.mod, main.zig, Cargo.toml or C file"),
         ({"app.py": ""}, ".", 126, "rename app.py to __main__.py"),
-        ({"x.wasm": ""}, "x.wasm", 126, "it is built already: ww run x.wasm"),
-        ({"x.txt": ""}, "x.txt", 126, "it takes .py, .go, .c, .cpp, .zig and .rs files, and folders"),
-        ({"__main__.py": "", "go.mod": ""}, ".", 2, "holds __main__.py and go.mod: name the file or folder"),
-        ({"main.c": ""}, "main.c -o main.c", 2, "main.c is there and was not built"),
-        ({"__main__.py": "", "notes.txt": ""}, ". -o notes.txt", 2, "notes.txt is there and was not built"),
-        ({"__main__.py": ""}, ". -o .", 2, ". is a folder; -o names a file"),
+        ({"x.wasm": ""}, "x.wasm", 126, "it is already built: ww run x.wasm"),
+        ({"x.txt": ""}, "x.txt", 126, "ww build accepts .py, .go, .c, .cpp, .zig and .rs files, and folders"),
+        (
+            {"__main__.py": "", "go.mod": ""},
+            ".",
+            2,
+            "contains __main__.py and go.mod: specify which file or folder",
+        ),
+        ({"main.c": ""}, "main.c -o main.c", 2, "main.c already exists and is not a build output"),
+        (
+            {"__main__.py": "", "notes.txt": ""},
+            ". -o notes.txt",
+            2,
+            "notes.txt already exists and is not a build output",
+        ),
+        ({"__main__.py": ""}, ". -o .", 2, ". is a folder, but -o expects a file"),
         ({"__main__.py": ""}, ". -o no/where.pyz", 2, "there is no folder"),
         ({"main.c": ""}, "main.c --find-links .", 2, "--find-links is for Python programs"),
     ],
@@ -214,7 +224,7 @@ def test_a_go_proxy_out_of_reach_is_told(fake_go, tmp_path):
     fake_go("sys.exit('go: x@v1: Get \"https://proxy\": dial tcp: lookup proxy: no such host')")
     with pytest.raises(CommandError, match="dial tcp") as told:
         compile_go(".", tmp_path, tmp_path / "x.wasm")
-    assert "Go fetches a module once" in told.value.hint
+    assert "Go needs to download each module once" in told.value.hint
 
 
 def test_the_language_is_told_from_the_name(tmp_path):
@@ -235,4 +245,4 @@ def test_a_go_library_is_no_program(ww, tmp_path):
     (tmp_path / "library.go").write_text("package library\n")
     done = ww("build", cwd=tmp_path)
     assert done.returncode == 1
-    assert "it has to be package main, with a function main" in done.stderr.decode()
+    assert "it must be package main and have a main function" in done.stderr.decode()

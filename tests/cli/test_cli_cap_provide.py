@@ -100,4 +100,4 @@ async def test_one_kind_is_provided_by_a_command(place, given):
     command = await place.ww("cap", "provide", "web", *given)
     _, errors = await command.communicate()
     assert command.returncode == 2
-    assert b"one of the two" in errors
+    assert b"exactly one of" in errors

@@ -23,7 +23,7 @@ def test_what_stands_in_place_of_a_file(tmp_path, monkeypatch):
 
 
 def test_a_damaged_name_is_told():
-    with pytest.raises(click.UsageError, match=r"there is no file z.* as the CID of a program"):
+    with pytest.raises(click.UsageError, match=r"there is no file z.* not a valid program CID"):
         cid_of(str(ABSENT)[:-1])
 
 
@@ -35,9 +35,9 @@ def test_a_program_that_a_node_keeps(fleet):
     assert fleet.ww("cluster", "run", "--isolated", cid, code=0).stdout == b"hello, world\n"
     for words in (["run"], ["cluster", "run"]):
         done = fleet.ww(*words, ABSENT, code=127)
-        assert f"no node of the cluster keeps the program {ABSENT}" in done.stderr.decode()
+        assert f"no node of the cluster has the program {ABSENT}" in done.stderr.decode()
 
 
 def test_no_node_is_there_to_be_asked(fleet):
     done = fleet.ww("run", ABSENT, "--json", code=127)
-    assert b"no node that may keep a program of this name" in done.stderr
+    assert b"no node could be reached to look it up as a CID" in done.stderr

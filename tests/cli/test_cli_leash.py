@@ -44,16 +44,16 @@ def test_without_a_file_nothing_changes():
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("[http]\nmust = 1", "no rule 'must'; there are: only, most"),
+        ("[http]\nmust = 1", "unknown rule 'must'; valid rules: only, most"),
         ("[http]\nmost = -1", "0 or more"),
         ("[http]\nmost = { fetch = 1 }", "no method 'fetch'"),
-        ("[http]\nonly = 'get'", "only is a list of names"),
-        ("[http]\nrecord = 1", "the name of a file"),
+        ("[http]\nonly = 'get'", "only must be a list of names"),
+        ("[http]\nrecord = 1", "must be a file name"),
         ("[http]\nuntil = 'soon'", "until"),
         ("[http]\nuntil = []", "until"),
-        ("http = 1", "is a table"),
-        ("[tcp]\nmost = 1", r"what is granted here is \[http\]"),
-        ("[http", "no TOML"),
+        ("http = 1", "must be a table"),
+        ("[tcp]\nmost = 1", r"granted: \[http\]"),
+        ("[http", "invalid TOML"),
     ],
 )
 def test_what_is_not_understood(rules, text, problem):

@@ -38,7 +38,13 @@ async def story(*acts):
 async def test_what_happens_is_told_in_words():
     assert await story(
         Joined(PEER), Suspected(PEER), Recovered(PEER), Updated(PEER, restarted=True), Left(PEER, "dead")
-    ) == ["joined (anna)", "is silent", "is heard again", "was restarted", "is dead: nobody hears it"]
+    ) == [
+        "joined (anna)",
+        "is silent",
+        "is reachable again",
+        "was restarted",
+        "is dead: no node can reach it",
+    ]
 
 
 async def test_a_load_is_no_news_and_all_else_is():
@@ -47,7 +53,7 @@ async def test_a_load_is_no_news_and_all_else_is():
         ("disk=big", "ww.load=1"),
         ("disk=big", "ww.load=2"),
         ("disk=small", "ww.load=2"),
-    ) == ["joined (anna)", "says of itself: disk=big", "says of itself: disk=small"]
+    ) == ["joined (anna)", "reports: disk=big", "reports: disk=small"]
 
 
 async def test_a_key_that_two_nodes_use_is_told_once():
@@ -55,7 +61,7 @@ async def test_a_key_that_two_nodes_use_is_told_once():
     told = await story(Joined(PEER), *[Updated(PEER, restarted=True)] * 50)
     assert told[:3] == ["joined (anna)", "was restarted", "was restarted"]
     assert len(told) == 4
-    assert "another node uses the same key: give each node a --data of its own" in told[3]
+    assert "another node uses the same key: give each node its own --data directory" in told[3]
 
 
 async def test_restarts_with_rests_between_are_told_each():

@@ -46,12 +46,12 @@ def test_what_is_given(monkeypatch):
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        ({"http": ("http://example.org",)}, "no URL"),
-        ({"connect": ("example.org",)}, "names no port"),
-        ({"http_size": 5}, "--http HOST, which is missing"),
-        ({"http": ("a.org",), "http_method": ("TRACE",)}, "cannot be granted"),
+        ({"http": ("http://example.org",)}, "not a URL"),
+        ({"connect": ("example.org",)}, "has no port"),
+        ({"http_size": 5}, "require --http HOST"),
+        ({"http": ("a.org",), "http_method": ("TRACE",)}, "cannot grant the HTTP method"),
         ({"http": ("a.org",), "http_secret": ("Authorization",)}, "HEADER=VARIABLE@HOST"),
-        ({"http": ("a.org",), "http_secret": ("A=WW_NOT_SET@a.org",)}, "is not set here"),
+        ({"http": ("a.org",), "http_secret": ("A=WW_NOT_SET@a.org",)}, "WW_NOT_SET is not set"),
     ],
 )
 def test_what_cannot_be_read(options, problem):

@@ -20,7 +20,7 @@ def test_a_project_is_made(ww, tmp_path, language):
     done = ww("new", language, "first try", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (0, b"")
     said = done.stdout.decode()
-    assert said.startswith(f"first try holds a new {language} project\n")
+    assert said.startswith(f"created a {language} project in first try\n")
     for step in ("cd 'first try'", "ww run", "ww build", "--grant executor"):
         assert step in said
     project = tmp_path / "first try"
@@ -52,7 +52,7 @@ def test_nothing_is_written_over(ww, tmp_path):
     (tmp_path / "x" / "notes").write_text("mine")
     done = ww("new", "python", tmp_path / "x")
     assert done.returncode == 1
-    assert "is not empty, and nothing in it is written over" in done.stderr.decode()
+    assert "is not empty; existing files are never overwritten" in done.stderr.decode()
     assert [path.name for path in (tmp_path / "x").iterdir()] == ["notes"]
     done = ww("new", "python", tmp_path / "x" / "notes")
     assert done.returncode == 2
@@ -75,7 +75,7 @@ def test_a_folder_below_others_is_made_with_them(ww, tmp_path):
 def test_a_folder_that_gives_no_name_is_refused(ww, tmp_path):
     done = ww("new", "go", tmp_path / "--")
     assert done.returncode == 2
-    assert "gives no name to a project" in done.stderr.decode()
+    assert "cannot derive a project name" in done.stderr.decode()
 
 
 @pytest.mark.parametrize(
@@ -118,13 +118,13 @@ def test_a_go_project_holds_the_sdk_and_what_that_requires():
 def test_a_missing_go_compiler_is_told_at_once(ww, tmp_path, monkeypatch):
     monkeypatch.setattr(new_module, "find_go", lambda: None)
     made = new_module.new.callback(language="go", directory=str(tmp_path / "x"))
-    assert "there is no Go compiler here: install Go" in made.warning
+    assert "no Go compiler was found: install Go" in made.warning
     assert made.blocks()[1].text == made.warning
 
 
 def test_a_missing_sdk_is_told(tmp_path, monkeypatch):
     monkeypatch.setattr(new_module.wetware, "__file__", str(tmp_path / "a" / "b" / "__init__.py"))
-    with pytest.raises(CommandError, match="is not where it should be"):
+    with pytest.raises(CommandError, match="SDK is missing"):
         go_sdk()
 
 

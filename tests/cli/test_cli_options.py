@@ -38,8 +38,8 @@ def test_a_grant_is_read_only_unless_it_says_otherwise(text, host, guest, writab
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("nowhere", "not there"),
-        ("file", "no directory"),
+        ("nowhere", "does not exist"),
+        ("file", "not a directory"),
         ("data:/in:rx", "HOST:GUEST"),
         ("", "HOST"),
         ("data:", "HOST"),
@@ -110,7 +110,7 @@ def test_a_file_of_variables(tmp_path, monkeypatch):
 def test_a_line_that_is_no_variable_is_named(tmp_path, line):
     path = tmp_path / "vars"
     path.write_text(f"A=1\n{line}\n")
-    with pytest.raises(ValueError, match=r"line 2: .* is no name of a variable"):
+    with pytest.raises(ValueError, match=r"line 2: invalid variable name"):
         environment_file(str(path))
 
 

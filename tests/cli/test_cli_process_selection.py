@@ -55,9 +55,9 @@ def test_filters(conditions, holds):
 @pytest.mark.parametrize(
     ("condition", "says"),
     [
-        ("pid", "write KEY=VALUE"),
-        ("size=1", "a process has no 'size'"),
-        ("state=runing", "there is no state"),
+        ("pid", "use KEY=VALUE"),
+        ("size=1", "unknown key 'size'"),
+        ("state=runing", "unknown state"),
     ],
 )
 def test_what_is_no_filter(condition, says):
@@ -91,7 +91,7 @@ def test_arguments_stay_on_their_line():
 
 @pytest.mark.parametrize("template", ["{size}", "{}", "{pid.real}", "{pid:>9}", "{0}"])
 def test_what_is_no_template(template):
-    with pytest.raises(click.UsageError, match="a process has no"):
+    with pytest.raises(click.UsageError, match="unknown key"):
         Template(template)
 
 
@@ -123,4 +123,4 @@ def test_ended_and_living_processes_of_a_node(fleet):
 def test_only_one_way_to_show_them(ww):
     done = ww("ps", "-q", "--format", "{pid}")
     assert done.returncode == 2
-    assert b"choose one" in done.stderr
+    assert b"use only one of" in done.stderr

@@ -225,7 +225,7 @@ def test_a_program_is_not_read_from_a_terminal():
 def test_a_program_without_end_is_not_read_to_its_end(monkeypatch):
     monkeypatch.setattr("wetware.cli.run.LARGEST_PIPED_PROGRAM", 10)
     stdin = Stdin(b"x" * 100)
-    with pytest.raises(click.UsageError, match="more than"):
+    with pytest.raises(click.UsageError, match="too large"):
         read_program(stdin)
     assert stdin.tell() == 11
 

@@ -111,7 +111,7 @@ def test_one_program_is_needed(compilers, tmp_path, names, says):
 @pytest.mark.parametrize(
     ("says", "hint"),
     [
-        ("error: failed to download from the registry", "try again where that can be reached"),
+        ("error: failed to download from the registry", "try again when its registry is reachable"),
         ("error: linker `rust-lld` not found", "apt install lld"),
         ("error: expected one of", ""),
     ],

@@ -59,11 +59,11 @@ def test_what_is_given(tmp_path):
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        ({"processes": 2}, "--serve HOST:PORT, which is missing"),
-        ({"serve": "8080"}, "is no address"),
-        ({"serve": "a:1", "app": "a b"}, "names no application"),
+        ({"processes": 2}, "require --serve HOST:PORT"),
+        ({"serve": "8080"}, "invalid address"),
+        ({"serve": "a:1", "app": "a b"}, "invalid application name"),
         ({"serve": "a:1", "tls_cert": "/nothing"}, "/nothing cannot be read: No such file"),
-        ({"serve": "a:1", "tls_cert": __file__}, "go together"),
+        ({"serve": "a:1", "tls_cert": __file__}, "both a certificate and its key"),
     ],
 )
 def test_what_cannot_be_read(options, problem):
@@ -75,8 +75,8 @@ def test_what_cannot_be_read(options, problem):
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [
-        (["--stdin", "--serve", "127.0.0.1:0"], b"a program that serves has no input"),
-        (["--serve", "127.0.0.1"], b"is no address"),
+        (["--stdin", "--serve", "127.0.0.1:0"], b"a web application has no input"),
+        (["--serve", "127.0.0.1"], b"invalid address"),
     ],
 )
 def test_usage(ww, arguments, problem):

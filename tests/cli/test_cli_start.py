@@ -147,7 +147,7 @@ def test_a_key_that_changes_under_a_running_node(start, ww, env):
     assert ww("cluster", "key", "rotate", "--use", env=env).returncode == 0
     assert node.event("key")["keys"][1] == name
     Path(env["WW_DATA"], "cluster.key").write_text("nonsense")
-    assert "this is no cluster key" in node.event("warning")["message"]
+    assert "invalid cluster key" in node.event("warning")["message"]
     assert node.stop() == 0
 
 
@@ -159,8 +159,8 @@ def test_a_key_that_changes_under_a_running_node(start, ww, env):
         (["--cluster-key", "/no/such/file"], "cannot read /no/such/file"),
         (["--volume", "/tmp"], "--volume '/tmp' is not NAME=DIR"),
         (["--volume", "a=/tmp", "--volume", "a=/tmp"], "with a name of its own"),
-        (["--volume", "a=/no/such/directory"], "is no directory"),
-        (["--volume", "a b=/usr"], "is no name of a volume"),
+        (["--volume", "a=/no/such/directory"], "is not a directory"),
+        (["--volume", "a b=/usr"], "invalid volume name"),
         (["--data", "/tmp/x/y/node", "--volume", "a=/"], "programs would reach"),
     ],
 )
@@ -201,7 +201,7 @@ def test_an_entry_of_a_killed_node_misleads_nobody(start, ls, ww, env):
 def test_a_peer_that_does_not_answer(ww, env):
     done = ww("ls", "--peer", "127.0.0.1:1", "--timeout", "2s", env=env)
     assert done.returncode == 1
-    assert b"no node was reached in 2 s: 127.0.0.1:1: connection refused" in done.stderr
+    assert b"could not reach any node within 2 s: 127.0.0.1:1: connection refused" in done.stderr
 
 
 def test_nothing_of_the_cluster_is_loaded_for_a_run(python):
@@ -256,7 +256,7 @@ def test_conditions(text, matches):
 def test_what_is_no_condition(ww, env):
     done = ww("ls", "--where", "gpu", env=env)
     assert done.returncode == 2
-    assert b"write KEY=VALUE" in done.stderr
+    assert b"use KEY=VALUE" in done.stderr
 
 
 def test_the_pid_is_told(start):

@@ -36,7 +36,7 @@ async def test_it_goes_on_when_its_node_is_lost(tmp_path):
         ):
             while len(await first.nodes()) < 2:  # noqa: ASYNC110 - nobody tells a client
                 await asyncio.sleep(0.05)
-            assert b"listens to news" in await command.stderr.readline()
+            assert b"subscribed to news" in await command.stderr.readline()
             await (await join(router_of(first.session), "news")).publish(b"before")
             assert await command.stdout.readline() == b"before\n"
             await one.end()

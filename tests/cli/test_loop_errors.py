@@ -14,7 +14,7 @@ def test_each_cause_is_said_once_in_a_while():
         errors(None, full)
     errors(None, {"message": "something else"})
     assert len(said) == 2
-    assert "(15); start it with a higher limit (ulimit -n)" in said[0]
+    assert "(15); restart it with a higher limit (ulimit -n)" in said[0]
     assert "something else" in said[1]
     now[0] = QUIET
     errors(None, full)

@@ -51,9 +51,11 @@ def test_text_keeps_every_script():
 
 
 def test_what_is_no_text_names_the_line():
-    with pytest.raises(NotTextError, match=r"notes\.txt is not in UTF-8: line 2 has the byte 0xfc; save it"):
+    with pytest.raises(
+        NotTextError, match=r"notes\.txt is not valid UTF-8: line 2 has the byte 0xfc; save it"
+    ):
         decoded("ok\nGrüße".encode("latin-1"), "notes.txt")
-    with pytest.raises(NotTextError, match="an encoding that is unknown: klingon"):
+    with pytest.raises(NotTextError, match="an unknown encoding: klingon"):
         decoded(b"# coding: klingon\n", "it", python=True)
 
 
@@ -93,8 +95,8 @@ def test_policies(save, tmp_path):
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("[login]\npolicy = “allow”", "line 2 has '\\u201c' in the place of a quote"),
-        ("[login]\npolicy =\xa0'allow'", "line 2 has '\\xa0' in the place of a blank"),
+        ("[login]\npolicy = “allow”", "line 2 has '\\u201c' instead of a quote"),
+        ("[login]\npolicy =\xa0'allow'", "line 2 has '\\xa0' instead of a blank"),
         ("[login]\npolicy = allow # “so”", "Invalid value (at line 2, column 10)"),
     ],
 )
@@ -124,9 +126,9 @@ def test_certificates(save):
 
 
 def test_certificates_that_cannot_be_used():
-    with pytest.raises(NotTextError, match="it is not in PEM form"):
+    with pytest.raises(NotTextError, match="it is not in PEM format"):
         pem(b"0\x82\x01", "it")
-    with pytest.raises(NotTextError, match="it has a password"):
+    with pytest.raises(NotTextError, match="it is protected by a password"):
         pem(b"-----BEGIN ENCRYPTED PRIVATE KEY-----", "it")
 
 
@@ -140,7 +142,7 @@ async def test_modules_as_text(save, tmp_path):
 
 
 async def test_a_module_in_another_encoding_names_the_line():
-    with pytest.raises(NotRunnableError, match="it is not in UTF-8: line 2 has the byte 0xfc"):
+    with pytest.raises(NotRunnableError, match="it is not valid UTF-8: line 2 has the byte 0xfc"):
         await program_bytes("(module\n ;; Grüße\n)".encode("latin-1"))
 
 

@@ -128,7 +128,7 @@ async def test_simultaneous_starts_are_spread():
 
 async def test_nobody_runs_it():
     nodes = Nodes(a=BrokenError("asleep"), b=BrokenError("gone"))
-    with pytest.raises(BrokenError, match="no node of 2 runs it: a: asleep; b: gone"):
+    with pytest.raises(BrokenError, match="could not run on any of 2 nodes: a: asleep; b: gone"):
         await Roaming(nodes, b"")()
     with pytest.raises(NoNodeError, match="kind=other"):
         await Roaming(nodes, b"", where=["kind=other"])()

@@ -38,7 +38,7 @@ def test_matching():
 
 
 def test_no_node_fits():
-    with pytest.raises(NoNodeError, match="of 2 that were left none has disk=small"):
+    with pytest.raises(NoNodeError, match="none of the 2 remaining candidates has disk=small"):
         matching(NODES, ["gpu=yes", "disk=small"])
     with pytest.raises(NoNodeError):
         matching([], [])
@@ -46,7 +46,7 @@ def test_no_node_fits():
         with pytest.raises(NoNodeError, match="no nodes"):
             choose()
     for text in ("gpu", "=yes", ""):
-        with pytest.raises(LocalError, match="no condition"):
+        with pytest.raises(LocalError, match="invalid condition"):
             matching(NODES, [text])
 
 

@@ -138,7 +138,7 @@ async def test_two_providers_of_one_name(nodes):
     await one.update(nodes, nodes.servers)
     await other.update(nodes, nodes.servers)
     assert other.nodes == set()
-    assert other.failed["b"] == "another provider has put 'http' there"
+    assert other.failed["b"] == "another provider has already registered 'http'"
     await other.withdraw()
     assert nodes.held()["b"] == {"http": (1, "live")}, "it has deleted nothing of the other one"
 

@@ -143,7 +143,7 @@ async def test_a_process_is_lost_with_its_own_node(tmp_path):
         await spawned.info()
         await lose(home)
         assert await end == NodeLost(home.peer)
-        with pytest.raises(ProcessNodeLostError, match="is lost, and the process with it"):
+        with pytest.raises(ProcessNodeLostError, match="is down or unreachable, so the process may be lost"):
             await process.kill()
 
 
@@ -154,7 +154,7 @@ async def test_a_number_that_is_used_again_is_another_process(tmp_path):
         process = await client.process((await far.spawn(SLEEP, detached=True)).address)
         process._process.created -= 1.0  # as one that another start of the node had under this number
         await lose(cluster.nodes[0])
-        with pytest.raises(RemoteError, match="has ended, and its node does not keep how"):
+        with pytest.raises(RemoteError, match="has ended, and its node no longer has the exit reason"):
             await process.monitor()
 
 
@@ -165,7 +165,7 @@ async def test_says_when_there_is_no_other_node(tmp_path):
         async with connect([node.address], runtime=runtime, key=client.key, reconnect=False) as bound:
             client._timeout = 1.5
             await lose(node)
-            with pytest.raises(UnreachableError, match=r"no node was reached in 1\.5 s: .*refused"):
+            with pytest.raises(UnreachableError, match=r"could not reach any node within 1\.5 s: .*refused"):
                 await client.nodes()
             with pytest.raises(DisconnectedError):
                 await bound.nodes()

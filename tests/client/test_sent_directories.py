@@ -44,9 +44,9 @@ async def test_a_program_reads_it(tmp_path, data, c_program):
             ):
                 assert (await run(there, files, *change, dirs=dirs))[0] == 1
         assert (data / "a.txt").read_bytes() == b"some"
-        with pytest.raises(LocalError, match="can only read it"):
+        with pytest.raises(LocalError, match="cannot be writable"):
             await there.spawn(SLEEP, dirs=[Dir(data, "/data", writable=True)])
-        with pytest.raises(LocalError, match="is no directory"):
+        with pytest.raises(LocalError, match="is not a directory"):
             await there.spawn(SLEEP, dirs={"/data": data / "a.txt"})
 
 

@@ -94,7 +94,9 @@ async def test_cancelling_stops_everything(node):
 async def test_it_gives_up(node):
     children = [sleeper(node, "steady"), Child("a", lambda: node.spawn(EXIT_7))]
     async with Supervisor(children, intensity=5, period=CAP, backoff=Backoff(0, 0)) as supervisor:
-        with pytest.raises(GaveUpError, match=f"a exited with code 7, and that is end 6 within {CAP} s"):
+        with pytest.raises(
+            GaveUpError, match=f"a exited with code 7; restart limit exceeded: 6 exits within {CAP} s"
+        ):
             await supervisor.wait()
         assert node.ps() == []
 
@@ -144,7 +146,7 @@ async def test_wrong_use(node):
         await supervisor.wait()
     async with supervisor:
         await supervisor.wait()
-    with pytest.raises(LocalError, match="another one"):
+    with pytest.raises(LocalError, match="already been used"):
         async with supervisor:
             pass
 

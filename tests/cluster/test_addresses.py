@@ -39,7 +39,7 @@ def test_with_a_default_port(text, address):
      "http://h:1", "h:\uff11", "h\n:1", "x" * 300 + ":1"],
 )  # fmt: skip
 def test_what_is_none(text):
-    with pytest.raises(LocalError, match="is no address"):
+    with pytest.raises(LocalError, match="invalid address"):
         parse_address(text)
 
 

@@ -70,10 +70,10 @@ def test_the_key_as_text():
     for at in range(4, len(shown)):
         if shown[at] != "-":
             wrong = shown[:at] + ("a" if shown[at] != "a" else "b") + shown[at + 1 :]
-            with pytest.raises(LocalError, match="no cluster key"):
+            with pytest.raises(LocalError, match="invalid cluster key"):
                 ClusterKey.parse(wrong)
     for wrong in ("", shown[:-1], shown[4:], "ww1-", "ww1-ä", shown + "a"):
-        with pytest.raises(LocalError, match="no cluster key") as caught:
+        with pytest.raises(LocalError, match="invalid cluster key") as caught:
             ClusterKey.parse(wrong)
         assert not wrong or wrong[4:] not in str(caught.value) or len(wrong) < 6
 

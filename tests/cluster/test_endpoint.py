@@ -50,7 +50,7 @@ async def test_a_name_of_this_machine_that_means_itself_alone(bound, monkeypatch
 
     monkeypatch.setattr(module, "_addresses", addresses)
     await bound(Address("127.0.0.1", 0), Address("anna", 0))
-    assert "--advertise: anna is 127.0.1.1 on this machine" in caplog.text
+    assert "--advertise: anna resolves to 127.0.1.1 on this machine" in caplog.text
 
 
 async def test_a_name_with_several_addresses(bound, monkeypatch):

@@ -25,9 +25,9 @@ def test_the_form_is_libp2ps():
 
 def test_an_envelope_opens_for_its_use_alone():
     sealed = seal(KEY, USE, b"hello")
-    with pytest.raises(EnvelopeError, match="not made by"):
+    with pytest.raises(EnvelopeError, match="did not sign"):
         open_envelope(sealed, Use("ww.other", b"\xde\xea"))
-    with pytest.raises(EnvelopeError, match="another type"):
+    with pytest.raises(EnvelopeError, match="unexpected payload type"):
         open_envelope(sealed, Use("ww.test", b"\xde\xeb"))
 
 
@@ -55,7 +55,7 @@ def test_a_payload_has_a_size():
     with pytest.raises(LimitError) as caught:
         seal(KEY, USE, b"x" * (MAX_PAYLOAD + 1))
     assert (caught.value.limit, caught.value.allowed) == ("payload", MAX_PAYLOAD)
-    with pytest.raises(EnvelopeError, match="are allowed"):
+    with pytest.raises(EnvelopeError, match="field is too large"):
         open_envelope(
             b"\x0a\x24" + KEY.peer.encoded_key + b"\x12\x02\xde\xea\x1a\xff\x7f" + bytes(20000), USE
         )

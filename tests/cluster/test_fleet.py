@@ -92,9 +92,9 @@ def test_names_that_mean_nothing_or_too_much(fleet):
     done = fleet.ww("kill", f"7@{nodes[0].short}", code=127)
     assert b"process 7 not found" in done.stderr
     done = fleet.ww("ps", "--on", "nobody", code=2)
-    assert b"`ww ls` lists them" in done.stderr
+    assert b"`ww ls` lists the nodes" in done.stderr
     done = fleet.ww("cluster", "run", "--on", "same", HELLO, code=2)
-    assert b"could be 2 nodes" in done.stderr
+    assert b"matches 2 nodes" in done.stderr
     for node in nodes:
         fleet.ww("cluster", "run", "-d", "--on", node.short, SPIN, code=0)
     done = fleet.ww("kill", "2", code=2)
@@ -184,7 +184,7 @@ def test_publish_and_subscribe(fleet):
     """From the shell, at different nodes: lines of stdin, bytes that are no text, an end after so many."""
     one, other = fleet.start_many(2)
     hearing = fleet.command("cluster", "subscribe", "--json", "--count", "5", "--peer", one.address, "news")
-    assert b"listens to news" in hearing.stderr.readline()
+    assert b"subscribed to news" in hearing.stderr.readline()
     there = ("cluster", "publish", "--peer", other.address, "news")
     fleet.ww(*there, "it rains", "ü", code=0)
     fleet.ww(*there, stdin=b"a\n\xff\nlast", code=0)

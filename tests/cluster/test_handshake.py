@@ -52,7 +52,7 @@ def test_an_unauthenticated_peer_learns_nothing():
 
 
 def test_a_recorded_hello():
-    with pytest.raises(HandshakeError, match="another challenge"):
+    with pytest.raises(HandshakeError, match="does not match the challenge"):
         open_hello(RING, "ww", b"d" * CHALLENGE_BYTES, said_hello())
 
 
@@ -62,7 +62,7 @@ def test_a_relayed_hello_lets_nobody_in():
     assert who.peer == ANNA  # not the rogue that has passed it on
     reply = answered(challenge=challenge, peer=who.peer)
     assert open_answer(RING, "ww", MINE, ANNA, reply).peer == BERT
-    with pytest.raises(HandshakeError, match="another hello"):
+    with pytest.raises(HandshakeError, match="does not match the hello"):
         open_answer(RING, "ww", MINE, ROGUE, reply)
 
 
@@ -75,7 +75,7 @@ def test_an_answer_is_no_hello():
 
 
 def test_a_recorded_answer():
-    with pytest.raises(HandshakeError, match="another hello"):
+    with pytest.raises(HandshakeError, match="does not match the hello"):
         open_answer(RING, "ww", b"d" * CHALLENGE_BYTES, ANNA, answered())
 
 

@@ -66,7 +66,7 @@ def test_what_a_heartbeat_may_hold():
     for wrong in ({"meta": ["x"]}, {"meta": ["a=\x1b"]}, {"meta": ["a=b"] * 65}, {"host": "\x00"}):
         with pytest.raises(HeartbeatError):
             read_heartbeat(signed_as(**wrong))
-    with pytest.raises(LimitError, match="say less in meta"):
+    with pytest.raises(LimitError, match="use less metadata"):
         sign_heartbeat(KEY, epoch=1, seq=1, meta=[f"{n}=" + "xyz" * 80 for n in range(20)])
 
 
@@ -78,7 +78,7 @@ def test_times_to_live_from_others():
 def test_a_heartbeat_is_signed_as_one():
     other = NodeKey(bytes(32))
     for wrong in (signed_as(use=Use("ww.auth", b"\xde\xeb")), signed_as(key=other)[:-64] + signed_as()[-64:]):
-        with pytest.raises(HeartbeatError, match="not made by"):
+        with pytest.raises(HeartbeatError, match="did not sign"):
             read_heartbeat(wrong).verify()
     for wrong in (signed_as(use=Use("ww.heartbeat", b"\xde\xea")), b"", b"\x0a", signed_as()[:-1]):
         with pytest.raises(HeartbeatError):

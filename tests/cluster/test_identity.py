@@ -90,7 +90,7 @@ def test_peer_ids_compare():
     ],
 )
 def test_what_is_no_peer_id(text):
-    with pytest.raises(LocalError, match="no peer id"):
+    with pytest.raises(LocalError, match="invalid peer id"):
         PeerId.parse(text)
 
 
@@ -180,7 +180,7 @@ def test_what_is_no_key_is_refused(tmp_path):
         path = directory / "node.pem"
         path.write_bytes(content)
         path.chmod(0o600)
-        with pytest.raises(LocalError, match=r"holds|is not in PEM form"):
+        with pytest.raises(LocalError, match=r"contain|is not in PEM format"):
             load_key(path)
     with pytest.raises(LocalError, match="cannot read"):
         load_key(directory / "none.pem")

@@ -52,11 +52,11 @@ def test_a_ring_is_kept(tmp_path):
 @pytest.mark.parametrize(
     ("content", "story"),
     [
-        (b"", "holds no cluster key: make one"),
-        (b"# only words\n\n", "holds no cluster key"),
-        (b"ww1-nonsense\n", "line 1: this is no cluster key"),
-        (ONE.show().encode() + b"\n\nww1-zzz", "line 3: this is no cluster key"),
-        (b"\xff\xfe", "holds no cluster key"),
+        (b"", "does not contain a cluster key: create one"),
+        (b"# only words\n\n", "does not contain a cluster key"),
+        (b"ww1-nonsense\n", "line 1: invalid cluster key"),
+        (ONE.show().encode() + b"\n\nww1-zzz", "line 3: invalid cluster key"),
+        (b"\xff\xfe", "does not contain a cluster key"),
         ((ONE.show() + "\n").encode() * 2, "twice"),
         (b"#" * 70_000, "too large"),
     ],

@@ -127,7 +127,9 @@ async def test_a_stranger_who_says_nothing_is_put_out(monkeypatch):
 async def test_what_a_caller_is_told():
     tls = Tls(BERT)
     async with open_door() as (_, address, _):
-        with pytest.raises(UnreachableError, match="did not answer the hello: it has another key"):
+        with pytest.raises(
+            UnreachableError, match="did not answer the handshake: it uses a different cluster key"
+        ):
             await dial(address, tls, OTHER_RING, "ww")
         with pytest.raises(UnreachableError, match="not in the namespace 'other'"):
             await dial(address, tls, RING, "other")
@@ -151,9 +153,9 @@ async def test_callers_of_what_is_no_node(monkeypatch):
         await reader.read()
 
     for answer, story, patience in (
-        (silent, "says nothing", 0.05),
-        (rude, "closed the connection at once", CAP),
-        (lying, "no node of this cluster", CAP),
+        (silent, "sent no handshake", 0.05),
+        (rude, "closed the connection immediately", CAP),
+        (lying, "not a node of this cluster", CAP),
     ):
         monkeypatch.setattr("wetware.cluster.net.dialer.STEP_TIMEOUT", patience)
         async with stream_server(answer) as port:

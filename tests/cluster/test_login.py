@@ -41,12 +41,12 @@ def test_a_relayed_challenge_is_not_signed():
     """A rogue node that the account has dialled dials the node itself and passes its challenge on."""
     at_node = begin(NODE, ROGUE)
     signer = AccountSigner(ACCOUNT, channel(ACCOUNT, ROGUE))
-    with pytest.raises(LoginError, match="passed on"):
+    with pytest.raises(LoginError, match="relayed"):
         signer.sign(at_node.challenge)
     # and a challenge that the rogue writes itself is of no use at the node
     forged = begin(ROGUE, ACCOUNT)
     signed = signer.sign(forged.challenge)
-    with pytest.raises(LoginError, match="something else"):
+    with pytest.raises(LoginError, match="does not match the login challenge"):
         at_node.finish(signed, 1.0)
 
 
@@ -55,7 +55,7 @@ def test_somebody_between_is_seen():
     to_rogue = Channel(ACCOUNT.peer, NODE.peer, tls(ACCOUNT), tls(ROGUE))
     from_rogue = Channel(NODE.peer, ACCOUNT.peer, tls(NODE), tls(ROGUE))
     login = Login(from_rogue, NONCE, 0.0)
-    with pytest.raises(LoginError, match="somebody stands between"):
+    with pytest.raises(LoginError, match="man-in-the-middle"):
         AccountSigner(ACCOUNT, to_rogue).sign(login.challenge)
 
 
@@ -64,21 +64,21 @@ def test_attacks():
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(good.challenge)
 
     # replayed on the next login, whose nonce differs
-    with pytest.raises(LoginError, match="something else"):
+    with pytest.raises(LoginError, match="does not match the login challenge"):
         begin(nonce=NONCE[::-1]).finish(signed, 1.0)
     # the right challenge signed by another key
-    with pytest.raises(LoginError, match="at the other end"):
+    with pytest.raises(LoginError, match="but the peer on this channel is"):
         begin().finish(seal(ROGUE, LOGIN, good.challenge), 1.0)
     # on another channel of the same account, even with an equal nonce
     other = Login(Channel(NODE.peer, ACCOUNT.peer, tls(NODE), b"\7" * 32), NONCE, 0.0)
-    with pytest.raises(LoginError, match="something else"):
+    with pytest.raises(LoginError, match="does not match the login challenge"):
         other.finish(signed, 1.0)
     # at another node
-    with pytest.raises(LoginError, match="something else"):
+    with pytest.raises(LoginError, match="does not match the login challenge"):
         begin(key(4), ACCOUNT).finish(signed, 1.0)
     # a signature made for another use
     for use in (Use("ww.heartbeat", LOGIN.payload_type), Use(LOGIN.domain, b"\xde\xea")):
-        with pytest.raises(LoginError, match="no signed challenge"):
+        with pytest.raises(LoginError, match="not a signed challenge"):
             begin().finish(seal(ACCOUNT, use, good.challenge), 1.0)
     # nothing signed
     for nothing in (b"", b"\0", good.challenge):
@@ -104,7 +104,7 @@ def test_single_use():
 def test_expiry():
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(begin().challenge)
     assert begin().finish(signed, 4.999) == ACCOUNT.peer
-    with pytest.raises(LoginError, match="too late"):
+    with pytest.raises(LoginError, match="has expired"):
         begin().finish(signed, 5.0)
 
 
@@ -140,7 +140,7 @@ def test_the_originals_bare_nonce_is_not_signed():
 def test_a_signer_signs_once():
     signer = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE))
     with pytest.raises(LoginError):
-        signer.sign(b"no challenge")  # nothing was signed: it may still be asked
+        signer.sign(b"malformed login challenge")  # nothing was signed: it may still be asked
     signer.sign(begin().challenge)
     with pytest.raises(ClosedError):
         signer.sign(begin().challenge)

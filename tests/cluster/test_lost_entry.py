@@ -49,7 +49,7 @@ def test_the_loss_of_the_process_itself_is_told(fleet, speaks_and_stays):
     home.kill()
     code, _, errors = finish(follows)
     assert code == 1
-    assert f"the node of 2@{home.peer} is lost, and the process with it" in errors
+    assert f"the node of 2@{home.peer} is down or unreachable, so the process may be lost" in errors
 
 
 def test_a_process_is_lost_with_the_node_between():
@@ -60,6 +60,6 @@ def test_a_process_is_lost_with_the_node_between():
         for lost in ("entry", "home")
     ]
     assert said[0][0] == "ww: spin.wat: lost with node entry"
-    assert "reached through entry alone" in said[0][1]
+    assert "reachable only through entry" in said[0][1]
     assert "--detach" in said[0][1]
     assert said[1] == ["ww: spin.wat: lost with node home"]

@@ -259,7 +259,7 @@ async def test_the_failure_of_a_subscriber(place, caplog):
     first.membership.subscribe(fail)
     second = await place.start()
     await all_see_all([first, second])
-    assert "a subscriber to the membership failed" in caplog.text
+    assert "a membership subscriber failed" in caplog.text
 
 
 async def test_ports(place):

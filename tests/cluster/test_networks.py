@@ -152,5 +152,5 @@ def test_a_peer_that_stays_silent(fleet, network):
         "127.0.0.1:9",
         "nobody.invalid:7000",
     ]
-    assert any("nothing listens there" in line for line in told)
+    assert any("nothing is listening" in line for line in told)
     assert any("cannot be resolved" in line for line in told)

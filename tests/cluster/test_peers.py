@@ -110,7 +110,7 @@ async def test_no_connection_to_oneself(place):
 
 async def test_a_node_that_nobody_knows(place):
     one = await place.start()
-    with pytest.raises(UnreachableError, match="no address of it is known"):
+    with pytest.raises(UnreachableError, match="no known address"):
         await one.peers.session(ephemeral_key().peer)
 
 
@@ -227,6 +227,6 @@ async def test_a_rotation_of_the_key(place):
     await all_see_all([*clusters, late])
     left_out = await place.start(ring=KeyRing([old]), listen="127.0.0.1:0", multicast=False)
     other = await place.start(ring=KeyRing([wrong]), listen="127.0.0.1:0", multicast=False)
-    with pytest.raises(UnreachableError, match="another key"):
+    with pytest.raises(UnreachableError, match="different cluster key"):
         await dial(late.address, Tls(left_out.key), KeyRing([old]), "ww")
     assert len(left_out.members()) == len(other.members()) == 1

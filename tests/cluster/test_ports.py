@@ -52,7 +52,7 @@ async def test_names_are_resolved_once():
     assert found.port == 5
     assert is_loopback(found.host)
     assert found.is_numeric
-    with pytest.raises(LocalError, match=r"cannot find no-such-name\.invalid"):
+    with pytest.raises(LocalError, match=r"cannot resolve no-such-name\.invalid"):
         await resolved(Address("no-such-name.invalid", 5))
 
 

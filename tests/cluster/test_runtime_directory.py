@@ -183,5 +183,5 @@ def test_another_users_link(tmp_path):
     (tmp_path / "run").symlink_to(tmp_path / "mine")
     assert RuntimeDirectory(tmp_path / "run").entries() == []  # one's own is as good as a directory
     os.lchown(tmp_path / "run", 12345, 12345)
-    with pytest.raises(LocalError, match="another user's link"):
+    with pytest.raises(LocalError, match="link that belongs to another user"):
         RuntimeDirectory(tmp_path / "run")

@@ -98,9 +98,9 @@ def test_reading_to_the_end():
 
 
 def test_the_wrong_peer_is_refused():
-    with pytest.raises(ssl.SSLError, match="and not"):
+    with pytest.raises(ssl.SSLError, match="but the peer is"):
         shake(server=ROGUE)
-    with pytest.raises(ssl.SSLError, match="and not"):
+    with pytest.raises(ssl.SSLError, match="but the peer is"):
         shake(client=ROGUE)
 
 
@@ -108,7 +108,7 @@ def test_a_client_that_is_deceived_shows_nothing():
     """It ends the handshake before its own certificate has left it."""
     client = Tls(ANNA).context(BERT.peer, server=False)
     handshake = Handshake(client, Tls(ROGUE).context(ANNA.peer, server=True))
-    with pytest.raises(ssl.SSLError, match="and not"):
+    with pytest.raises(ssl.SSLError, match="but the peer is"):
         handshake.run()
 
 
@@ -159,10 +159,10 @@ def test_certificates_of_other_kinds():
     from cryptography.hazmat.primitives.hashes import SHA256
 
     certificate = self_made(private).sign(private, SHA256())
-    with pytest.raises(CertificateError, match="no Ed25519 key"):
+    with pytest.raises(CertificateError, match="does not contain an Ed25519 key"):
         peer_of_certificate(certificate.public_bytes(Encoding.DER))
     for junk in (b"", b"junk", b"\x30\x80" + bytes(100)):
-        with pytest.raises(CertificateError, match="can be read"):
+        with pytest.raises(CertificateError, match="cannot parse"):
             peer_of_certificate(junk)
 
 

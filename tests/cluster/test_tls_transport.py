@@ -208,5 +208,5 @@ async def test_another_one_is_refused():
         for wire in pair.wires:  # the end that was not told of it loses the connection
             wire.protocol.connection_lost(None)
         found = await shaking
-        assert any("and not" in str(error) for error in found), found
+        assert any("but the peer is" in str(error) for error in found), found
         assert any(isinstance(error, OSError) for error in found)

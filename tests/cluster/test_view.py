@@ -116,13 +116,13 @@ async def test_a_wrong_query_sends_nothing(world):
         (ALL, [{"limit": 0}], r"expected limit > 0 \(got 0\)"),
         (ALL, [{"to": host("a")}], "cannot end at"),
         ({"match": {"server": b"123"}}, [], "8 bytes"),
-        (ALL, [{"limit": 1}] * 17, "at most 16"),
+        (ALL, [{"limit": 1}] * 17, "maximum 16"),
     ]:
         with pytest.raises(CallError, match=message):
             await view.iter(handler=handler, selector=selector, constraints=constraints)
         with pytest.raises(CallError, match=message):
             await view.lookup(selector=selector, constraints=constraints)
-    with pytest.raises(CallError, match="takes a handler"):
+    with pytest.raises(CallError, match="requires a handler"):
         await view.iter(selector=ALL)
     assert handler.records == []
 

@@ -239,7 +239,7 @@ def test_a_c_program_whose_session_holds_nothing():
     done = ww("run", program)
     assert done.returncode == 1
     assert done.stderr.splitlines()[-1] == (
-        "hint: it asked for its session, which holds no executor: --grant executor gives it one"
+        "hint: the program requested its session, which has no executor: add --grant executor"
     )
     done = ww("run", "--grant", "executor", program)
     assert (done.returncode, done.stderr) == (0, "")

@@ -78,14 +78,14 @@ async def test_a_node_with_a_cluster_key_serves_its_own_user_too(place, monkeypa
     async with client(place, runtime=elsewhere, peers=[node.address], ring=ring) as found:
         assert found.node == node.me
     for options in ({}, {"ring": other}):
-        with pytest.raises(UnreachableError, match="has another key"):
+        with pytest.raises(UnreachableError, match="uses a different cluster key"):
             async with client(place, runtime=elsewhere, peers=[node.address], timeout=1.5, **options):
                 pass
 
 
 async def test_no_node_at_all(place):
     with pytest.raises(
-        UnreachableError, match=r"no node of the namespace 'ww' runs on this machine .*ww start"
+        UnreachableError, match=r"no node of the namespace 'ww' is running on this machine .*ww start"
     ):
         async with client(place):
             pass
@@ -103,7 +103,7 @@ async def test_a_client_passes_by_a_frozen_node(place):
         async with client(place) as found:
             assert found.node == node.me
         with pytest.raises(
-            UnreachableError, match=f"no node was reached in 0.5 s: {address} has not answered"
+            UnreachableError, match=f"could not reach any node within 0.5 s: {address} has not answered"
         ):
             async with client(place, peers=[address], timeout=0.5):
                 pass

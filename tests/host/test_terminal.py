@@ -108,7 +108,7 @@ async def test_nobody_else_is_accepted(place):
                 signed = AccountSigner(ANNA, channel).sign(bytes(challenge))
                 return {"signed": signed[:-1] + bytes([signed[-1] ^ 1])}
 
-        with pytest.raises(RemoteError, match="no signed challenge"):
+        with pytest.raises(RemoteError, match="not a signed challenge"):
             await terminal.login(account=Other())
         with pytest.raises(RemoteError, match="takes an account"):
             await terminal.login(account=None)
@@ -136,7 +136,7 @@ async def test_a_rogue_node_cannot_pass_a_login_on(tmp_path, place):
                     stories.append(str(error))
                     raise
 
-        with pytest.raises(RemoteError, match="passed on"):
+        with pytest.raises(RemoteError, match="relayed"):
             await terminal.login(account=Relay())
         assert len(stories) == 1
 
@@ -186,7 +186,7 @@ async def test_what_a_node_does_not_accept():
         ({"ns": ""}, "a namespace has"),
         ({"ns": "a\nb"}, "a namespace has"),
         ({"listen": "nowhere"}, "without a cluster key"),
-        ({"peers": ["1.2.3.4"]}, "no address"),
+        ({"peers": ["1.2.3.4"]}, "invalid address"),
         ({"runtime": False}, "needs a cluster key"),
     ):
         with pytest.raises(LocalError, match=story):

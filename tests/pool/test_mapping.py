@@ -28,7 +28,7 @@ async def test_values_in_and_results_out():
         ]
         found = pool.map("item ** power", range(5), ordered=False, values={"power": 3})
         assert {result.item: result.value async for result in found} == {0: 0, 1: 1, 2: 8, 3: 27, 4: 64}
-        with pytest.raises(LocalError, match="set is no plain data"):
+        with pytest.raises(LocalError, match="set is not plain data"):
             await anext(pool.map(total, [{1, 2}]))
         assert node.ps() == []
 

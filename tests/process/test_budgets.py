@@ -31,7 +31,7 @@ def test_all_below_a_process_share_its_budget():
     grandchild = spawn(table, child.pid)
     last = spawn(table, root.pid)
     for parent in (root, child, grandchild):
-        with pytest.raises(LimitError, match=f"4 of 4 for process {root.pid} and all below it") as refused:
+        with pytest.raises(LimitError, match=f"4 of 4 for process {root.pid} and its descendants") as refused:
             table.handle(Spawn(parent.pid))
         assert (refused.value.limit, refused.value.allowed) == ("total-processes", 4)
     spawn(table)  # beside it there is room
@@ -54,7 +54,7 @@ def test_a_budget_within_a_budget():
 
 def test_a_budget_without_room_for_its_own_process():
     table = ProcessTable()
-    with pytest.raises(LimitError, match="0 of 0 for the new process and all below it"):
+    with pytest.raises(LimitError, match="0 of 0 for the new process and its descendants"):
         table.handle(Spawn(budget=Budget(processes=0)))
     assert len(table) == 0
 
@@ -114,7 +114,7 @@ def test_counts_are_those_of_the_tree(seed):
             budget = Budget(processes=rng.randrange(1, 9)) if rng.random() < 0.3 else None
             parent = rng.choice([table.init, *living])
             if any(around.live == around.processes for around in parent.budgets):
-                with pytest.raises(LimitError, match="and all below it"):
+                with pytest.raises(LimitError, match="and its descendants"):
                     spawn(table, parent.pid, budget=budget)
                 continue
             entry = spawn(table, parent.pid, budget=budget)

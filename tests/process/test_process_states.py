@@ -45,6 +45,6 @@ def test_a_process_changes_its_state_by_the_listed_transitions_only(source, targ
         entry.enter(target)
         assert entry.state == target
     else:
-        with pytest.raises(InternalError, match=rf"may become {target} .* is {source}"):
+        with pytest.raises(InternalError, match=rf"transition to state {target}, .* is {source}"):
             entry.enter(target)
         assert entry.state == source

@@ -57,7 +57,7 @@ async def test_values_come_back_as_they_went(node, value):
 async def test_a_value_that_is_no_plain_data_is_shown(node):
     result = await node.run("{1, 2}")
     assert (result.value, result.value_repr) == (None, "{1, 2}")
-    with pytest.raises(LocalError, match="set is no plain data"):
+    with pytest.raises(LocalError, match="set is not plain data"):
         await node.run("x", values={"x": {1}})
 
 

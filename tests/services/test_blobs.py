@@ -130,7 +130,7 @@ async def test_what_an_account_may_hold(tmp_path, data, monkeypatch):
         cid = await anna.put(data)
         for hold in (anna.capability.upload, lambda: anna.directory(cid)):
             held = [await hold() for _ in range(2)]
-            with pytest.raises(RemoteError, match="as this node allows"):
+            with pytest.raises(RemoteError, match=r"this node's quota of .* is used up"):
                 await hold()
             held.clear()
             await until(lambda: not any(world.nodes[0].guests.blobs._quotas.node.used.values()))

@@ -243,7 +243,7 @@ async def test_an_account_is_bounded(place):
     first, second = place.client("greedy"), place.client("greedy")
     await first.set("a", Thing())
     await second.set("b", Thing())
-    with pytest.raises(LimitError, match="as many stored capabilities as this node allows"):
+    with pytest.raises(LimitError, match=r"quota of \d+ stored capabilities.* is used up"):
         await first.set("c", Thing())
     await place.client("modest").set("c", Thing())
     await first.delete("b")

@@ -77,7 +77,7 @@ def test_entries_and_names_are_counted_by_account():
     with pytest.raises(LimitError, match="bytes of their names"):
         table.set("c" * 9, "x", mine)
     table.set("c", "x", mine)
-    with pytest.raises(LimitError, match="as many stored capabilities") as refused:
+    with pytest.raises(LimitError, match=r"quota of \d+ stored capabilities") as refused:
         table.set("d", "x", mine)
     assert (refused.value.limit, refused.value.used, refused.value.allowed) == (ENTRIES, 3, 3)
     table.set("a", "x", theirs)  # from now on it counts for them

@@ -312,7 +312,7 @@ async def test_handles_do_what_they_are_for(place):
     await sender.send("a")
     assert await receiver.receive() == "a"
     for refused in (sender.receive(), sender.close(), receiver.send("x"), receiver.close(), closer.send("x")):
-        with pytest.raises(RemoteError, match="does not have the interface"):
+        with pytest.raises(RemoteError, match="does not implement the interface"):
             await refused
     with pytest.raises(RemoteError, match="no right to receive"):
         await select(sender)
@@ -461,7 +461,7 @@ async def test_an_account_is_bounded():
     maker = connection.bootstrap(Channels)
     one = Channel((await maker.make(capacity=5)).channel, bytes)
     other = Channel((await maker.make(capacity=0)).channel, bytes)
-    with pytest.raises(LimitError, match="as many channels"):
+    with pytest.raises(LimitError, match=r"quota of \d+ channels"):
         await maker.make(capacity=0)
     with pytest.raises(LimitError, match="bytes in channels"):
         await one.send(bytes(1000))

@@ -96,7 +96,7 @@ async def test_as_many_connections_rest_as_there_may_be(web):
 
 
 async def test_a_failed_request_is_an_exception(http):
-    with pytest.raises(WetwareError, match="no URL"):
+    with pytest.raises(WetwareError, match="invalid URL"):
         await http.get(url="site.test")
 
 
@@ -130,7 +130,7 @@ async def test_redirects_are_checked(web, http):
     assert (bytes(response.body), response.url) == (b"hello", "http://site.test/")
     with pytest.raises(WetwareError, match=r"169\.254\.169\.254:80 was not granted"):
         await http.get(url="http://site.test/far")
-    with pytest.raises(WetwareError, match="no URL"):
+    with pytest.raises(WetwareError, match="invalid URL"):
         await http.get(url="http://site.test/file")
     web.asked.clear()
     assert (await http.get(url="http://site.test/round")).response.status == 302
@@ -246,7 +246,7 @@ async def test_requests_are_bounded(web, monkeypatch):
     holder = client(made)
     waiting = [asyncio.ensure_future(holder.get(url="http://site.test/later")) for _ in range(2)]
     await until(lambda: web.asked)
-    with pytest.raises(LimitError, match="under way"):
+    with pytest.raises(LimitError, match="too many requests in progress"):
         await made.get(url="http://site.test/", context=None)
     gate.set()
     assert [bytes(got.response.body) for got in await asyncio.gather(*waiting)] == [b"late", b"late"]
@@ -337,7 +337,7 @@ async def test_revoked(web, http):
     waiting = asyncio.ensure_future(least.requester.get(url="http://site.test/never"))
     await until(lambda: web.asked)
     await lesser.revoker.revoke()
-    with pytest.raises(WetwareError, match="given up"):
+    with pytest.raises(WetwareError, match="cancelled"):
         await waiting
     for holder in (lesser.requester, least.requester):
         with pytest.raises(WetwareError, match="revoked"):
@@ -352,7 +352,7 @@ async def test_tls(tmp_path):
         made = Http(f"site.test={web.at}", f"other.test={web.at}", tls=trusts)
         response = (await client(made).get(url="https://site.test/")).response
         assert bytes(response.body) == b"secure"
-        with pytest.raises(BrokenError, match=r"other\.test cannot be spoken with by TLS"):
+        with pytest.raises(BrokenError, match=r"TLS handshake with other\.test failed"):
             await made.get(url="https://other.test/", context=None)
         made.released()
         distrusts = Http(f"site.test={web.at}")
@@ -406,7 +406,7 @@ async def test_a_server_that_does_not_speak_http():
         writer.write(b"220 mail.test ESMTP\r\n")
 
     async with stream_server(talk) as port:
-        with pytest.raises(RemoteError, match="does not speak HTTP"):
+        with pytest.raises(RemoteError, match="invalid HTTP response"):
             await Http(f"localhost:{port}").get(url=f"http://localhost:{port}/", context=None)
 
 

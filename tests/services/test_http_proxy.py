@@ -70,9 +70,9 @@ class Site:
     ("answer", "granted", "request_", "status", "reason"),
     [
         (ANSWER, {}, GET + b"\r\n", 200, "OK"),
-        (b"HTTP/1.1 200 OK\r\nContent-Length: many\r\n\r\n", {}, GET + b"\r\n", 502, "does not speak HTTP"),
-        (b"", {}, GET + b"\r\n", 502, "before the answer was complete"),
-        (None, {"seconds": 0.05}, GET + b"\r\n", 504, "has not answered in full"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: many\r\n\r\n", {}, GET + b"\r\n", 502, "invalid HTTP response"),
+        (b"", {}, GET + b"\r\n", 502, "before the response was complete"),
+        (None, {"seconds": 0.05}, GET + b"\r\n", 504, "no complete response"),
         (ANSWER, {"methods": ["POST"]}, GET + b"\r\n", 403, "'GET' was not granted"),
         (ANSWER, {"request_bytes": 1}, GET + b"Content-Length: 2\r\n\r\nok", 413, "is larger"),
         (
@@ -82,7 +82,7 @@ class Site:
             403,
             "other.test:80 was not granted",
         ),
-        (ANSWER, {}, GET + b"X: " + b"a" * 70_000 + b"\r\n\r\n", 431, "at most 128 headers"),
+        (ANSWER, {}, GET + b"X: " + b"a" * 70_000 + b"\r\n\r\n", 431, "maximum 128 headers"),
     ],
 )
 async def test_403_is_for_what_was_not_granted_alone(answer, granted, request_, status, reason):

@@ -173,7 +173,7 @@ async def test_a_connection_that_the_server_has_closed_meanwhile():
         for _ in range(2):
             assert (await server.get())["body"] == b"hello"
         assert server.connections == 2
-        with pytest.raises(BrokenError, match="before the answer was complete"):
+        with pytest.raises(BrokenError, match="before the response was complete"):
             await server.get("post", headers=[], body=b"")
         assert len(server.asked) == 4, "what may have been done is not done again"
         with pytest.raises(BrokenError):
@@ -183,7 +183,7 @@ async def test_a_connection_that_the_server_has_closed_meanwhile():
 
 async def test_an_answer_without_its_end_is_none():
     async with Talk((LENGTH[:-1],), (b"HTTP/1.1 200 OK\r\n\r\nhello",)) as server:
-        with pytest.raises(BrokenError, match="before the answer was complete"):
+        with pytest.raises(BrokenError, match="before the response was complete"):
             await server.get()
         assert (await server.get())["body"] == b"hello"
 

@@ -114,7 +114,7 @@ def test_too_many_headers():
 def test_methods():
     assert checked_methods(["get", "POST"]) == {"GET", "POST"}
     for method in ("CONNECT", "TRACE", "", "GET /"):
-        with pytest.raises(LocalError, match="cannot be granted"):
+        with pytest.raises(LocalError, match="cannot grant the HTTP method"):
             checked_methods([method])
 
 
@@ -132,7 +132,7 @@ def test_secrets():
     assert of("https://www.example.org/") == ()
     assert of("http://site.test/", named) == (("X-Key", "k"),)
     assert of("http://api.example.org/", named) == (("Authorization", "Bearer s"),)
-    with pytest.raises(NotPermittedError, match="by https"):
+    with pytest.raises(NotPermittedError, match="must use https"):
         of("http://site.test/")
     headers, _ = sent_headers(request(headers=(("authorization", "mine"),)), (("Authorization", "Bearer s"),))
     assert [value for name, value in headers if name.lower() == "authorization"] == ["Bearer s"]
@@ -155,7 +155,7 @@ def test_a_secret_that_nobody_would_get(granted, secret, meets):
     if meets:
         Http(granted, secrets={secret: {"X-Key": "k"}})
     else:
-        with pytest.raises(LocalError, match="a secret header is for"):
+        with pytest.raises(LocalError, match="a secret header is configured for"):
             Http(granted, secrets={secret: {"X-Key": "k"}})
 
 

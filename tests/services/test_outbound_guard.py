@@ -80,7 +80,7 @@ def test_names_have_one_form(text, form):
     ["127.1", "2130706433", "0x7f.0.0.1", "0x7f000001", "0177.0.0.1", "127.0.0.01", "1.2.3.4.5", "a.0x"],
 )
 def test_odd_spellings_of_addresses(text):
-    with pytest.raises(LocalError, match="odd spelling"):
+    with pytest.raises(LocalError, match="non-standard notation"):
         normal_host(text)
 
 
@@ -92,7 +92,7 @@ def test_odd_spellings_of_addresses(text):
     ],
 )
 def test_what_is_no_host(text):
-    with pytest.raises(LocalError, match="no name of a host"):
+    with pytest.raises(LocalError, match="invalid host name"):
         normal_host(text)
 
 
@@ -155,17 +155,17 @@ def test_the_most_exact_entry_counts():
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("https://example.org", "no URL"),
-        ("example.org/path", "no URL"),
+        ("https://example.org", "not a URL"),
+        ("example.org/path", "not a URL"),
         ("::1", "in brackets"),
-        ("example.org:http", "no port"),
-        ("example.org:0", "no port"),
-        ("example.org:65536", "no port"),
+        ("example.org:http", "invalid port"),
+        ("example.org:0", "invalid port"),
+        ("example.org:65536", "invalid port"),
         ("example.org=other.org", "an IP address"),
         ("example.org=127.1", "an IP address"),
-        ("*.127.0.0.1", "nothing below it"),
-        ("*.*.org", "no name of a host"),
-        ("", "no name of a host"),
+        ("*.127.0.0.1", "wildcard cannot be used with an IP address"),
+        ("*.*.org", "invalid host name"),
+        ("", "invalid host name"),
         ("a:1:2", "HOST or HOST:PORT"),
     ],
 )
@@ -175,7 +175,7 @@ def test_entries_that_cannot_be_read(text, problem):
 
 
 def test_an_entry_without_a_port():
-    with pytest.raises(LocalError, match="names no port"):
+    with pytest.raises(LocalError, match="has no port"):
         Destination.parse("example.org")
 
 
@@ -265,7 +265,7 @@ async def test_one_that_never_answers():
         await asyncio.Event().wait()
 
     dialer = Dialer(Outside([PUBLIC]).resolve, never, lambda _: False)
-    with pytest.raises(BrokenError, match="has not answered"):
+    with pytest.raises(BrokenError, match="timed out after"):
         await dialer.open(allow("example.org").find("example.org", 80), seconds=0.01)
 
 

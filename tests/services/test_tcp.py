@@ -79,7 +79,7 @@ async def test_half_close(peer):
     assert bytes((await connection.pull()).content) == b"heard"
     assert bytes((await connection.pull()).content) == b""
     await connection.write(content=b"more")  # a stream's error shows later
-    with pytest.raises(WetwareError, match="after the end"):
+    with pytest.raises(WetwareError, match="after the stream was ended"):
         await drained(connection)
 
 
@@ -129,7 +129,7 @@ async def test_only_what_was_granted():
     for host, port in [("redis.test", 22), ("other.test", 6379), ("127.0.0.1", 6379), ("db.test", 5432)]:
         with pytest.raises(NotPermittedError, match=r"granted: redis\.test:6379"):
             await made.connect(host=host, port=port, context=None)
-    with pytest.raises(WetwareError, match="not exactly one"):
+    with pytest.raises(WetwareError, match="only if exactly one"):
         await made.connect(host="", port=0, context=None)
 
 

@@ -96,7 +96,7 @@ async def test_one_that_is_read_only(world, files):
     assert (await volume.writable()).writable
     reading = (await (await inner(volume, "one")).read_only()).volume
     assert not (await reading.writable()).writable
-    with pytest.raises(RemoteError, match="'one' is no directory"):
+    with pytest.raises(RemoteError, match="'one' is not a directory"):
         await files(there, "read", "/data/a", data=reading)
     await files(there, "write", "/data/a", "some", data=await inner(volume, "one"))
     assert await files(there, "read", "/data/a", data=reading) == (0, "some")
@@ -138,7 +138,7 @@ async def test_links_lead_nowhere(world, files):
     (world.kept / "file").write_text("")
     for name in ("out", "file"):
         for way in ((name,), (name, "deeper")):
-            with pytest.raises(RemoteError, match=f"'{name}' is no directory"):
+            with pytest.raises(RemoteError, match=f"'{name}' is not a directory"):
                 await there.spawn(SLEEP, dirs={"/data": await inner(volume, *way)})
     assert not list((world.path / "secret").iterdir())
     assert (await files(there, "list", "/data/out", data=volume))[0] == 1
@@ -147,7 +147,7 @@ async def test_links_lead_nowhere(world, files):
 async def test_names_that_are_none(world):
     volume = (await world.client()).volume("kept")
     for name in ("", ".", "..", "a/b", "/", "a\0b"):
-        with pytest.raises(RemoteError, match="no name of a directory"):
+        with pytest.raises(RemoteError, match="invalid directory name"):
             await volume.directory(name=name)
     with pytest.raises(RemoteError, match="too long"):
         await volume.directory(name="x" * 256)
@@ -157,7 +157,7 @@ async def test_names_that_are_none(world):
 
 async def test_what_is_no_volume_of_this_node(world):
     there = await world.client()
-    with pytest.raises(RemoteError, match="volumes of its own node"):
+    with pytest.raises(RemoteError, match="volumes of the node that it runs on"):
         await there.spawn(SLEEP, dirs={"/data": Volume(None)})
 
     class Stranger(Volume.Server):
@@ -170,9 +170,9 @@ async def test_what_is_no_volume_of_this_node(world):
         async def writable(self, *, context):
             return {"writable": True}
 
-    with pytest.raises(RemoteError, match="volumes of its own node"):
+    with pytest.raises(RemoteError, match="volumes of the node that it runs on"):
         await there.spawn(SLEEP, dirs={"/data": Stranger()})
-    with pytest.raises((RemoteError, LimitError), match="at most 16"):
+    with pytest.raises((RemoteError, LimitError), match="maximum 16"):
         await there.spawn(
             SLEEP, dirs={f"/{number}": there.volume("kept").read_only().volume for number in range(17)}
         )
@@ -194,7 +194,7 @@ async def test_by_its_name_and_through_another_node(world, files):
     deep = await inner(there.volume("kept"), "deep")
     assert await files(there, "write", "/data/b", "other", data=deep) == (0, "wrote 5")
     assert (world.kept / "deep" / "b").read_text() == "other"
-    with pytest.raises(RemoteError, match="volumes of its own node"):
+    with pytest.raises(RemoteError, match="volumes of the node that it runs on"):
         await here.spawn(SLEEP, dirs={"/data": deep})
     with pytest.raises(LocalError, match="no volume 'kept'"):
         await here.spawn(SLEEP, dirs={"/data": "kept"})
@@ -214,7 +214,7 @@ async def test_a_policy_grants_it_by_name(tmp_path):
 
 async def test_a_volume_belongs_to_one_node(world):
     second = await world.stack.enter_async_context(Node(runners=1))
-    with pytest.raises(LocalError, match="another node has"):
+    with pytest.raises(LocalError, match="another node already uses"):
         await world.place.start(second, volumes={"kept": world.kept})
     assert len(world.cluster.members()) == 1
 
@@ -222,7 +222,7 @@ async def test_a_volume_belongs_to_one_node(world):
 @pytest.mark.parametrize("name", ["", "a/b", "a b", "x" * 65])
 async def test_names_that_are_none_of_a_volume(name, tmp_path):
     async with asyncio.timeout(CAP), Node(runners=1) as node, Place(tmp_path) as place:
-        with pytest.raises(LocalError, match="no name of a volume"):
+        with pytest.raises(LocalError, match="invalid volume name"):
             await place.start(node, volumes={name: tmp_path})
 
 
@@ -233,8 +233,8 @@ async def test_what_can_be_no_volume(tmp_path, monkeypatch):
     (tmp_path / "link").symlink_to(cache_root())
     async with asyncio.timeout(CAP), Node(runners=1) as node, Place(tmp_path) as place:
         for path in (tmp_path / "data", tmp_path, cache_root(), tmp_path / "link", place.runtime.path, "/"):
-            with pytest.raises(LocalError, match="programs would reach"):
+            with pytest.raises(LocalError, match="programs could access"):
                 await place.start(node, volumes={"it": path})
-        with pytest.raises(LocalError, match="no directory"):
+        with pytest.raises(LocalError, match="not a directory"):
             await place.start(node, volumes={"it": tmp_path / "nothing"})
     assert not list((tmp_path / "data").iterdir())

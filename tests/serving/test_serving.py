@@ -283,7 +283,7 @@ async def test_a_process_that_loops_is_replaced(node, caplog):
         assert (await get(site.address)).body == b"hello"
     site.look(site.now + 100)
     assert (await looping).status == 504
-    await until(lambda: "is replaced" in caplog.text)  # it may be told after the answer
+    await until(lambda: "replacing it" in caplog.text)  # it may be told after the answer
     for _ in range(4):
         assert (await get(site.address)).body == b"hello"
 
@@ -341,7 +341,7 @@ async def test_what_cannot_be_served(node):
     with pytest.raises(LocalError, match="has no stdin"):
         await node.spawn(APP, serve="127.0.0.1:0", stdin="pipe")
     for wrong in ("8080", "127.0.0.1:x"):
-        with pytest.raises(LocalError, match="is no address"):
+        with pytest.raises(LocalError, match="invalid address"):
             await node.spawn(APP, serve=wrong)
     assert node.ps() == []
 
@@ -406,7 +406,7 @@ async def test_a_certificate_with_another_key(node):
         await node.spawn(APP, serve=Serve("127.0.0.1:0", certificate=certificate, key=key))
     with pytest.raises(LocalError, match="the key for https is not in PEM form"):
         Serve("127.0.0.1:0", certificate=certificate, key=b"no key")
-    with pytest.raises(LocalError, match="go together"):
+    with pytest.raises(LocalError, match="both a certificate and its key"):
         Serve("127.0.0.1:0", certificate=certificate)
 
 

@@ -25,7 +25,7 @@ START = "from wetware.cli.main import main; main()"
 CAP = 60.0
 """Seconds after which a test that waits for an event has failed."""
 NOTE = re.compile(
-    rb"(?m)^ww: (compiling .*; the result is kept for the next time|done in \d+ s"
+    rb"(?m)^ww: (compiling .*; the result is cached|done in \d+ s"
     rb"|building the interpreter for Python programs.*"
     rb"|waiting for .* to be sent and compiled; each node keeps the result)\r?\n"
 )

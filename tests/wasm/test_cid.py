@@ -59,7 +59,7 @@ WRONG = {
     "Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD": "does not begin like a CID",
     "z": "no CID of version 1",
     "b": "no CID of version 1",
-    "z" + "0" * 90: "no digit of base58btc",
+    "z" + "0" * 90: "not a base58btc digit",
     "z1" + VECTORS[0][1][1:]: "zero byte",
     VECTORS[0][1][:-1]: "no CID of version 1",
     VECTORS[0][1] + "s": "no CID of version 1",

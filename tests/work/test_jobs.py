@@ -127,7 +127,7 @@ async def test_what_jobs_are_not_given(jobs, tmp_path):
     for spec in ({"capabilities": {"f": print}}, {"http": "a.test"}, {"dirs": {"/d": tmp_path}}):
         with pytest.raises(LocalError, match="when"):
             await jobs.use("1", **spec)
-    with pytest.raises(LocalError, match="no plain data"):
+    with pytest.raises(LocalError, match="not plain data"):
         await jobs.add({"a": object()})
     with pytest.raises(LimitError, match="blob"):
         await jobs.add({"a": "x" * 20_000_000})

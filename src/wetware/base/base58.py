@@ -40,12 +40,12 @@ def b58decode(text: str, *, longest: int = 128) -> bytes:
         LocalError: the text is too long, or holds a character that base58 has not.
     """
     if len(text) > longest:
-        raise LocalError(f"{len(text)} characters are too many for this base58 text: {longest} are allowed")
+        raise LocalError(f"base58 text is too long: {len(text)} characters (maximum {longest})")
     number = 0
     try:
         for character in text:
             number = number * 58 + _VALUES[character]
     except KeyError:
-        raise LocalError(f"{character!r} is no digit of base58btc") from None
+        raise LocalError(f"{character!r} is not a base58btc digit") from None
     zeros = len(text) - len(text.lstrip("1"))
     return bytes(zeros) + number.to_bytes((number.bit_length() + 7) // 8)

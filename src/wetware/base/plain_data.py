@@ -63,8 +63,8 @@ def _packed(value: object) -> object:
     if isinstance(value, bytes | bytearray | memoryview):
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
     raise LocalError(
-        f"a value of type {type(value).__name__} is no plain data; "
-        "give text, numbers, bytes, lists or mappings"
+        f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
+        "mappings"
     )
 
 
@@ -86,7 +86,7 @@ def decode(content: bytes) -> Any:
     try:
         return _decoder.decode(content.decode("utf-8", "surrogatepass"))
     except (RecursionError, TypeError) as error:
-        raise ValueError(f"no plain data: {error}") from None
+        raise ValueError(f"not plain data: {error}") from None
 
 
 def _unpacked(found: dict[str, Any]) -> Any:

@@ -49,9 +49,9 @@ class Quota:
             LimitError: the limit would be passed; the usage is unchanged.
         """
         if self.used[kind] + amount > self._limits[kind]:
-            whose = "" if self._within is None else " an account"
+            whose = "" if self._within is None else " per account"
             raise LimitError(
-                f"there are as many {kind} as this node allows{whose}, {self._limits[kind]}: let go of some",
+                f"this node's quota of {self._limits[kind]} {kind}{whose} is used up: release some",
                 limit=kind,
                 used=self.used[kind],
                 allowed=self._limits[kind],

@@ -163,7 +163,7 @@ if not TYPE_CHECKING:
     ) -> Any:
         """As `dataclasses.dataclass`, for classes with slots."""
         if not slots:
-            raise TypeError("a record has slots")
+            raise TypeError("a record must use slots")
         if cls is None:
             return lambda cls: _made(cls, frozen=frozen, kw_only=kw_only)
         return _made(cls, frozen=frozen, kw_only=kw_only)

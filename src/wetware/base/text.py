@@ -59,12 +59,12 @@ def decoded(content: bytes, called: str, *, python: bool = False) -> str:
     try:
         text = content.decode(encoding)
     except LookupError:
-        raise NotTextError(f"{called} names an encoding that is unknown: {encoding}") from None
+        raise NotTextError(f"{called} declares an unknown encoding: {encoding}") from None
     except UnicodeDecodeError as error:
         line = content.count(b"\n", 0, error.start) + 1
         raise NotTextError(
-            f"{called} is not in {encoding.upper()}: line {line} has the byte 0x{content[error.start]:02x}; "
-            "save it as UTF-8"
+            f"{called} is not valid {encoding.upper()}: line {line} has the byte "
+            f"0x{content[error.start]:02x}; save it as UTF-8"
         ) from None
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
@@ -89,13 +89,13 @@ def pem(content: bytes, called: str) -> bytes:
     text = without_mark(content).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     if b"-----BEGIN " not in text:
         raise NotTextError(
-            f"{called} is not in PEM form, a text with the line -----BEGIN …-----: `openssl x509` and "
-            "`openssl pkey` write that"
+            f"{called} is not in PEM format (text with a -----BEGIN …----- line): convert it with `openssl "
+            "x509` or `openssl pkey`"
         )
     if b"ENCRYPTED" in text:
         raise NotTextError(
-            f"{called} has a password, for which nobody could be asked: `openssl pkey -in FILE -out NEW` "
-            "writes it without"
+            f"{called} is protected by a password, which is not supported: remove it with `openssl pkey -in "
+            "FILE -out NEW`"
         )
     return text
 
@@ -112,9 +112,9 @@ def toml(text: str) -> dict[str, Any]:
         typed = _TYPED.search(line.partition("#")[0])
         if typed is not None:
             instead = "a quote" if "\u2018" <= typed[0] <= "\u201f" else "a blank"
-            said += f"; line {number} has {typed[0]!a} in the place of {instead}"
+            said += f"; line {number} has {typed[0]!a} instead of {instead}"
             break
-    raise NotTextError(f"it is no TOML: {said}")
+    raise NotTextError(f"invalid TOML: {said}")
 
 
 def lines_of(text: str, comment: str = "#") -> list[tuple[int, str]]:

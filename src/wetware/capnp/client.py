@@ -114,7 +114,7 @@ def at_once(client: C) -> C:
 def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
     """Stands in until the RPC layer is loaded."""
     raise LocalError(
-        f"{type(server).__qualname__} cannot be made a capability before the RPC layer is imported"
+        f"cannot turn {type(server).__qualname__} into a capability before the RPC layer is imported"
     )
 
 

@@ -92,4 +92,4 @@ def packed_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
     while data := file.read(PIECE):
         yield from framer.feed(data)
     if framer.pending or not framer.at_word:
-        raise DecodeError("the file ends inside a message")
+        raise DecodeError("the file ends in the middle of a message")

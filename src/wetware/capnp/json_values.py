@@ -55,7 +55,7 @@ def plain(value: Any, *, wide: bool = False) -> Any:
     if isinstance(value, float) and not math.isfinite(value):
         return FLOATS[repr(value)]
     if isinstance(value, (Client, AnyPointerReader)):
-        raise EncodeError("a capability or an AnyPointer has no JSON form")
+        raise EncodeError("a capability or an AnyPointer cannot be represented as JSON")
     if wide or (isinstance(value, int) and abs(value) > EXACT):
         return str(value)
     return value
@@ -70,7 +70,7 @@ def from_json(kind: type[R], text: str | bytes) -> Any:
     try:
         values = json.loads(text.removeprefix("\ufeff") if isinstance(text, str) else text)
     except (ValueError, RecursionError) as error:
-        raise DecodeError(f"the text is no JSON: {error}") from None
+        raise DecodeError(f"invalid JSON: {error}") from None
     if not isinstance(values, dict):
-        raise DecodeError(f"the JSON text holds a {type(values).__name__}, and a struct is an object")
+        raise DecodeError(f"expected a JSON object for a struct, not a {type(values).__name__}")
     return from_dict(kind, values)

@@ -299,12 +299,12 @@ def reset(struct: StructBuilder, data: tuple[tuple[int, int], ...], pointers: tu
 def inactive(struct: StructReader, member: str) -> InactiveMemberError:
     """The error of reading a union's member that is not set."""
     holds = getattr(struct, "which", "another member")
-    return InactiveMemberError(f"{type(struct).__name__} holds {holds}, not {member}; look at `which` first")
+    return InactiveMemberError(f"{type(struct).__name__} holds {holds}, not {member}; check `which` first")
 
 
 def two_members(struct: StructReader, *names: str) -> EncodeError:
     """The error of setting two members of one union."""
-    return EncodeError(f"{type(struct).__name__} can hold one of {', '.join(names)}, not several")
+    return EncodeError(f"{type(struct).__name__} can hold only one of {', '.join(names)}")
 
 
 class AnyPipeline(Pipeline):

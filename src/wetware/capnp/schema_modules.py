@@ -51,7 +51,7 @@ def schema_module(importer: Mapping[str, Any], path: str, module: str, file_id: 
     if found is None:
         name = importer["__name__"]
         raise SchemaError(
-            f"{name} needs the module of {path}, {module}, which is not there: generate it as well"
+            f"{name} imports {path}, but its module {module} was not found: generate it as well"
         )
     return found
 

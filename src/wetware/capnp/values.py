@@ -376,7 +376,7 @@ def fitting(value: Any, write: Callable[[Any], object], read: Callable[[], Any])
     else:
         kept = None if value is None else read()
         if kept is not None and isinstance(kept, bool) is not isinstance(value, bool):
-            raise refusal("a Bool" if isinstance(kept, bool) else "a field that is no Bool", value)
+            raise refusal("a Bool" if isinstance(kept, bool) else "a field that is not a Bool", value)
 
 
 def whole(value: float) -> int:

@@ -78,7 +78,7 @@ def detach() -> Background | Detached:
         click.exceptions.Exit: the node could not start, and has printed the reason.
     """
     if not hasattr(os, "fork"):
-        raise CommandError("this system has no processes in the background: leave out --detach")
+        raise CommandError("background processes are not supported on this system: omit --detach")
     said, says = os.pipe()
     told, tells = os.pipe()
     sys.stdout.flush()

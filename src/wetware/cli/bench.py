@@ -68,36 +68,42 @@ class Measured:
 
 
 @click.command(
-    short_help="Measure how fast nodes and programs are here.",
+    short_help="Benchmark nodes and programs on this machine.",
     epilog="Example: ww bench --quick native",
 )
 @click.argument("parts", nargs=-1, type=click.Choice(_PARTS), metavar="[PART]...")
-@click.option("--quick", is_flag=True, help="Less work and fewer repetitions: some minutes for all parts.")
+@click.option(
+    "--quick",
+    is_flag=True,
+    help="Use smaller workloads and fewer repetitions; all parts then take a few minutes.",
+)
 @click.option(
     "--out",
     type=click.Path(dir_okay=False, path_type=Path),
     default="ww-bench.html",
     show_default=True,
-    help="The page; the figures are written beside it as JSON.",
+    help="The HTML report to write; the raw data is saved next to it as JSON.",
 )
 @json_option
 def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> Measured:
-    """Measure how fast nodes and programs are on this machine, and write a page with tables and figures.
+    """Benchmark nodes and programs on this machine, and write a report with tables and charts.
 
     \b
-    busy        one piece of work, shared by some processes, on one processor and on more
-    native      programs in C, Go, Rust and Python: here, in plain wasmtime, and native
-    contention  where the threads of a node wait that runs the crawler
-    guard       counts that are the same in every run; 10 % above those of the release fail
+    busy        a fixed workload split among processes, on one CPU and on several
+    native      C, Go, Rust and Python programs: in wetware, in plain wasmtime, and native
+    contention  where a node's threads block while it runs the crawler
+    guard       deterministic counters; fails if one is 10 % above the release's
 
-    Without PART, all are run. Compilers that are missing are named, and what needs them is left out.
+    Without PART, run all parts. Missing compilers are reported, and the benchmarks that need them skipped.
 
-    WW_NATIVE_PYTHON names the Python to compare with; by default it is the one that runs ww.
+    Set WW_NATIVE_PYTHON to the Python to compare with; the default is the one that runs ww.
     """  # noqa: D301 - click's mark for lines that stay as they are
     if out.suffix == ".json":
-        raise CommandError(f"{out}: the page is HTML", hint="its figures are written beside it, as .json")
+        raise CommandError(
+            f"{out}: the report is an HTML file", hint="the raw data is saved next to it, as .json"
+        )
     if not os.access(out if out.exists() else out.parent, os.W_OK):  # better now than after some minutes
-        raise CommandError(f"{out} cannot be written", hint="choose another place with --out")
+        raise CommandError(f"{out} cannot be written", hint="choose another path with --out")
     from wetware.bench.study import measure, write
 
     study = asyncio.run(measure(parts or _PARTS, quick=quick, say=note))

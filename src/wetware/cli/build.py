@@ -29,7 +29,7 @@ __all__ = ["BuildResult", "Source", "build", "find_source"]
 
 _MAIN_PY = "__main__.py"
 _FOREIGN = {
-    "package.json": "JavaScript: npx jco componentize makes a component that ww run takes",
+    "package.json": "for JavaScript, npx jco componentize builds a component that ww run accepts",
     "main.py": "rename main.py to __main__.py, or build that file: ww build main.py",
     "app.py": "rename app.py to __main__.py, or build that file: ww build app.py",
 }
@@ -103,27 +103,27 @@ class BuildResult:
     epilog="Example: ww build greeter -o greeter.pyz",
 )
 @click.argument("source", default=".", type=click.Path())
-@click.option("-o", "--output", type=click.Path(), help="The file to write, else NAME.pyz or .wasm.")
+@click.option("-o", "--output", type=click.Path(), help="The output file; by default NAME.pyz or NAME.wasm.")
 @click.option(
     "--find-links",
     type=click.Path(exists=True),
     multiple=True,
-    help="Take Python packages from the wheels in this folder, and fetch none. Repeatable.",
+    help="Use the Python wheels in this folder instead of downloading packages. Repeatable.",
 )
 @json_option
 def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> BuildResult:
-    """Build the program in SOURCE, a folder (this one, if none is named) or a file, and name it by its CID.
+    """Build the program in SOURCE, a file or a folder (by default the current one), and print its CID.
 
     \b
-    Python  a folder with a __main__.py, or a .py file, with the packages that requirements.txt,
-            pyproject.toml or a folder wheels/ name, in pure Python or for WASI
+    Python  a folder with a __main__.py, or a .py file, plus the pure-Python or WASI packages
+            listed in requirements.txt or pyproject.toml, or found in wheels/
     Go      a folder with a go.mod, or a .go file
     C, C++  a folder with .c or .cpp files, or one of them
     Zig     a folder with a main.zig, or a .zig file
     Rust    a folder with a Cargo.toml, or a .rs file
 
-    The same sources and packages give the same bytes and the same CID. The exit code is 0, 126 where SOURCE
-    holds no program, 127 where there is no such file, 1 where building fails.
+    Builds are reproducible: the same sources and packages give the same CID. The exit code is 0 on success,
+    126 if SOURCE contains no program, 127 if it does not exist, and 1 if the build fails.
     """  # noqa: D301  # \b is click's mark for lines that are not to be joined
     from wetware.cli.render import note
 
@@ -138,7 +138,7 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
         raise click.UsageError(f"--find-links is for Python programs, and {source} is {found.language}")
     else:
         with Waiting() as waiting:
-            told = f"compiling {found.name} ({found.language}); the first time takes longest"
+            told = f"compiling {found.name} ({found.language}); the first build is the slowest"
             waiting.begin(told, after=1.0)
             content = _compiled(found)
     _write(path, content)
@@ -176,9 +176,9 @@ def find_source(path: Path) -> Source:
         return Source("zig", folder, (file,), path.stem)
     if path.suffix == ".rs":
         return Source("rust", folder, (file,), path.stem)
-    hint = "it takes .py, .go, .c, .cpp, .zig and .rs files, and folders"
+    hint = "ww build accepts .py, .go, .c, .cpp, .zig and .rs files, and folders"
     if path.suffix in {".wasm", ".wat", ".pyz"}:
-        hint = f"it is built already: ww run {path}"
+        hint = f"it is already built: ww run {path}"
     raise CommandError(f"{path} cannot be built here", exit_code=ExitCode.NOT_RUNNABLE, hint=hint)
 
 
@@ -208,25 +208,27 @@ def _in_folder(path: Path) -> Source:
         candidates.append((Source("c", folder, c, name), c[0].name))
     if len(candidates) > 1:
         names = " and ".join(why for _, why in candidates)
-        raise click.UsageError(f"{path} holds {names}: name the file or folder that is to be built")
+        raise click.UsageError(f"{path} contains {names}: specify which file or folder to build")
     if not candidates:
         hint = next((said for file, said in _FOREIGN.items() if (folder / file).is_file()), "")
         raise CommandError(
             f"there is no program in {path}: no {_MAIN_PY}, go.mod, main.zig, Cargo.toml or C file",
             exit_code=ExitCode.NOT_RUNNABLE,
-            hint=hint or "ww new makes one",
+            hint=hint or "create one with ww new",
         )
     return candidates[0][0]
 
 
 def _check_output(path: Path, source: Source) -> None:
     if path.is_dir():
-        raise click.UsageError(f"{path} is a folder; -o names a file")
+        raise click.UsageError(f"{path} is a folder, but -o expects a file")
     if not path.absolute().parent.is_dir():
         raise click.UsageError(f"there is no folder {path.absolute().parent}")
     inside = path.resolve()
     if inside in source.files or (inside.exists() and inside.suffix not in {"", ".wasm", ".pyz"}):
-        raise click.UsageError(f"{path} is there and was not built: name another file with -o")
+        raise click.UsageError(
+            f"{path} already exists and is not a build output: choose another file with -o"
+        )
 
 
 # --- building ---
@@ -262,12 +264,12 @@ def _compiled(source: Source) -> bytes:
             content = b""
     if source.language == "go" and not content.startswith(b"\0asm"):
         raise CommandError(
-            "this Go package is no program", hint="it has to be package main, with a function main"
+            "this Go package is not a program", hint="it must be package main and have a main function"
         )
     problems = check_runnable(read_module(content), GIVEN)
     if problems:
         raise CommandError(
-            f"what was built cannot be run: {NotRunnableError(list(problems))}",
+            f"the built program cannot be run: {NotRunnableError(list(problems))}",
             exit_code=ExitCode.NOT_RUNNABLE,
         )
     return content

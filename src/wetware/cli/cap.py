@@ -26,9 +26,9 @@ __all__ = ["Deleted", "Entries", "Found", "cap", "get", "ls", "rm"]
 
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
-        "ls": ("wetware.cli.cap", "ls", "List the capabilities that a node keeps."),
-        "get": ("wetware.cli.cap", "get", "Tell whether a capability is there, and its provider."),
-        "provide": ("wetware.cli.cap_provide", "provide", "Provide HTTP or connections to programs."),
+        "ls": ("wetware.cli.cap", "ls", "List the capabilities stored on a node."),
+        "get": ("wetware.cli.cap", "get", "Check that a capability exists and responds."),
+        "provide": ("wetware.cli.cap_provide", "provide", "Provide HTTP or TCP access to programs."),
         "rm": ("wetware.cli.cap", "rm", "Delete capabilities from the store."),
     }
 
@@ -42,7 +42,7 @@ on_option = click.option(
     "--on",
     metavar="NODE",
     shell_complete=complete_node,
-    help="The store of this node: a host, a meta name, or the beginning of its id.",
+    help="Use this node's store: a host, a meta name, or a node id prefix.",
 )
 
 
@@ -82,15 +82,15 @@ class Entries:
         return {"capabilities": [row._asdict() for row in self.rows]}
 
 
-@click.command(short_help="List the capabilities that a node keeps.", epilog="Example: ww cap ls jobs/")
+@click.command(short_help="List the capabilities stored on a node.", epilog="Example: ww cap ls jobs/")
 @click.argument("prefix", default="")
 @on_option
 @client_options
 @json_option
 def ls(*, prefix: str, on: str | None, **options: Any) -> Entries:
-    """List the capabilities whose names begin with PREFIX, or all.
+    """List stored capabilities, optionally only those whose names start with PREFIX.
 
-    A capability is `lost` when its provider is gone.
+    A capability is shown as `lost` if its provider has disconnected.
     """
 
     async def ask() -> list[Entry]:
@@ -123,7 +123,7 @@ class Found:
 
 
 @click.command(
-    short_help="Tell whether a capability is there, and its provider.",
+    short_help="Check that a capability exists and responds.",
     epilog="Example: ww cap get jobs/queue",
 )
 @click.argument("name")
@@ -131,10 +131,10 @@ class Found:
 @client_options
 @json_option
 def get(*, name: str, on: str | None, **options: Any) -> Found:
-    """Look for the capability NAME, and ask its provider for a sign of life.
+    """Look up the capability NAME and ping its provider.
 
-    The exit code is 0 where it answers, 127 where there is no such capability, 1 where its provider is gone
-    (`lost`) or does not answer within --timeout (`silent`).
+    The exit code is 0 if the provider responds, 127 if there is no such capability, and 1 if the provider has
+    disconnected (`lost`) or does not respond within --timeout (`silent`).
     """
 
     async def ask() -> str:
@@ -167,9 +167,9 @@ class Deleted(Removal):
 @client_options
 @json_option
 def rm(*, names: tuple[str, ...], on: str | None, **options: Any) -> Deleted:
-    """Delete the capabilities of these names; whoever has got one already keeps it.
+    """Delete the named capabilities from the store. Programs that already hold one can still use it.
 
-    The exit code is 127 where one of them is not there; the others are deleted all the same.
+    The exit code is 127 if any name does not exist; the others are still deleted.
     """
 
     async def delete() -> list[bool]:

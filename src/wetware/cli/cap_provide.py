@@ -46,23 +46,23 @@ class Provided(Silent):
 
 
 @click.command(
-    short_help="Provide HTTP or connections to programs.",
+    short_help="Provide HTTP or TCP access to programs.",
     epilog="Example: ww cap provide web --http example.org",
 )
 @click.argument("name")
 @network_options
-@click.option("--replace", is_flag=True, help="Take the place of another provider of this name.")
+@click.option("--replace", is_flag=True, help="Replace an existing provider of this name.")
 @client_options
 @json_option
 def provide(*, name: str, replace: bool, **options: Any) -> Provided:
-    """Keep a capability called NAME in the store of every node, until Ctrl-C or SIGTERM.
+    """Register a capability called NAME in every node's capability store, until Ctrl-C or SIGTERM.
 
-    With --http it sends HTTP requests, with --connect it opens connections. Both leave from this machine.
-    Nodes that join meanwhile get it, too.
+    With --http the capability sends HTTP requests; with --connect it opens TCP connections. The traffic
+    originates from this machine. Nodes that join later receive the capability too.
     """
     http, tcp = network_given(options)
     if (http is None) == (tcp is None):
-        raise click.UsageError("say what is provided: --http HOST or --connect HOST:PORT, one of the two")
+        raise click.UsageError("specify exactly one of --http HOST and --connect HOST:PORT")
     from wetware.client.provider import Provider
 
     provider = Provider(name, http or tcp, replace=replace)  # type: ignore[arg-type]  # one of them is there
@@ -101,7 +101,7 @@ async def _serve(provider: Provider, client: ClusterClient, patience: float) -> 
         records = await client.nodes()
         if first is None or first.session is not client.session:
             if first is not None:
-                note(f"{first.name} is lost; goes on through {client.node}")
+                note(f"lost the connection to {first.name}; continuing through {client.node}")
             first = RemoteNode(client.session, timeout=patience)
         servers = {record.peer: record.server for record in records}
         await provider.update(first, servers | {first.peer: client.session.local.server})
@@ -134,6 +134,6 @@ class _Telling:
         self._had = self._had or bool(provider.nodes)
         if not self._had and len(provider.failed) >= nodes:
             raise CommandError(
-                f"no node keeps {provider.name!r}: {next(iter(provider.failed.values()))}",
-                hint="with --replace it takes the place of another one of this name",
+                f"could not register {provider.name!r} on any node: {next(iter(provider.failed.values()))}",
+                hint="use --replace to replace an existing provider of this name",
             )

@@ -36,10 +36,10 @@ class CarriedDirectories:
         self._sent: dict[str, SentDirectory] = {}
         if any(grant.writable for grant in grants):
             raise click.UsageError(
-                "a directory that is sent along can only be read; --volume gives one of the node to write to"
+                "--dir is read-only on a cluster; use --volume for a writable directory on the node"
             )
         if len(self._grants) < len(grants):
-            raise click.UsageError("two of --dir have the same place in the program")
+            raise click.UsageError("two --dir options have the same path in the program")
 
     async def read(self) -> None:
         """Hash the directories. Raises `LocalError` where one cannot be sent."""

@@ -18,8 +18,8 @@ class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
         "run": ("wetware.cli.cluster_run", "run", "Run a program on a node of the cluster."),
         "publish": ("wetware.cli.pubsub", "publish", "Publish messages to a topic."),
-        "subscribe": ("wetware.cli.pubsub", "subscribe", "Show what is published to a topic."),
-        "key": ("wetware.cli.cluster_key", "key", "Make, show or rotate the cluster key."),
+        "subscribe": ("wetware.cli.pubsub", "subscribe", "Print the messages published to a topic."),
+        "key": ("wetware.cli.cluster_key", "key", "Create, show or rotate the cluster key."),
     }
 
 

@@ -81,13 +81,16 @@ SLOW = 1.0
     "--on",
     metavar="NODE",
     shell_complete=complete_node,
-    help="Run it there: a host, a meta name, or the beginning of a node's id.",
+    help="Run on this node: a host, a meta name, or a node id prefix.",
 )
 @click.option(
-    "--spread", type=click.IntRange(1, MOST), metavar="N", help="Run N of it, spread evenly over the nodes."
+    "--spread",
+    type=click.IntRange(1, MOST),
+    metavar="N",
+    help="Run N instances, spread evenly over the nodes.",
 )
 @where_option
-@click.option("--detach", "-d", is_flag=True, help="Let it go on by itself, and print its name.")
+@click.option("--detach", "-d", is_flag=True, help="Run in the background and print the process address.")
 @environment_options
 @click.option(
     "--dir",
@@ -95,7 +98,7 @@ SLOW = 1.0
     type=GRANT,
     metavar="HOST[:GUEST]",
     multiple=True,
-    help="Send a directory of this machine along, to be read only; what the node has of it is not sent. "
+    help="Copy a local directory to the node, read-only; data that the node already has is not sent again. "
     "Repeatable.",
 )
 @click.option(
@@ -104,33 +107,34 @@ SLOW = 1.0
     type=VOLUME,
     metavar="VOLUME[:GUEST][:rw]",
     multiple=True,
-    help="Give a directory that its node has as a volume, read-only unless it ends in :rw. Repeatable.",
+    help="Mount one of the node's volumes, read-only unless it ends in :rw. Repeatable.",
 )
 @click.option(
     "--grant",
     "granted",
     type=click.Choice(["executor", "all"]),
-    help="Give an executor, to run programs with: for its own processes only, or for all that you reach.",
+    help="Grant an executor for spawning programs, with access to its own processes or to all that you can "
+    "access.",
 )
-@click.option("--cap-store", is_flag=True, help="Give the capability store of its node.")
-@click.option("--blobs", is_flag=True, help="Give the blobs of its node, as far as that grants them to you.")
-@click.option("--network", is_flag=True, help="Give the HTTP and the connections that its node grants you.")
+@click.option("--cap-store", is_flag=True, help="Grant the node's capability store.")
+@click.option("--blobs", is_flag=True, help="Grant the node's blob store, with your access rights.")
+@click.option("--network", is_flag=True, help="Grant the HTTP and TCP access that you have on the node.")
 @click.option(
     "--original",
     is_flag=True,
-    help="Run it as the Go middleware Wetware does: its arguments stand behind PID, parent and CID, and its "
-    "session holds view, executor and capability store.",
+    help="Follow the conventions of the Go Wetware middleware: pass PID, parent and CID before the "
+    "arguments, and grant the view, executor and capability store.",
 )
 @serving_options
-@click.option("--isolated", is_flag=True, help="Run it in an operating-system process of its own there.")
+@click.option("--isolated", is_flag=True, help="Run in a separate operating-system process on the node.")
 @stdin_option
 @limit_options
 @click.option(
     "--no-fetch",
     is_flag=True,
-    help="Do not fetch the packages that the head of a Python file names (# /// script).",
+    help="Do not download the packages listed in a Python file's `# /// script` block.",
 )
-@click.option("--raw-output", is_flag=True, help="Let escape sequences through to the terminal.")
+@click.option("--raw-output", is_flag=True, help="Pass escape sequences through to the terminal.")
 @client_options
 @json_option
 def run(
@@ -147,20 +151,21 @@ def run(
 ) -> Ran | Started:
     """Run FILE (.wasm, .wat, .py, or a folder; - reads it from stdin) on a node, with ARGUMENTS.
 
-    FILE may also be the CID of a program that a node of the cluster keeps.
+    FILE may also be the CID of a program that is cached on a node of the cluster.
 
-    Without --on or --spread it runs on the node that is reached first, or, with --where, on the least loaded
-    one that fits. Nodes that have the volumes, and most of the directories, go before others.
+    Without --on or --spread, the program runs on the first node reached or, with --where, on the least loaded
+    matching node. Nodes that have the volumes and most of the directories' data are preferred.
 
-    The program gets nothing but what is given here. Ctrl-C kills it. The exit code is the program's, or as
-    with `ww run`.
+    The program can access only what you grant here. Ctrl-C kills it. Exit codes are the same as for `ww run`.
 
-    --json prints a summary as the last line of stderr, since stdout is the program's.
+    --json prints a summary as the last line of stderr, because stdout belongs to the program.
     """
     if on is not None and spread is not None:
-        raise click.UsageError("--on names one node, --spread many: choose one of the two")
+        raise click.UsageError("--on and --spread cannot be used together")
     if given["detach"] and given["stdin"]:
-        raise click.UsageError("a detached program has nobody to read from: --detach or --stdin")
+        raise click.UsageError(
+            "--detach and --stdin cannot be used together: a detached program has no input"
+        )
     if file == "-" and given["stdin"]:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")
     reach = {"peers": peers, "ns": ns, "cluster_key": cluster_key, "timeout": timeout}
@@ -190,7 +195,9 @@ class _Job:
         self.isolated: bool = given.pop("isolated")
         self.serve = serving_given(given)
         if self.serve is not None and self.stdin:
-            raise click.UsageError("a program that serves has no input: --serve or --stdin")
+            raise click.UsageError(
+                "--serve and --stdin cannot be used together: a web application has no input"
+            )
         self.limits = limits_of(given)
 
     async def program(self) -> ProgramSource | Cid:
@@ -287,7 +294,7 @@ async def _spawn_all(
 
     async def tell() -> None:
         await asyncio.sleep(SLOW)
-        note(f"waiting for {job.name} to be sent and compiled; each node keeps the result")
+        note(f"waiting for {job.name} to be sent and compiled; each node caches the result")
 
     telling = asyncio.create_task(tell())
     ready = {row.peer: asyncio.ensure_future(_prepared(cluster, row, job, program)) for row in rows}

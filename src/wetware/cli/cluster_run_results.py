@@ -76,8 +76,8 @@ class Ran:
         lost = {(end.node, row.peer) for _, row, _, end in self.ends if isinstance(end, NodeLost)}
         if between := next((node for node, own in lost if node != own), ""):
             lines.append(
-                f"ww: hint: a node was reached through {between} alone, and what runs there ends with that "
-                "connection; --detach lets a program go on by itself"
+                f"ww: hint: a node was reachable only through {between}, so its processes ended when that "
+                "connection was lost; use --detach to keep a program running"
             )
         return [Text("\n".join(lines))] if lines else []
 

@@ -49,7 +49,7 @@ def completion(ctx: click.Context, shell: str) -> CompletionScript:
     """  # noqa: D301  # \b is click's mark for lines that are not to be joined
     kind = get_completion_class(shell)
     if kind is None:
-        raise click.UsageError(f"there is no completion for {shell}")
+        raise click.UsageError(f"completion is not available for {shell}")
     return CompletionScript(
         shell, kind(ctx.find_root().command, {}, "ww", "_WW_COMPLETE").source().rstrip("\n")
     )

@@ -124,14 +124,14 @@ def _once(change: Callable[[RemoteProcess], Awaitable[None]]) -> Callable[[Fleet
     return ask
 
 
-@click.command(short_help="End processes, and all below them.", epilog="Example: ww kill 7@k3fWq9")
+@click.command(short_help="Kill processes and their descendants.", epilog="Example: ww kill 7@k3fWq9")
 @_targets
 @client_options
 @json_option
 def kill(*, targets: tuple[Target, ...], **options: Any) -> Done:
-    """End processes, and all below them.
+    """Kill processes and their descendants.
 
-    A process is named by its number, with @ and its node where several nodes have one of that number.
+    Identify a process by its pid, or by PID@NODE if several nodes have a process with that pid.
     """
 
     async def end(cluster: Fleet, target: Target) -> str:
@@ -142,22 +142,20 @@ def kill(*, targets: tuple[Target, ...], **options: Any) -> Done:
     return _do("killed", targets, options, end)
 
 
-@click.command(
-    short_help="Let processes run no further, until `ww resume`.", epilog="Example: ww pause 7@k3fWq9"
-)
+@click.command(short_help="Pause processes until `ww resume`.", epilog="Example: ww pause 7@k3fWq9")
 @_targets
-@click.option("--force", is_flag=True, help="Between two instructions, without asking the program.")
+@click.option("--force", is_flag=True, help="Pause immediately, without notifying the program.")
 @client_options
 @json_option
 def pause(*, targets: tuple[Target, ...], force: bool, **options: Any) -> Done:
-    """Let processes run no further, until `ww resume`.
+    """Pause processes until `ww resume`.
 
-    A program that handles the event pauses by itself; any other one is stopped between two instructions.
+    A program that handles the pause event pauses itself; any other is stopped between two instructions.
     """
     return _do("paused", targets, options, _once(lambda process: process.pause(force=force)))
 
 
-@click.command(short_help="Let paused processes go on.", epilog="Example: ww resume 7@k3fWq9")
+@click.command(short_help="Resume paused processes.", epilog="Example: ww resume 7@k3fWq9")
 @_targets
 @client_options
 @json_option
@@ -202,14 +200,15 @@ class Ended:
         }
 
 
-@click.command(short_help="Wait for the end of processes.", epilog="Example: ww wait 7@k3fWq9")
+@click.command(short_help="Wait for processes to exit.", epilog="Example: ww wait 7@k3fWq9")
 @_targets
 @client_options
 @json_option
 def wait(*, targets: tuple[Target, ...], **options: Any) -> Ended:
-    """Wait for the end of processes, however long that takes; the exit code is theirs.
+    """Wait for processes to exit, however long that takes.
 
-    --timeout is the time to reach them. The exit code is that of the first process that did not end with 0.
+    --timeout limits only the time to reach them. The exit code is the first non-zero exit code among the
+    processes, or 0.
     """
     from wetware.cli.fleet import fleet
 

@@ -273,7 +273,7 @@ def _missing(request: RunRequest, process: Process, program: Program, reason: Ex
     asked = process.connection is not None and process.connection.asked
     if not (failed and asked) or request.executor or program.explains:
         return ""
-    return "it asked for its session, which holds no executor: --grant executor gives it one"
+    return "the program requested its session, which has no executor: add --grant executor"
 
 
 def hint_for(request: RunRequest) -> str:
@@ -281,9 +281,9 @@ def hint_for(request: RunRequest) -> str:
     program = request.program
     if not isinstance(program, bytes):
         if program.suffix in _SOURCES or any((program / file).is_file() for file in _PROJECTS):
-            return f"ww build {shlex.quote(str(program))} makes a program of it"
+            return f"build it first: ww build {shlex.quote(str(program))}"
         if program.is_dir() and not (program / "__main__.py").exists():
-            return "ww new makes a folder that can be run"
+            return "use ww new to create a runnable project"
         if program.is_dir() or program.suffix in _PYTHON:
             return ""  # the message has it all
     return INSPECT

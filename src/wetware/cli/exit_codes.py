@@ -29,20 +29,18 @@ class ExitCode(IntEnum):
 
 
 MEANINGS: dict[ExitCode, str] = {
-    ExitCode.OK: "the command succeeded; with `ww run`: the guest ended with 0",
-    ExitCode.FAILED: (
-        "another failure: a lost node, output or a file that cannot be written, an error of wetware's own"
-    ),
-    ExitCode.USAGE: "the command line is wrong: an unknown option, a value that cannot be read",
-    ExitCode.DEADLINE: "the guest was ended by its `--deadline`",
-    ExitCode.LIMIT: "the guest was ended by another limit: memory, CPU, output, children, descriptors",
-    ExitCode.NOT_RUNNABLE: "the file is there, but cannot be read, or is or holds no program that runs",
+    ExitCode.OK: "the command succeeded; for `ww run`, the guest exited with 0",
+    ExitCode.FAILED: ("any other failure: a lost node, a write error, or an internal error"),
+    ExitCode.USAGE: "usage error: an unknown option or an invalid value",
+    ExitCode.DEADLINE: "the guest exceeded its `--deadline`",
+    ExitCode.LIMIT: "the guest exceeded another limit: memory, CPU, output, children, descriptors",
+    ExitCode.NOT_RUNNABLE: "the file exists, but is unreadable or is not a runnable program",
     ExitCode.NOT_FOUND: "there is no such file, process (its node may have died) or stored capability",
-    ExitCode.HANGUP: "the terminal hung up (SIGHUP); a guest that was run was killed",
-    ExitCode.INTERRUPTED: "Ctrl-C (SIGINT); a guest that was run was killed",
+    ExitCode.HANGUP: "the terminal hung up (SIGHUP); any running guest was killed",
+    ExitCode.INTERRUPTED: "Ctrl-C (SIGINT); any running guest was killed",
     ExitCode.TRAPPED: "the guest trapped: `unreachable`, out of bounds, stack overflow, division by zero …",
-    ExitCode.KILLED: "the guest was killed, by somebody else than this terminal",
-    ExitCode.TERMINATED: "SIGTERM; a guest that was run was killed",
+    ExitCode.KILLED: "the guest was killed from outside this terminal",
+    ExitCode.TERMINATED: "SIGTERM; any running guest was killed",
 }
 
 

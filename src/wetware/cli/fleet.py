@@ -195,8 +195,9 @@ class Fleet:
             rows = [row for row in self.rows if any(i.pid == target.pid for i in found.get(row.peer, ()))]
             if silent:
                 raise BrokenError(
-                    f"process {target.pid} could be on {', '.join(self.short[s.row.peer] for s in silent)}, "
-                    f"which cannot be asked ({silent[0].why}): name its node, as in {target.pid}@"
+                    f"process {target.pid} could be on "
+                    f"{', '.join(self.short[s.row.peer] for s in silent)}, which cannot be reached "
+                    f"({silent[0].why}): specify its node, as in {target.pid}@"
                     + self.short[(rows or self.rows)[0].peer]
                 )
             if not rows:
@@ -208,7 +209,7 @@ class Fleet:
                     f"{len(rows)} nodes have a process {target.pid}: "
                     + ", ".join(f"{target.pid}@{self.short[row.peer]}" for row in rows),
                     exit_code=ExitCode.USAGE,
-                    hint="name the node, too",
+                    hint="specify the node as well",
                 )
             row = rows[0]
 
@@ -235,6 +236,7 @@ async def fleet(*, timeout: float, **options: Any) -> AsyncIterator[Fleet]:  # n
                 rows = [NodeRow.of(record) for record in await client.nodes()]
         except TimeoutError:
             raise BrokenError(
-                f"{client.node} was reached at {client.address}, and did not list the nodes in {timeout:g} s"
+                f"connected to {client.node} at {client.address}, but it did not list the nodes within "
+                f"{timeout:g} s"
             ) from None
         yield Fleet(client, rows, timeout)

@@ -161,7 +161,9 @@ async def _request(http: h11.Connection, reader: asyncio.StreamReader) -> Reques
         elif isinstance(event, h11.Data):
             body += event.data
             if len(body) > BODY:
-                raise h11.RemoteProtocolError(f"a body has at most {BODY} bytes", error_status_hint=413)
+                raise h11.RemoteProtocolError(
+                    f"the request body is too large (maximum {BODY} bytes)", error_status_hint=413
+                )
         elif isinstance(event, h11.EndOfMessage) and head is not None:
             path, _, query = head.target.decode("latin-1").partition("?")
             headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in head.headers}

@@ -98,9 +98,9 @@ class Inspection:
         blocks: list[Block] = [Fields(rows)]
         if self.requests:
             groups = [(group, " ".join(names)) for group, names in self.requests.items()]
-            blocks.append(Table("asks WASI for", ("what", "functions"), groups))
+            blocks.append(Table("WASI imports", ("what", "functions"), groups))
         if self.imports:
-            blocks.append(_table("asks besides for", ("module", "name", "type"), self.imports))
+            blocks.append(_table("other imports", ("module", "name", "type"), self.imports))
         if self.exports:
             blocks.append(_table("shows", ("name", "type"), self.exports))
         return blocks
@@ -133,16 +133,16 @@ def _table(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) ->
 
 
 @click.command(
-    short_help="Show what a program is and what it asks for.", epilog="Example: ww inspect prog.wasm"
+    short_help="Show a program's type, imports and exports.", epilog="Example: ww inspect prog.wasm"
 )
 @click.argument("file", type=PROGRAM)
 @json_option
 def inspect(*, file: str) -> Inspection:
-    """Show what FILE is and asks for, and whether it would run here; nothing of it is run.
+    """Show FILE's type, imports and exports, and check whether it can run here, without running it.
 
-    FILE may be what `ww run` takes: a folder with a Python program, too.
+    FILE may be anything that `ww run` accepts, including a folder with a Python program.
 
-    The exit code is 0 where it would run, 126 where not, 127 where there is no such file.
+    The exit code is 0 if it can run, 126 if it cannot, and 127 if there is no such file.
     """
     path = Path(file)
     if path.is_dir() or path.suffix == ".py":
@@ -157,7 +157,7 @@ def inspect(*, file: str) -> Inspection:
             exit_code=ExitCode.NOT_FOUND if missing else ExitCode.NOT_RUNNABLE,
         ) from None
     if len(content) > LARGEST:
-        raise CommandError(f"{file} is larger than any program", exit_code=ExitCode.NOT_RUNNABLE)
+        raise CommandError(f"{file} is too large to be a program", exit_code=ExitCode.NOT_RUNNABLE)
     return inspect_bytes(Path(file).name, content)
 
 

@@ -54,13 +54,13 @@ ns_option = click.option(
     envvar="WW_NS",
     default="ww",
     show_default=True,
-    help="The namespace; nodes of others are not met.",
+    help="The cluster namespace; nodes in other namespaces are ignored.",
 )
 cluster_key_option = click.option(
     "--cluster-key",
     envvar="WW_CLUSTER_KEY",
     type=click.Path(path_type=Path),
-    help="The file of the cluster key; by default cluster.key in the data directory, if it is there.",
+    help="The cluster key file; by default cluster.key in the data directory, if it exists.",
 )
 _peer_option = click.option(
     "--peer",
@@ -69,7 +69,7 @@ _peer_option = click.option(
     type=ADDRESS,
     multiple=True,
     metavar="HOST:PORT",
-    help="Ask this node, and not one that runs on this machine. Repeatable: the first that answers.",
+    help="Connect to this node instead of a local one. Repeatable: the first to respond is used.",
 )
 _timeout_option = click.option(
     "--timeout",

@@ -35,7 +35,9 @@ def cid_of(file: str) -> Cid | None:
     try:
         return Cid.parse(file)
     except InvalidCidError as problem:
-        raise click.UsageError(f"there is no file {file}, and as the CID of a program: {problem}") from None
+        raise click.UsageError(
+            f"there is no file {file}, and it is not a valid program CID: {problem}"
+        ) from None
 
 
 async def find_holder(cluster: Fleet, cid: Cid) -> BytecodeCache:
@@ -53,11 +55,11 @@ async def find_holder(cluster: Fleet, cid: Cid) -> BytecodeCache:
     for row in (cluster.here, *cluster.rows):
         if cache := found.get(row.peer):
             return cache
-    unasked = f"; {len(silent)} could not be asked ({silent[0].why})" if silent else ""
+    unasked = f"; {len(silent)} could not be reached ({silent[0].why})" if silent else ""
     raise CommandError(
-        f"no node of the cluster keeps the program {cid}{unasked}",
+        f"no node of the cluster has the program {cid}{unasked}",
         exit_code=ExitCode.NOT_FOUND,
-        hint="nodes keep what was run on them, as long as there is room: run it from its file",
+        hint="nodes cache programs only while they have space: run it from its file",
     )
 
 
@@ -78,7 +80,7 @@ async def fetch(cid: Cid) -> bytes:
             return await Fetcher().fetch(cid, await find_holder(cluster, cid))
     except UnreachableError as problem:
         raise CommandError(
-            f"there is no file {cid}, and no node that may keep a program of this name: {problem}",
+            f"there is no file {cid}, and no node could be reached to look it up as a CID: {problem}",
             exit_code=ExitCode.NOT_FOUND,
         ) from None
 

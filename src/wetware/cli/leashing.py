@@ -43,7 +43,7 @@ leash_option = click.option(
     "rules",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help="Hold what --http and --connect grant, and objects of Python, to the rules of a file.",
+    help="Apply the rules in this file to --http, --connect and Python objects.",
 )
 
 
@@ -72,17 +72,15 @@ def on_leash(
     for name, table in tables.items():
         if isinstance(table, dict) and "object" in table and name not in held:
             if not name.isidentifier():
-                raise click.UsageError(
-                    f"{rules}: {name!r} is no name by which a program could call an object"
-                )
+                raise click.UsageError(f"{rules}: invalid object name {name!r}: use a Python identifier")
             thing = _loaded(table.pop("object"), f"{rules}: [{name}]", rules.parent)
             objects[name] = _leashed(thing, table, f"{rules}: [{name}]", rules.parent, name), thing
             continue
         if held.get(name) is None:
             given = " and ".join(f"[{each}]" for each, what in held.items() if what is not None)
             raise click.UsageError(
-                f"{rules} has rules for [{name}]; what is granted here is {given or 'nothing'}, "
-                "and a table of another name has an object"
+                f"{rules} has rules for [{name}], which is not granted (granted: {given or 'nothing'}); "
+                "grant it, or add an `object` key to the table"
             )
         leashed[name] = _leashed(held[name], table, f"{rules}: [{name}]", rules.parent, name)
     return leashed.get("http", http), leashed.get("tcp", tcp), objects
@@ -92,7 +90,7 @@ def _loaded(place: object, where: str, folder: Path) -> object:
     """A function, a class or an object of a Python file, from its name `FILE.py:NAME`."""
     file, _, name = place.rpartition(":") if isinstance(place, str) else ("", "", "")
     if not file or not name:
-        raise click.UsageError(f'{where}: object is a text such as "tools.py:Mail"')
+        raise click.UsageError(f'{where}: object must be a string such as "tools.py:Mail"')
     try:
         module = _imported(folder / file)
     except OSError as error:
@@ -110,7 +108,7 @@ def _imported(path: Path) -> ModuleType:
 
     spec = importlib.util.spec_from_file_location(f"leashed_{path.stem}", path)
     if spec is None or spec.loader is None:
-        raise ImportError("it is no Python file")
+        raise ImportError("it is not a Python file")
     module = importlib.util.module_from_spec(spec)
     sys.modules[spec.name] = module
     sys.path.append(str(path.parent))
@@ -136,14 +134,16 @@ def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> 
     from wetware.leashes.leash import leash
 
     if not isinstance(table, dict):
-        raise click.UsageError(f"{where} is a table")
+        raise click.UsageError(f"{where} must be a table")
     if unknown := sorted(set(table) - set(RULES)):
-        raise click.UsageError(f"{where} has no rule {unknown[0]!r}; there are: {', '.join(RULES)}")
+        raise click.UsageError(
+            f"{where} has the unknown rule {unknown[0]!r}; valid rules: {', '.join(RULES)}"
+        )
     only, record = table.get("only"), table.get("record")
     if not (only is None or (isinstance(only, list) and all(isinstance(name, str) for name in only))):
-        raise click.UsageError(f"{where}: only is a list of names")
+        raise click.UsageError(f"{where}: only must be a list of names")
     if not isinstance(record, str | None):
-        raise click.UsageError(f"{where}: record is the name of a file")
+        raise click.UsageError(f"{where}: record must be a file name")
     given = {name: table[name] for name in ("most", "ask", "until", "dry_run") if name in table}
     try:
         told = None if record is None else _recorder(record, folder)

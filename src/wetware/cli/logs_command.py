@@ -34,23 +34,24 @@ class Shown(Silent):
         return {}
 
 
-@click.command(short_help="Show what a process has written.", epilog="Example: ww logs --follow 7@k3fWq9")
+@click.command(short_help="Show the output of a process.", epilog="Example: ww logs --follow 7@k3fWq9")
 @click.argument("target", metavar="PID[@NODE]", shell_complete=complete_process)
 @click.option(
     "--node",
     is_flag=True,
-    help="The log of a node that was started here with --detach: name it as `ww stop` does.",
+    help="Show the log of a local node started with --detach; identify it as for `ww stop`.",
 )
-@click.option("--follow", "-f", is_flag=True, help="Go on until it ends.")
-@click.option("--raw-output", is_flag=True, help="Let escape sequences through to the terminal.")
+@click.option("--follow", "-f", is_flag=True, help="Keep printing output until the process exits.")
+@click.option("--raw-output", is_flag=True, help="Pass escape sequences through to the terminal.")
 @client_options
 @click.pass_context
 def logs(
     ctx: click.Context, /, *, target: str, node: bool, follow: bool, raw_output: bool, **options: Any
 ) -> Shown:
-    """Show what a detached process has written to stdout and stderr: the last megabyte of each.
+    """Show the last megabyte of a detached process's stdout and of its stderr.
 
-    The node keeps it while the process runs, and for some time after. Looking takes nothing away.
+    The node retains the output while the process runs, and for a while afterwards. Reading does not consume
+    it.
     """
     if node:
         show_file(find_log(target), follow=follow, raw=raw_output)
@@ -79,7 +80,7 @@ async def _show(process: NamedProcess, *, stderr: bool, follow: bool, raw: bool)
     while True:
         start, content, ended = await process.log(stderr=stderr, offset=at, wait=follow)
         if start > at:
-            sys.stderr.write(f"ww: {start - at} bytes are kept no more\n")
+            sys.stderr.write(f"ww: {start - at} bytes of older output were discarded\n")
         at = start + len(content)
         put(stream, content if clean is None else clean.feed(content))
         if ended or not (content or follow):

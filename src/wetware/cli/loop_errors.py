@@ -62,12 +62,12 @@ class LoopErrors:
         problem = context.get("exception")
         if isinstance(problem, OSError) and problem.errno in {errno.EMFILE, errno.ENFILE}:
             words = (
-                f"no more connections can be taken: this node has as many files open as it may "
-                f"({self._open_files}); start it with a higher limit (ulimit -n)"
+                "cannot accept more connections: this node has reached its open file limit "
+                f"({self._open_files}); restart it with a higher limit (ulimit -n)"
             )
         else:
             what = problem.__class__.__name__ + f": {problem}" if problem else context.get("message", "")
-            words = f"an error of wetware's own ({what}): please report what WW_DEBUG=1 prints"
+            words = f"internal error ({what}): please report it with the output of WW_DEBUG=1"
         now = self._clock()
         if now - self._told.get(words, float("-inf")) >= QUIET:
             self._told[words] = now

@@ -61,7 +61,7 @@ class Nodes:
 def ls(
     *, where: tuple[str, ...], peers: tuple[str, ...], ns: str, cluster_key: Path | None, timeout: float
 ) -> Nodes:
-    """List the nodes of the cluster, as the node that is asked sees them."""
+    """List the nodes of the cluster, as seen by the node that this command connects to."""
     wanted = [parse_condition(text) for text in where]
     rows = asyncio.run(_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
     _warn_of_two_stores(rows)

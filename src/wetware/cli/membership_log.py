@@ -22,9 +22,9 @@ _TOO_OFTEN = 3
 _REST = 60.0
 """Seconds without a restart after which the count begins anew."""
 _WHY = {
-    "dead": "is dead: nobody hears it",
+    "dead": "is dead: no node can reach it",
     "left": "left",
-    "expired": "was not heard in time",
+    "expired": "timed out: no heartbeat",
 }
 
 
@@ -49,23 +49,23 @@ async def tell(
                 before, said[peer] = said.get(peer), _of_itself(cluster, peer)
                 if restarted and (often := restarts.count(peer, clock())) >= _TOO_OFTEN:
                     if often == _TOO_OFTEN:
-                        words = f"{peer} is started again and again, or another node uses the same key"
-                        hint = "give each node a --data of its own"
+                        words = f"{peer} keeps restarting, or another node uses the same key"
+                        hint = "give each node its own --data directory"
                         say("warning", f"{words}: {hint}", message=f"{words}: {hint}", peer=str(peer))
                 elif restarted:
                     say("updated", f"{peer} was restarted", peer=str(peer), restarted=True)
                 elif said[peer] != before:
                     words = ", ".join(said[peer][1])
-                    say("updated", f"{peer} says of itself: {words}", peer=str(peer), restarted=False)
+                    say("updated", f"{peer} reports: {words}", peer=str(peer), restarted=False)
             case Suspected(peer):
                 say("suspected", f"{peer} is silent", peer=str(peer))
             case Recovered(peer):
-                say("recovered", f"{peer} is heard again", peer=str(peer))
+                say("recovered", f"{peer} is reachable again", peer=str(peer))
             case Left(peer, why):
                 said.pop(peer, None)
                 say("left", f"{peer} {_WHY[why]}", peer=str(peer), why=why)
             case Superseded(epoch, 1):
-                say("superseded", "an earlier start with this key had a clock that was ahead", epoch=epoch)
+                say("superseded", "the clock was ahead when a node last ran with this key", epoch=epoch)
 
 
 class _Restarts:

@@ -25,22 +25,25 @@ _OPTIONS = (
         "--http",
         metavar="HOST[=ADDRESS]",
         multiple=True,
-        help="Let programs send HTTP requests to a host, *.HOST, or * for every public one. Repeatable.",
+        help="Allow HTTP requests to HOST, *.HOST, or * for all public hosts. Repeatable.",
     ),
-    click.option("--http-method", metavar="METHOD", multiple=True, help="With this method only. Repeatable."),
+    click.option(
+        "--http-method", metavar="METHOD", multiple=True, help="Allow only this HTTP method. Repeatable."
+    ),
     click.option(
         "--http-secret",
         metavar="HEADER=VARIABLE@HOST",
         multiple=True,
-        help="Send HOST a header that no program sees, with the value of VARIABLE here. Repeatable.",
+        help="Add a header, hidden from programs, to requests to HOST; its value comes from the "
+        "environment VARIABLE. Repeatable.",
     ),
-    click.option("--http-size", type=SIZE, help="The largest answer, such as 10MB; by default 64MiB."),
-    click.option("--http-time", type=DURATION, help="The longest request, such as 10s; by default 1m."),
+    click.option("--http-size", type=SIZE, help="Maximum response size, such as 10MB; by default 64MiB."),
+    click.option("--http-time", type=DURATION, help="Request timeout, such as 10s; by default 1m."),
     click.option(
         "--connect",
         metavar="HOST:PORT[=ADDRESS]",
         multiple=True,
-        help="Let programs connect to a port of a host. Repeatable.",
+        help="Allow TCP connections to a host and port. Repeatable.",
     ),
 )
 
@@ -60,7 +63,7 @@ def network_given(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
     """
     http, methods, secrets, size, seconds, connect = (options.pop(name) for name in _NAMES)
     if not http and (methods or secrets or size is not None or seconds is not None):
-        raise click.UsageError("the options --http-… say more of --http HOST, which is missing")
+        raise click.UsageError("the --http-… options require --http HOST")
     if not http and not connect:
         return None, None
     from wetware.errors import LocalError
@@ -97,6 +100,8 @@ def _secrets(given: Sequence[str]) -> dict[str, dict[str, str]]:
     for headers in secrets.values():
         for header, variable in headers.items():
             if variable not in os.environ:
-                raise click.UsageError(f"{variable} is not set here, and is to be the value of {header}")
+                raise click.UsageError(
+                    f"the environment variable {variable} is not set; it is needed for the header {header}"
+                )
             headers[header] = os.environ[variable]
     return secrets

@@ -49,10 +49,10 @@ class NewProject:
 
     def blocks(self) -> Sequence[Block]:
         """Return the path, and the next commands."""
-        blocks: list[Block] = [Text(f"{self.path} holds a new {self.language} project")]
+        blocks: list[Block] = [Text(f"created a {self.language} project in {self.path}")]
         if self.warning:
             blocks.append(Text(self.warning))
-        return [*blocks, Table("go on with", ("command", "what it does"), self.steps)]
+        return [*blocks, Table("next steps", ("command", "what it does"), self.steps)]
 
     def to_json(self) -> dict[str, object]:
         """Return everything, under the names of the attributes."""
@@ -66,16 +66,17 @@ class NewProject:
 
 
 @click.command(
-    short_help="Make a small project that builds and runs as it is.", epilog="Example: ww new python greeter"
+    short_help="Create a small project that is ready to build and run.",
+    epilog="Example: ww new python greeter",
 )
 @click.argument("language", type=click.Choice(["python", "go", "c", "rust"]))
 @click.argument("directory", type=click.Path(file_okay=False))
 @json_option
 def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> NewProject:
-    """Make a project in LANGUAGE (python, go, c or rust) in DIRECTORY, which is made, or is empty.
+    """Create a project in LANGUAGE (python, go, c or rust) in DIRECTORY, which must be new or empty.
 
-    It greets, uses the session that it is granted (not in Rust), and has a test. Nothing is fetched, and
-    nothing that is there is written over.
+    The project prints a greeting, uses its granted session (except in Rust), and has a test. Nothing is
+    downloaded, and existing files are never overwritten.
     """
     folder = Path(directory)
     name = project_name(folder)
@@ -88,7 +89,7 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
         steps += [
             ("ww run . Ada", "runs it"),
             ("ww run --grant executor . Ada", "lets it run processes"),
-            ("ww build", f"makes {built}.pyz of it and its packages"),
+            ("ww build", f"bundles it with its packages as {built}.pyz"),
             ("python -m unittest discover tests", "tests it"),
         ]
     else:
@@ -98,12 +99,12 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
             steps.append((granted, "lets it use the executor of its session"))
         steps.append((_TESTS[language], "tests it"))
     if language == "go" and find_go() is None:
-        warning = f"there is no Go compiler here: {go_missing()}"
+        warning = f"no Go compiler was found: {go_missing()}"
     if language == "rust":
         from wetware.cli.rust_toolchain import find_rust, rust_missing
 
         if find_rust() is None:
-            warning = f"there is no Rust compiler with a target for WASI here: {rust_missing()}"
+            warning = f"no Rust compiler with a WASI target was found: {rust_missing()}"
     return NewProject(folder, language, sorted(files), steps, warning)
 
 
@@ -115,7 +116,7 @@ def project_name(folder: Path) -> str:
     """
     name = re.sub(r"[^A-Za-z0-9_-]+", "-", folder.absolute().resolve().name).strip("-_")
     if not name or len(name) > _LARGEST_NAME:
-        raise click.UsageError(f"{folder} gives no name to a project: name it with letters and digits")
+        raise click.UsageError(f"cannot derive a project name from {folder}: use letters and digits")
     return name
 
 
@@ -157,9 +158,7 @@ def go_sdk() -> Path:
     for place in (package / "sdk" / "go", package.parent.parent / "sdk" / "go"):
         if (place / "go.mod").is_file():
             return place
-    raise CommandError(
-        "the Go module of wetware's SDK is not where it should be", hint="install wetware again"
-    )
+    raise CommandError("the Go module of wetware's SDK is missing", hint="reinstall wetware")
 
 
 def _go_mod(name: str, sdk: str) -> str:
@@ -174,8 +173,8 @@ def _go_mod(name: str, sdk: str) -> str:
 def _write(folder: Path, files: dict[str, bytes]) -> None:
     if folder.exists() and any(folder.iterdir()):
         raise CommandError(
-            f"{folder} is not empty, and nothing in it is written over",
-            hint="name a folder that is new or empty",
+            f"{folder} is not empty; existing files are never overwritten",
+            hint="choose a new or empty folder",
         )
     for name, content in files.items():
         path = folder / name
@@ -186,5 +185,6 @@ def _write(folder: Path, files: dict[str, bytes]) -> None:
         except OSError as problem:
             raise CommandError(
                 f"cannot write {path}: {problem.strerror}",
-                hint=f"some files may be in {folder} already: remove them before you try again",
+                hint=f"some files may already have been written to {folder}: remove them before you try "
+                "again",
             ) from None

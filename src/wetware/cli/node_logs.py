@@ -99,15 +99,15 @@ def find_log(name: str) -> Path:
                 return path
     if len(paths) > 1:
         raise CommandError(
-            f"{name!r} could be {len(paths)} nodes: {', '.join(path.stem for path in paths)}",
+            f"{name!r} matches {len(paths)} nodes: {', '.join(path.stem for path in paths)}",
             exit_code=ExitCode.USAGE,
         )
     if not paths:
-        there = f"the last one in {directory} is of {known[0].stem}" if known else f"{directory} has none"
+        there = f"the latest log in {directory} is from {known[0].stem}" if known else f"{directory} has none"
         raise CommandError(
-            f"there is no log of a node {name!r}",
+            f"there is no log for the node {name!r}",
             exit_code=ExitCode.NOT_FOUND,
-            hint=f"nodes that are started with `ww start --detach` write one; {there}",
+            hint=f"only nodes started with `ww start --detach` write a log; {there}",
         )
     return paths[0]
 

@@ -126,7 +126,7 @@ def parse_condition(text: str) -> Condition:
     if key == "meta":  # ww ls --where meta=key=value says the same
         key, equals, value = value.partition("=")
     if not key or not equals:
-        raise click.UsageError(f"{text!r} is no condition: write KEY=VALUE, such as host=anna or gpu=yes")
+        raise click.UsageError(f"invalid condition {text!r}: use KEY=VALUE, such as host=anna or gpu=yes")
     return Condition(key, value.removesuffix("*"), value.endswith("*"))
 
 
@@ -141,7 +141,8 @@ def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
         "--where",
         multiple=True,
         metavar="KEY=VALUE",
-        help="Only nodes where peer, host, server or a name in meta is this; VALUE* to begin so. Repeatable.",
+        help="Only nodes whose peer, host, server or meta key has this value; VALUE* matches a prefix. "
+        "Repeatable.",
     )(command)
 
 
@@ -168,10 +169,10 @@ def parse_target(text: str) -> Target:
     """
     number, at, node = text.partition("@")
     if not (number.isascii() and number.isdecimal()) or len(number) > 10 or (at and not node):
-        raise LocalError(f"{text!r} is no process: write PID or PID@NODE, such as 7@k3fWq9")
+        raise LocalError(f"invalid process {text!r}: use PID or PID@NODE, such as 7@k3fWq9")
     pid = int(number)
     if not 1 < pid < 1 << 32:
-        raise LocalError(f"{pid} is the number of no process that can be asked for; they begin at 2")
+        raise LocalError(f"pid {pid} is out of range: pids start at 2")
     return Target(pid, node)
 
 
@@ -204,14 +205,14 @@ def find_node(name: str, rows: Iterable[NodeRow]) -> NodeRow:
     if several:
         short = short_names(rows)
         raise CommandError(
-            f"{name!r} could be {len(several)} nodes: "
+            f"{name!r} matches {len(several)} nodes: "
             + ", ".join(f"{short[row.peer]} ({row.host})" for row in several),
             exit_code=ExitCode.USAGE,
         )
     raise NoNodeError(
         f"no node of the cluster is called {name!r}",
         exit_code=ExitCode.USAGE,
-        hint="`ww ls` lists them; a node is named by its host, its meta name, or the beginning of its id",
+        hint="`ww ls` lists the nodes; identify one by its host, its meta name, or a prefix of its id",
     )
 
 

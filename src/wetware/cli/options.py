@@ -68,7 +68,7 @@ def parse_grant(text: str) -> Grant:
     given, guest, writable = _paths(text, "HOST")
     host = Path(given)
     if not host.is_dir():
-        raise ValueError(f"{given!r} is {'no directory' if host.exists() else 'not there'}")
+        raise ValueError(f"{given!r} {'is not a directory' if host.exists() else 'does not exist'}")
     return Grant(host, guest or given, writable=writable)
 
 
@@ -124,9 +124,7 @@ def environment(pairs: Sequence[str]) -> dict[str, str]:
     for pair in pairs:
         name, equals, value = pair.partition("=")
         if not name:
-            raise ValueError(
-                f"{pair!r} has no name; write NAME=VALUE, or NAME to pass on the value it has here"
-            )
+            raise ValueError(f"{pair!r} has no name; use NAME=VALUE, or NAME to pass on its current value")
         if equals or name in os.environ:
             given[name] = value if equals else os.environ[name]
     return given
@@ -159,7 +157,7 @@ def environment_file(path: str) -> dict[str, str]:
         name = entry.partition("=")[0]
         if name.split() != [name] or "\0" in entry:
             raise ValueError(
-                f"{path}, line {number}: {name!r} is no name of a variable; write NAME=VALUE, or NAME alone"
+                f"{path}, line {number}: invalid variable name {name!r}; use NAME=VALUE, or just NAME"
             )
         given |= environment([entry])
     return given
@@ -270,13 +268,13 @@ _ENVIRONMENT_OPTIONS = (
         "--env",
         type=ENVIRONMENT,
         multiple=True,
-        help="Give a variable; NAME alone passes on the value that it has here, if any. Repeatable.",
+        help="Set an environment variable; NAME alone passes on its current value, if any. Repeatable.",
     ),
     click.option(
         "--env-file",
         type=_EnvironmentFile(),
         multiple=True,
-        help="Give those of a file, one a line, written as for --env, which goes before. Repeatable.",
+        help="Read variables from a file, one per line as for --env, which takes precedence. Repeatable.",
     ),
 )
 
@@ -287,7 +285,7 @@ def _one_each(ctx: click.Context, param: click.Parameter, grants: tuple[Grant, .
 
     if (pair := two_at_one_path(grants)) is not None:
         one, other = pair
-        raise click.BadParameter(f"{one.host} and {other.host} are both called {other.guest}", ctx, param)
+        raise click.BadParameter(f"{one.host} and {other.host} are both mounted at {other.guest}", ctx, param)
     return grants
 
 
@@ -297,31 +295,35 @@ dir_option = click.option(
     callback=_one_each,
     metavar="HOST[:GUEST][:rw]",
     multiple=True,
-    help="Give a directory, read-only unless :rw is added. Repeatable.",
+    help="Mount a directory, read-only unless :rw is added. Repeatable.",
 )
 stdin_option = click.option(
-    "--stdin", is_flag=True, help="Let the program read this terminal's, or pipe's, input."
+    "--stdin", is_flag=True, help="Let the program read this command's standard input."
 )
 _NONE = "; by default no limit."
 # the defaults are those of `wetware.Limits`, which is not imported for a help text
 _LIMIT_OPTIONS = (
-    click.option("--memory", type=SIZE, help="Most memory, such as 64MiB; by default 256MiB."),
-    click.option("--deadline", type=DURATION, help=f"Longest time from start to end, such as 10s{_NONE}"),
-    click.option("--cpu", type=DURATION, help=f"Longest processor time, such as 5s{_NONE}"),
-    click.option("--output", type=SIZE, help=f"Most output, such as 10MB{_NONE}"),
+    click.option("--memory", type=SIZE, help="Maximum memory, such as 64MiB; by default 256MiB."),
+    click.option("--deadline", type=DURATION, help=f"Maximum wall-clock time, such as 10s{_NONE}"),
+    click.option("--cpu", type=DURATION, help=f"Maximum CPU time, such as 5s{_NONE}"),
+    click.option("--output", type=SIZE, help=f"Maximum output, such as 10MB{_NONE}"),
     click.option(
-        "--max-children", type=click.IntRange(min=0), help="Most living child processes; by default 1000."
+        "--max-children", type=click.IntRange(min=0), help="Maximum live child processes; by default 1000."
     ),
     click.option(
-        "--max-descriptors", type=click.IntRange(min=0), help="Most open descriptors; by default 64."
+        "--max-descriptors", type=click.IntRange(min=0), help="Maximum open file descriptors; by default 64."
     ),
     click.option(
         "--total-processes",
         type=click.IntRange(min=1),
-        help=f"Most living processes: the program and all that it spawns, however deep{_NONE}",
+        help=f"Maximum live processes, counting the program and all its descendants{_NONE}",
     ),
-    click.option("--total-memory", type=SIZE, help=f"Most memory of all those together{_NONE}"),
-    click.option("--total-cpu", type=DURATION, help=f"Longest processor time of all those together{_NONE}"),
+    click.option(
+        "--total-memory", type=SIZE, help=f"Maximum total memory of the program and its descendants{_NONE}"
+    ),
+    click.option(
+        "--total-cpu", type=DURATION, help=f"Maximum total CPU time of the program and its descendants{_NONE}"
+    ),
 )
 
 

@@ -41,7 +41,7 @@ def placed(
 
     rows = cluster.chosen([on] if on is not None else [], where)
     if not rows:
-        raise CommandError("no node of the cluster fits --where", exit_code=ExitCode.USAGE)
+        raise CommandError("no node of the cluster matches --where", exit_code=ExitCode.USAGE)
     having = [row for row in rows if row.peer in (missing or ())]
     if missing is not None and having:  # if no node has the volumes, the spawn says so
         rows = having

@@ -50,10 +50,10 @@ class Filter:
         for text in conditions:
             key, equals, value = text.partition("=")
             if not equals:
-                raise click.UsageError(f"{text!r} is no filter: write KEY=VALUE, such as state=paused")
+                raise click.UsageError(f"invalid filter {text!r}: use KEY=VALUE, such as state=paused")
             _check(key)
             if key == "state" and not any(_fits(state, value) for state in _STATES):
-                raise click.UsageError(f"there is no state {value!r}; there are {', '.join(_STATES)}")
+                raise click.UsageError(f"unknown state {value!r}: use one of {', '.join(_STATES)}")
             self._wanted.setdefault(key, []).append(value)
         self.wants_ended = any(_fits(EXITED, value) for value in self._wanted.get("state", ()))
 
@@ -126,4 +126,4 @@ def _fits(text: str, value: str) -> bool:
 
 def _check(key: str) -> None:
     if key not in KEYS:
-        raise click.UsageError(f"a process has no {key!r}; it has {', '.join(KEYS)}")
+        raise click.UsageError(f"unknown key {key!r}: use one of {', '.join(KEYS)}")

@@ -157,24 +157,31 @@ def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]
 
 
 @click.command(short_help="List the processes of the whole cluster.", epilog="Example: ww ps --tree")
-@click.option("--all", "-a", "ended", is_flag=True, help="Detached ones that have ended, too.")
-@click.option("--quiet", "-q", is_flag=True, help="Names only: ww kill $(ww ps -q --filter name=prog.wasm)")
-@click.option("--tree", is_flag=True, help="Show who is whose child.")
+@click.option("--all", "-a", "ended", is_flag=True, help="Include detached processes that have exited.")
+@click.option(
+    "--quiet", "-q", is_flag=True, help="Print only addresses: ww kill $(ww ps -q --filter name=prog.wasm)"
+)
+@click.option("--tree", is_flag=True, help="Show processes as a tree.")
 @click.option(
     "--filter",
     "filters",
     multiple=True,
     metavar="KEY=VALUE",
     shell_complete=lambda _context, _option, begun: [f"{key}=" for key in KEYS if key.startswith(begun)],
-    help=f"Only these; VALUE* to begin so. Repeatable. Keys: {', '.join(KEYS)}.",
+    help=f"Only matching processes; VALUE* matches a prefix. Repeatable. Keys: {', '.join(KEYS)}.",
 )
-@click.option("--format", "template", metavar="TEMPLATE", help="A line for each, such as '{pid} {name}'.")
+@click.option(
+    "--format",
+    "template",
+    metavar="TEMPLATE",
+    help="Print each process using a template, such as '{pid} {name}'.",
+)
 @click.option(
     "--on",
     multiple=True,
     metavar="NODE",
     shell_complete=complete_node,
-    help="Only this node's: its host, or the beginning of its id. Repeatable.",
+    help="Only processes on this node: a host or a node id prefix. Repeatable.",
 )
 @where_option
 @client_options
@@ -190,20 +197,20 @@ def ps(
     where: tuple[str, ...],
     **options: Any,
 ) -> Listing:
-    """List the processes of all nodes, through the one that is reached first.
+    """List the processes of all nodes, through the first node reached.
 
-    --filter and --format take the same keys. A node that cannot be asked is named on stderr, and the exit
-    code is 1.
+    --filter and --format accept the same keys. If a node cannot be reached, it is reported on stderr and the
+    exit code is 1.
     """
     from wetware.cli.render import note, visible
 
     if quiet + tree + (template is not None) > 1:
-        raise click.UsageError("--quiet, --tree and --format each say what is shown: choose one")
+        raise click.UsageError("use only one of --quiet, --tree and --format")
     wanted = Filter(filters)
     shape = None if template is None else Template(template)
     listing = asyncio.run(_list(ended or wanted.wants_ended, on, where, options))
     for item in listing.silent:
-        note(f"{listing.short[item.row.peer]} ({item.row.host}) cannot be asked: {item.why}")
+        note(f"{listing.short[item.row.peer]} ({item.row.host}) cannot be reached: {item.why}")
     for service in listing.failing:
         note(f"service {service.name}: {service}")
     found = {

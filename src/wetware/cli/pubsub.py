@@ -47,7 +47,7 @@ class Published(Silent):
 @client_options
 @json_option
 def publish(*, topic: str, messages: tuple[str, ...], **options: Any) -> Published:
-    """Publish MESSAGES to TOPIC; without any, each line of stdin, as it comes."""
+    """Publish MESSAGES to TOPIC. Without MESSAGES, publish each line of stdin as it arrives."""
     return asyncio.run(_publish(topic, messages, options))
 
 
@@ -79,25 +79,27 @@ async def _lines() -> AsyncIterator[bytes]:
         for line in lines:
             yield line.removesuffix(b"\r")
         if len(rest) > LONGEST_LINE:
-            raise click.UsageError(f"a line of stdin is longer than a message may be ({LONGEST_LINE} bytes)")
+            raise click.UsageError(f"a line of stdin exceeds the maximum message size ({LONGEST_LINE} bytes)")
     if rest := rest + stream.feed(b"", final=True):
         yield rest
 
 
-@click.command(short_help="Show what is published to a topic.", epilog="Example: ww cluster subscribe news")
+@click.command(
+    short_help="Print the messages published to a topic.", epilog="Example: ww cluster subscribe news"
+)
 @click.argument("topic")
-@click.option("--count", type=click.IntRange(1), metavar="N", help="End after so many messages.")
-@click.option("--raw-output", is_flag=True, help="Let escape sequences through to the terminal.")
+@click.option("--count", type=click.IntRange(1), metavar="N", help="Exit after this many messages.")
+@click.option("--raw-output", is_flag=True, help="Pass escape sequences through to the terminal.")
 @client_options
 @json_option
 @click.pass_context
 def subscribe(
     ctx: click.Context, /, *, topic: str, count: int | None, raw_output: bool, **options: Any
 ) -> Published | None:
-    """Show what is published to TOPIC from now on, one message a line, until Ctrl-C.
+    """Print new messages published to TOPIC, one per line, until Ctrl-C.
 
-    What this reader was too slow for is counted on stderr. --json prints an object a line: `content` (or
-    `base64` where that is no text), `node`, and how many are `lost` before it.
+    If this subscriber falls behind, dropped messages are counted on stderr. --json prints one object per
+    line, with `content` (or `base64` for binary data), `node`, and the number of messages `lost` before it.
     """
     as_json = bool(ctx.meta.pop(JSON, False))  # each message is a result: none follows at the end
     return asyncio.run(_subscribe(topic, count, as_json, raw_output, options))
@@ -118,9 +120,9 @@ async def _subscribe(
         topic = await join(router_of(node.session), name)
         async with topic.subscribe(buffer=8192) as messages:
             note(
-                f"the node was lost; listens through {node.name}, and messages may be missing here"
+                f"the node was lost; resubscribed through {node.name}, so messages may be missing here"
                 if begun
-                else f"listens to {name}"
+                else f"subscribed to {name}"
             )
             begun = True
             async for message in messages:

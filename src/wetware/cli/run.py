@@ -49,11 +49,9 @@ LARGEST_PIPED_PROGRAM = 512 * 1024 * 1024
     "--grant",
     "granted",
     type=click.Choice(["executor", "all"]),
-    help="Give an executor, to run programs with: for its own processes only, or for all.",
+    help="Grant an executor for spawning programs, with access to its own processes or to all.",
 )
-@click.option(
-    "--cap-store", is_flag=True, help="Give a capability store, which lasts as long as the program."
-)
+@click.option("--cap-store", is_flag=True, help="Grant a capability store that lasts as long as the program.")
 @click.option("--trace", is_flag=True, help="Show every capability call of the program on stderr.")
 @stdin_option
 @network_options
@@ -63,22 +61,22 @@ LARGEST_PIPED_PROGRAM = 512 * 1024 * 1024
 @click.option(
     "--isolated",
     is_flag=True,
-    help="Run it in an operating-system process of its own: quicker code, and a second wall around it.",
+    help="Run in a separate operating-system process: faster code, and a second isolation layer.",
 )
 @click.option(
     "--compile-time",
     type=DURATION,
-    help="The longest that compiling FILE may take, such as 30m; by default 10m of processor time.",
+    help="Time limit for compiling FILE, such as 30m; by default 10m of CPU time.",
 )
 @click.option(
     "--no-fetch",
     is_flag=True,
-    help="Do not fetch the packages that the head of a Python file names (# /// script).",
+    help="Do not download the packages listed in a Python file's `# /// script` block.",
 )
 @click.option(
     "--raw-output",
     is_flag=True,
-    help="Let escape sequences through to the terminal; they can do more than colours.",
+    help="Pass escape sequences through to the terminal; they can do more than set colours.",
 )
 @click.option(
     "--json-file",
@@ -104,13 +102,13 @@ def run(
 ) -> RunResult:
     """Run FILE (.wasm, .wat, .py, or a folder; - reads it from stdin) as a process, with ARGUMENTS.
 
-    FILE may also be the CID of a program that a node of this machine or its cluster keeps.
+    FILE may also be the CID of a program that is cached on a local node or in its cluster.
 
-    The program gets no file, no variable, no network and no input unless it is given here. All that stands
-    after FILE belongs to the program. The exit code is the program's, or 124 deadline, 125 another limit,
-    126 no runnable program, 127 no such file, 130 Ctrl-C, 134 trap, 137 killed.
+    The program has no files, environment variables, network or input unless you grant them here. Everything
+    after FILE is passed to the program. The exit code is the program's, or 124 deadline, 125 another limit,
+    126 not a runnable program, 127 no such file, 130 Ctrl-C, 134 trap, 137 killed.
 
-    --json prints a summary as the last line of stderr, since stdout is the program's.
+    --json prints a summary as the last line of stderr, because stdout belongs to the program.
     """
     from wetware.cli.kept_program import cid_of, fetch
 
@@ -119,7 +117,7 @@ def run(
     http, tcp, objects = on_leash(*network_given(options), options.pop("rules"))
     serve = serving_given(options)
     if serve is not None and stdin:
-        raise click.UsageError("a program that serves has no input: --serve or --stdin")
+        raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
     cid = cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
         from wetware.wasm.quick_asyncio import import_without_tls
@@ -201,12 +199,10 @@ def read_program(stream: BinaryIO) -> bytes:
         click.UsageError: stdin is a terminal, or has more bytes than any program.
     """
     if stream.isatty():
-        raise click.UsageError("the program would be read from this terminal; pipe it in: ww run - < FILE")
+        raise click.UsageError("cannot read the program from a terminal; pipe it in: ww run - < FILE")
     program = stream.read(LARGEST_PIPED_PROGRAM + 1)
     if len(program) > LARGEST_PIPED_PROGRAM:
-        raise click.UsageError(
-            f"stdin holds more than the {LARGEST_PIPED_PROGRAM} bytes of the largest program"
-        )
+        raise click.UsageError(f"the program on stdin is too large (maximum {LARGEST_PIPED_PROGRAM} bytes)")
     from wetware.wasm.loading.module import ModuleKind, kind_of
 
     return _python_program(program) if kind_of(program) is ModuleKind.OTHER else program

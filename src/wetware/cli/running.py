@@ -43,5 +43,8 @@ def _what_takes_long(program: Path | bytes, name: str) -> str:
 
         if not is_building():
             return ""
-        return "building the interpreter for Python programs, which takes a minute once; it is kept"
-    return f"compiling {name}; the result is kept for the next time"
+        return (
+            "building the interpreter for Python programs; this takes about a minute, and the result is "
+            "cached"
+        )
+    return f"compiling {name}; the result is cached"

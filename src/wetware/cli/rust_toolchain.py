@@ -29,7 +29,7 @@ __all__ = ["Rust", "compile_rust", "find_rust", "rust_missing"]
 
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
 _SYSTEM: Final = "/usr/bin"
-_UNREACHABLE: Final = "cargo fetches a crate once, from its registry: try again where that can be reached"
+_UNREACHABLE: Final = "cargo needs to download each crate once: try again when its registry is reachable"
 _HINTS: Final = {
     "failed to download": _UNREACHABLE,
     "failed to fetch": _UNREACHABLE,
@@ -118,7 +118,9 @@ def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> Non
             if programs
             else "this project has no program: no src/main.rs",
             exit_code=ExitCode.NOT_RUNNABLE,
-            hint=f"ww run takes them from {Path(next(iter(programs.values()))).parent}" if programs else "",
+            hint=f"run one of them with ww run; they are in {Path(next(iter(programs.values()))).parent}"
+            if programs
+            else "",
         )
     shutil.copyfile(next(iter(programs.values())), output)
 

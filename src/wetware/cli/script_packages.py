@@ -34,13 +34,13 @@ def with_packages(program: Path | bytes, name: str) -> Path | bytes:
 
     try:
         with Waiting() as waiting:
-            waiting.begin(f"fetching the packages that {name} names, which are kept", after=0.5)
+            waiting.begin(f"fetching the packages that {name} requires; they will be cached", after=0.5)
             return script_with_packages(source, _note) or program
     except WetwareError as problem:
         raise CommandError(
             f"{name}: {problem}",
             exit_code=ExitCode.NOT_RUNNABLE,
-            hint="--no-fetch runs it without the packages that its head names",
+            hint="--no-fetch runs it without the packages listed in its script block",
         ) from None
 
 

@@ -25,19 +25,21 @@ _OPTIONS = (
     click.option(
         "--serve",
         metavar="HOST:PORT",
-        help="Have the program, an ASGI application, answer HTTP requests there. Port 0 is any free one.",
+        help="Serve the program, an ASGI application, over HTTP at this address. Port 0 picks a free port.",
     ),
     click.option(
         "--app", metavar="[MODULE:]NAME", help="The application to serve; by default `app` in FILE."
     ),
-    click.option("--processes", type=click.IntRange(1, 1000), help="How many run it; by default 1."),
     click.option(
-        "--fresh", is_flag=True, help="Answer each request in a process of its own; by default 8 at a time."
+        "--processes", type=click.IntRange(1, 1000), help="Number of worker processes; by default 1."
     ),
-    click.option("--tls-cert", type=_FILE, help="Speak https, with the certificate in this file (PEM)."),
-    click.option("--tls-key", type=_FILE, help="The file with its private key."),
-    click.option("--request-size", type=SIZE, help="The largest body of a request; by default 64MiB."),
-    click.option("--answer-time", type=DURATION, help="The longest wait for an answer; by default 1m."),
+    click.option(
+        "--fresh", is_flag=True, help="Handle each request in a new process; by default 8 at a time."
+    ),
+    click.option("--tls-cert", type=_FILE, help="Serve HTTPS with the certificate in this PEM file."),
+    click.option("--tls-key", type=_FILE, help="The certificate's private key file."),
+    click.option("--request-size", type=SIZE, help="Maximum request body size; by default 64MiB."),
+    click.option("--answer-time", type=DURATION, help="Response timeout; by default 1m."),
 )
 FRESH = 8
 """The number of processes that are kept ready where each request gets a process of its own."""
@@ -60,9 +62,7 @@ def serving_given(options: dict[str, Any]) -> Serve | None:
     app, processes, fresh, certificate, key, size, seconds = (options.pop(name) for name in _NAMES)
     if address is None:
         if app or processes or fresh or certificate or key or size is not None or seconds is not None:
-            raise click.UsageError(
-                "--app, --processes and the like say more of --serve HOST:PORT, which is missing"
-            )
+            raise click.UsageError("--app, --processes and related options require --serve HOST:PORT")
         return None
     from wetware.errors import LocalError
     from wetware.serving.settings import Serve

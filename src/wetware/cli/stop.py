@@ -46,25 +46,25 @@ class Stopped(Silent):
 
 @click.command(short_help="Stop nodes that run on this machine.", epilog="Example: ww stop k3fWq9")
 @click.argument("nodes", metavar="[NODE]...", nargs=-1, shell_complete=complete_node)
-@click.option("--all", "everyone", is_flag=True, help="Every node that this user runs here.")
+@click.option("--all", "everyone", is_flag=True, help="Stop all your nodes on this machine.")
 @click.option(
     "--timeout",
     type=DURATION,
     default=15.0,
     show_default="15s",
-    help="How long to wait for their ends.",
+    help="How long to wait for the nodes to exit.",
 )
 @ns_option
 @json_option
 def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> Stopped:
-    """Stop nodes of this user on this machine; without NODE, the only one that there is.
+    """Stop your nodes on this machine. NODE can be omitted if only one is running.
 
-    Their processes end, those who wait for them are told, and the nodes take leave of the cluster.
+    Each node ends its processes, notifies clients that are waiting for them, and leaves the cluster.
     """
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
     if nodes and everyone:
-        raise click.UsageError("--all means every node: name none besides")
+        raise click.UsageError("--all cannot be combined with node names")
     directory = RuntimeDirectory()
     here = {str(entry.peer): entry for entry in directory.entries(ns)}
     chosen = _chosen(here, nodes, everyone=everyone, ns=ns)
@@ -75,8 +75,8 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
     while left := left & {(entry.peer, entry.started) for entry in directory.entries(ns)}:
         if time.monotonic() > end:
             raise CommandError(
-                f"still there after {timeout:g} s: {', '.join(str(peer) for peer, _ in left)}",
-                hint="another `ww stop` ends a node at once",
+                f"still running after {timeout:g} s: {', '.join((str(peer) for peer, _ in left))}",
+                hint="run `ww stop` again to stop a node immediately",
             )
         time.sleep(_LOOK)
     return Stopped([str(entry.peer) for entry in chosen])
@@ -89,7 +89,7 @@ def _chosen(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns:
         CommandError: no node, or several, have this name; or the node is on another machine.
     """
     if not here:
-        raise CommandError("this user runs no node on this machine", exit_code=ExitCode.NOT_FOUND)
+        raise CommandError("you have no nodes running on this machine", exit_code=ExitCode.NOT_FOUND)
     if everyone:
         return list(here.values())
     rows = [NodeRow(peer, 0, "") for peer in here]
@@ -98,7 +98,7 @@ def _chosen(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns:
             raise CommandError(
                 f"{len(here)} nodes run on this machine: {', '.join(short_names(rows).values())}",
                 exit_code=ExitCode.USAGE,
-                hint="name one, or say --all",
+                hint="specify one, or use --all",
             )
         return list(here.values())
     found = {}
@@ -109,7 +109,7 @@ def _chosen(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns:
             raise CommandError(
                 f"{name} runs on another machine, {row.host}, or for another user",
                 exit_code=ExitCode.USAGE,
-                hint=f"there: ww stop {row.tail[:6]}",
+                hint=f"on that machine, run: ww stop {row.tail[:6]}",
             )
         found[row.peer] = here[row.peer]
     return list(found.values())

@@ -60,7 +60,7 @@ def usage_error(problem: click.UsageError) -> CommandError:
         message = " ".join(message.split())  # click lists choices one a line
     if isinstance(problem, click.NoSuchOption):
         message, meant = f"no such option {problem.option_name!r}", list(problem.possibilities or ())
-    return _error(message, meant, f"{path} --help shows what it takes")
+    return _error(message, meant, f"{path} --help shows its usage")
 
 
 def _error(message: str, meant: Iterable[str], help_: str) -> CommandError:

@@ -55,7 +55,9 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
     # without `main`, the linker would put a trap in its place, and the program would fail only when it runs
     if not any(_MAIN.search(source.read_text(encoding="utf-8", errors="replace")) for source in sources):
         names = ", ".join(source.name for source in sources)
-        raise CommandError(f"there is no function main in {names}", hint="that is where a program begins")
+        raise CommandError(
+            f"there is no function main in {names}", hint="a program needs main as its entry point"
+        )
     mode = "c++" if any(source.suffix in _CPP for source in sources) else "cc"
     run_compiler(
         [*_zig(), mode, *_TARGET, "-O2", "-s", "-I", str(folder), "-o", str(output), *map(str, sources)],
@@ -73,7 +75,7 @@ def compile_go(what: str, folder: Path, output: Path) -> None:
     """Compile a Go package or file for WASI preview 1; modules come from Go's cache or its proxy."""
     go = find_go()
     if go is None:
-        raise CommandError("there is no Go compiler here", hint=go_missing())
+        raise CommandError("no Go compiler was found", hint=go_missing())
     target = {"GOOS": "wasip1", "GOARCH": "wasm", "GOWORK": "off"}
     try:
         run_compiler(
@@ -83,7 +85,7 @@ def compile_go(what: str, folder: Path, output: Path) -> None:
         )
     except CommandError as problem:
         if any(sign in str(problem) for sign in _UNREACHABLE):
-            problem.hint = "Go fetches a module once, from its proxy: try again where that can be reached"
+            problem.hint = "Go needs to download each module once: try again when its proxy is reachable"
         raise
 
 
@@ -100,7 +102,7 @@ def zig_missing() -> str:
 def _zig() -> list[str]:
     if found := find_zig():
         return found
-    raise CommandError("there is no compiler for C and Zig here", hint=zig_missing())
+    raise CommandError("no compiler for C and Zig was found", hint=zig_missing())
 
 
 def run_compiler(command: Sequence[str], folder: Path, environment: Mapping[str, str] | None = None) -> str:
@@ -120,6 +122,6 @@ def run_compiler(command: Sequence[str], folder: Path, environment: Mapping[str,
     except OSError as problem:
         raise CommandError(f"{command[0]} cannot be started: {problem.strerror}") from None
     if compiler.returncode:
-        said = told.strip() or f"it ended with {compiler.returncode} and gave no reason"
+        said = told.strip() or f"the compiler exited with code {compiler.returncode} and no message"
         raise CommandError(f"it does not compile:\n{said}")
     return told

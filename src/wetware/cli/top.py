@@ -133,12 +133,14 @@ def below(infos: Iterable[ProcessInfo], pid: int) -> list[ProcessInfo]:
     return [info for info in infos if info.pid in within]
 
 
-@click.command(short_help="Show what uses the processors of the cluster.", epilog="Example: ww top 7@k3fWq9")
+@click.command(short_help="Show the processes that use the most CPU.", epilog="Example: ww top 7@k3fWq9")
 @click.argument(
     "target", metavar="[PID[@NODE]]", required=False, type=TARGET, shell_complete=complete_process
 )
-@click.option("--interval", type=DURATION, default=2.0, show_default="2s", help="Time between two looks.")
-@click.option("--once", is_flag=True, help="Look once, and end; so it is where the output is no terminal.")
+@click.option("--interval", type=DURATION, default=2.0, show_default="2s", help="Time between updates.")
+@click.option(
+    "--once", is_flag=True, help="Print once and exit; the default if the output is not a terminal."
+)
 @where_option
 @client_options
 @json_option
@@ -153,7 +155,7 @@ def top(
     where: tuple[str, ...],
     **options: Any,
 ) -> Shares:
-    """Show the busiest processes of the cluster, or PID and those below it, until Ctrl-C."""
+    """Show the busiest processes of the cluster, or PID and its descendants, until Ctrl-C."""
     once = once or bool(ctx.meta.get(JSON)) or not sys.stdout.isatty()
     return asyncio.run(_watch(target, max(interval, SHORTEST), once, where, options))
 

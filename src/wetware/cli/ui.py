@@ -107,14 +107,14 @@ class Page:
         """The answer to a request."""
         try:
             if request.headers.get("host") not in self._hosts:
-                raise _RefusedError(HTTPStatus.MISDIRECTED_REQUEST, "the page has another address")
+                raise _RefusedError(HTTPStatus.MISDIRECTED_REQUEST, "unexpected Host header")
             if request.method == "GET" and request.path in _FILES:
                 content_type = _FILES[request.path][1]
                 return Response(body=self._files[request.path], content_type=content_type, headers=_POLICY)
             self._check(request)
             answer = self._paths.get((request.method, request.path))
             if answer is None:
-                raise _RefusedError(HTTPStatus.NOT_FOUND, "there is nothing of this name")
+                raise _RefusedError(HTTPStatus.NOT_FOUND, "not found")
             return _json(HTTPStatus.OK, await answer(request))
         except _RefusedError as refusal:
             return _json(refusal.status, {"error": str(refusal)})
@@ -128,12 +128,12 @@ class Page:
             raise _RefusedError(HTTPStatus.UNAUTHORIZED, "open the address that `ww ui` has printed")
         origin = request.headers.get("origin")
         if request.method != "GET" and origin != f"http://{request.headers['host']}":
-            raise _RefusedError(HTTPStatus.FORBIDDEN, "only the page itself can change anything")
+            raise _RefusedError(HTTPStatus.FORBIDDEN, "cross-origin requests cannot make changes")
 
     @property
     def _cluster(self) -> Fleet:
         if self._fleet is None:
-            raise _RefusedError(HTTPStatus.CONFLICT, "there was no cluster when `ww ui` began")
+            raise _RefusedError(HTTPStatus.CONFLICT, "no cluster was running when `ww ui` started")
         return self._fleet
 
     # --- what is there
@@ -260,7 +260,9 @@ class Page:
                 what, parse_target(wanted["process"])
             )
         except (ValueError, KeyError, TypeError, AttributeError, LocalError):
-            raise _RefusedError(HTTPStatus.BAD_REQUEST, "a request names what to do, and a process") from None
+            raise _RefusedError(
+                HTTPStatus.BAD_REQUEST, "the request must specify an action and a process"
+            ) from None
         try:
             await doing
         finally:
@@ -285,7 +287,7 @@ class Page:
                 await (await self._cluster.process(target)).resume()
             case _:
                 raise _RefusedError(
-                    HTTPStatus.BAD_REQUEST, "a process can be killed, paused and resumed, and nothing else"
+                    HTTPStatus.BAD_REQUEST, "unknown action: a process can only be killed, paused or resumed"
                 )
 
 
@@ -337,16 +339,17 @@ class Shown(Silent):
     type=ADDRESS_TO_LISTEN,
     metavar="HOST:PORT",
     default="127.0.0.1:0",
-    help="Where the page is, on loopback; by default at any free port.",
+    help="The loopback address to listen on; by default a free port.",
 )
-@click.option("--open", "opens", is_flag=True, help="Open it in the browser.")
+@click.option("--open", "opens", is_flag=True, help="Open the page in a browser.")
 @client_options
 def ui(*, listen: str, opens: bool, **options: Any) -> Shown:
-    """Show the cluster in a browser, until Ctrl-C: nodes, processes, blobs; pause and kill processes.
+    """Show the cluster's nodes, processes and blobs in a browser, until Ctrl-C.
 
-    And, also without a cluster, what your programs do on leashes (`ww mcp --leash`), and what they ask you.
+    You can pause and kill processes from the page. Even without a cluster, it shows the calls and approval
+    requests of your leashed programs (`ww mcp --leash`).
 
-    Whoever has the printed address can do what you can. From another machine, reach it through SSH:
+    Anyone who has the printed address can act as you. To use it from another machine, tunnel through SSH:
     ssh -L 8080:127.0.0.1:8080 HOST ww ui --listen 127.0.0.1:8080
     """
     asyncio.run(_show(listen, opens, options))
@@ -364,7 +367,9 @@ async def _show(listen: str, opens: bool, options: dict[str, Any]) -> None:
 
     address = parse_address(listen, default_port=0)
     if not address.is_loopback:
-        raise LocalError(f"the page is not encrypted, and so not shown at {address}, but on loopback alone")
+        raise LocalError(
+            f"cannot listen on {address}: the page is not encrypted, so it is served on loopback only"
+        )
     token = secrets.token_urlsafe(24)
     hosts: list[str] = []
     async with Doors() as doors, contextlib.AsyncExitStack() as stack:

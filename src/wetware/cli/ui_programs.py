@@ -61,7 +61,7 @@ class Programs:
     async def answer(self, question: str, answer: object) -> None:
         """Answer a question. Raises `LocalError` where it is not open any more."""
         if not await self._questions.answer(question, answer):
-            raise LocalError("that question is not open any more")
+            raise LocalError("that approval request is no longer open")
 
     async def revoke(self, key: str) -> None:
         """Take back what is on a leash, by its key in `state`; with an empty one, on all of them."""

@@ -207,7 +207,7 @@ class Roaming:
                     self._avoided.remove(chosen.peer)
                 self._seen.started(self.process)
                 return self.process
-        raise BrokenError(f"no node of {len(failed)} runs it: {'; '.join(failed[:8])}")
+        raise BrokenError(f"could not run on any of {len(failed)} nodes: {'; '.join(failed[:8])}")
 
     async def _missing(self, left: list[Candidate]) -> dict[str, float]:
         """The part of the program's files that each node lacks.
@@ -233,7 +233,7 @@ class Roaming:
         found = {node.peer: part for node, part in zip(left, parts, strict=True) if part is not None}
         left[:] = [node for node in left if node.peer in found]
         if not left:
-            raise NoNodeError("no node that fits grants the volumes that the program is to have")
+            raise NoNodeError("no matching node grants the volumes that the program needs")
         return found
 
     def _note(self, failed: list[str], left: list[Candidate], node: Candidate, error: WetwareError) -> None:

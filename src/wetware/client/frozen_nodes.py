@@ -59,7 +59,7 @@ async def cut_frozen(client: Logins) -> None:
                     continue
                 witness = reached.session
             if await _has_dropped(witness, peer):
-                logins[peer][1].kill("it is frozen, and the cluster has dropped it")
+                logins[peer][1].kill("it is unresponsive and was removed from the cluster")
 
 
 async def _has_dropped(witness: Session, peer: PeerId) -> bool:

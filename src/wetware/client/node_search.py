@@ -117,7 +117,7 @@ class NodeSearch:
                 return await self._find(lost)
         except TimeoutError:
             story = "; ".join(self._tried.values()) or "nothing was tried"
-            raise UnreachableError(f"no node was reached in {timeout:g} s: {story}") from None
+            raise UnreachableError(f"could not reach any node within {timeout:g} s: {story}") from None
 
     async def _find(self, lost: PeerId | None) -> Reached:
         backoff = ExponentialBackoff(0.05, 1.0)
@@ -125,8 +125,8 @@ class NodeSearch:
             tries = self._tries(lost)
             if not tries:
                 raise UnreachableError(
-                    f"no node of the namespace {self._ns!r} runs on this machine (looked in "
-                    f"{self._directory.path}): start one with `ww start`, or name one with --peer"
+                    f"no node of the namespace {self._ns!r} is running on this machine (searched "
+                    f"{self._directory.path}): start one with `ww start`, or specify one with --peer"
                 )
             for address, _, _ in tries:
                 self._tried.setdefault(str(address), f"{address} has not answered yet")
@@ -155,7 +155,7 @@ class NodeSearch:
             [(address, peer, ring) for address in addresses for ring in self._rings(address, own)]
         )
         if found is None:
-            raise errors[-1] if errors else UnreachableError(f"no address of {peer} is known")
+            raise errors[-1] if errors else UnreachableError(f"no known address for {peer}")
         return found
 
     async def _first_of(

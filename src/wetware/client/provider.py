@@ -134,10 +134,10 @@ class Provider:
                 if connected:
                     return
             elif not self._replace or own is not None:
-                raise LocalError(f"another provider has put {self.name!r} there")
+                raise LocalError(f"another provider has already registered {self.name!r}")
         live = there.version if there is not None and there.state == "live" else 0
         version = await store.compare_and_set(self.name, self._capability, live)
         if version is None:
-            raise BrokenError(f"{self.name!r} was changed there at the same time")
+            raise BrokenError(f"{self.name!r} was modified concurrently")
         self._versions[peer, server] = version
         self._stores[peer] = store

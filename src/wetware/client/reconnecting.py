@@ -79,7 +79,9 @@ class NamedProcess:
         async def watch(process: RemoteProcess) -> ExitReason:
             reason = await process.monitor()
             if isinstance(reason, NodeLost) and self._through.is_closed:
-                raise BrokenError("the node between was lost")  # `repeat` finds another one
+                raise BrokenError(
+                    "the connection to the intermediate node was lost"
+                )  # `repeat` finds another one
             return reason
 
         try:
@@ -126,7 +128,7 @@ class NamedProcess:
 
     async def _find_again(self) -> None:
         known, through = self._process, self._client.connection
-        gone = GoneError(f"{self.address} has ended, and its node does not keep how")
+        gone = GoneError(f"{self.address} has ended, and its node no longer has the exit reason")
         try:
             node = await self._client.at(known.node.peer)
             try:
@@ -145,8 +147,7 @@ class NamedProcess:
 
     def _lost(self, error: BrokenError) -> ProcessNodeLostError:
         return ProcessNodeLostError(
-            f"the node of {self.address} is lost, and the process with it, unless it is only out of reach: "
-            f"{error}"
+            f"the node of {self.address} is down or unreachable, so the process may be lost: {error}"
         )
 
     def __repr__(self) -> str:
@@ -157,7 +158,7 @@ async def find_process(client: ClusterClient, address: str) -> NamedProcess:
     """A process by its name, `pid@peer id`. Errors as `ClusterClient.process`."""
     number, _, peer = address.partition("@")
     if not (number.isascii() and number.isdecimal() and len(number) <= 10):
-        raise LocalError(f"{address!r} is no process: write PID@PEER, with the whole peer id")
+        raise LocalError(f"invalid process address {address!r}: use PID@PEER, with the full peer id")
     node = PeerId.parse(peer)
 
     async def find(_node: RemoteNode) -> NamedProcess:

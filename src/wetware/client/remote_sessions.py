@@ -100,4 +100,4 @@ class RemoteSessions:
         try:
             return await self._node.ask_patiently(question)
         except UnimplementedError:
-            raise LocalError(f"{self._node.name} is too old to save sessions for others") from None
+            raise LocalError(f"{self._node.name} is too old to save sessions for remote clients") from None

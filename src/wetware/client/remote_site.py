@@ -53,7 +53,7 @@ class RemoteSite:
             return SiteStream((await self._ask(self._capability.connect())).connection)
         except UnimplementedError:
             raise LocalError(
-                "the node is too old to lead requests to a program that it serves: run a newer version there"
+                "the node is too old to forward requests to a web application: upgrade it"
             ) from None
 
 

@@ -56,7 +56,7 @@ class SentDirectory:
         """Hash a directory. Raises as `scan`, and `LocalError` where it is a file."""
         blob = await scan_in_thread(path)
         if not blob.manifest.directory:
-            raise LocalError(f"{path} is no directory, and programs are given directories")
+            raise LocalError(f"{path} is not a directory: only directories can be given to programs")
         return cls(blob)
 
     async def at(self, node: RemoteNode, told: Told | None = None) -> Volume:
@@ -102,8 +102,8 @@ async def hashed_directories(dirs: Any) -> dict[str, Any]:
     for path, given in found.items():
         if isinstance(given, Directory) and given.writable:
             raise LocalError(
-                f"{given.host} is sent to another node, where programs can only read it: give them a volume "
-                'of that node to write to, as in dirs={"/data": "the volume\'s name"}'
+                f"{given.host} cannot be writable, because it is copied to another node: to write, use a "
+                'volume of that node, as in dirs={"/data": "the volume\'s name"}'
             )
         if isinstance(given, Directory | Path):
             found[path] = await SentDirectory.of(given.host if isinstance(given, Directory) else given)

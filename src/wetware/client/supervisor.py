@@ -132,7 +132,7 @@ class Supervisor:
             GaveUpError: children ended too often.
         """
         if self._task is None:
-            raise LocalError("this supervisor does not run; use it inside `async with`")
+            raise LocalError("this supervisor is not running; use it inside `async with`")
         await asyncio.shield(self._task)
         if isinstance(self._outcome, GaveUp):
             raise GaveUpError(f"the supervisor gave up: {self._outcome.why}")
@@ -166,7 +166,7 @@ class Supervisor:
 
     async def __aenter__(self) -> Self:
         if self._task is not None:
-            raise LocalError("this supervisor was used already; make another one")
+            raise LocalError("this supervisor has already been used; create a new one")
         self._task = asyncio.get_running_loop().create_task(self._run(), name="supervisor")
         return self
 
@@ -229,7 +229,7 @@ class Supervisor:
         try:
             self._on_event(text)
         except Exception:  # whoever listens has no part in the supervision
-            log.exception("on_event of a supervisor failed")
+            log.exception("a supervisor's on_event callback failed")
 
     def started(self, name: str, process: Watched) -> None:
         """A child runs."""
@@ -269,13 +269,15 @@ class _Life:
         try:
             process = await self._child.start()
             if not (hasattr(process, "monitor") and hasattr(process, "kill")):
-                raise TypeError(f"the start of {name} gave {process!r}, and not a process or a supervisor")
+                raise TypeError(
+                    f"the start function of {name} returned {process!r} instead of a process or a supervisor"
+                )
             if isinstance(process, Supervisor):
                 await process.__aenter__()
         except Exception as error:  # whatever it fails with, the child has not started
             mistake = None if isinstance(error, WetwareError | OSError) else error
             if mistake is not None:
-                log.exception("the start of %s failed", name)
+                log.exception("failed to start %s", name)
             why = f"could not be started ({str(error) or type(error).__name__})"
             self._supervisor.ended(name, why, normal=False, mistake=mistake)
             return
@@ -302,7 +304,7 @@ class _Life:
             return False, str(error)
         except Exception as error:  # whatever it is, the next one runs alone
             if not isinstance(error, WetwareError):
-                log.exception("a child cannot be watched")
+                log.exception("failed to monitor a child")
             _begin(process.kill())
             return False, f"cannot be watched any more ({error})"
         return isinstance(reason, Exited) and reason.code == 0, str(reason)
@@ -314,7 +316,7 @@ class _Life:
             if inspect.isawaitable(answer):
                 await answer
         except WetwareError as error:
-            log.warning("%s could not be ended: %s", self._child.name, error)
+            log.warning("failed to stop %s: %s", self._child.name, error)
             watching.cancel()
 
 

@@ -66,8 +66,8 @@ class Budget:
         """Raise `LimitError` where there is no room for one more process."""
         if self.processes is not None and self.live >= self.processes:
             raise LimitError(
-                f"the limit on processes is reached: {self.live} of {self.processes} for {self}; "
-                "end some or raise the limit",
+                f"process limit reached: {self.live} of {self.processes} for {self}; end some processes or "
+                "raise the limit",
                 limit=TOTAL_PROCESSES,
                 used=self.live,
                 allowed=self.processes,
@@ -80,7 +80,7 @@ class Budget:
 
     def __str__(self) -> str:
         whose = "the new process" if self.root is None else f"process {self.root.pid}"
-        return f"{whose} and all below it"
+        return f"{whose} and its descendants"
 
 
 Budgets = tuple[Budget, ...]

@@ -133,7 +133,7 @@ class Entry:
     def enter(self, state: Lifecycle) -> None:
         """Change the state. Raises `InternalError` for a transition that is not in `TRANSITIONS`."""
         if state not in NEXT[self.state]:
-            raise InternalError(f"no process may become {state} here, please report this: {self.describe()}")
+            raise InternalError(f"invalid transition to state {state}, please report this: {self.describe()}")
         self.state = state  # type: ignore[misc]  # see above
 
     @property

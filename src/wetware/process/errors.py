@@ -33,7 +33,7 @@ def no_init(verb: str) -> InitError:
 def limit_reached(name: str, used: int, allowed: int, whose: str) -> LimitError:
     """Return the error for a reached limit."""
     return LimitError(
-        f"the limit on {name} is reached: {used} of {allowed} for {whose}; end some or raise the limit",
+        f"limit on {name} reached: {used} of {allowed} for {whose}; end some or raise the limit",
         limit=name,
         used=used,
         allowed=allowed,

@@ -97,7 +97,9 @@ class Links:
         if entry is self._init:
             raise no_init("linked")
         if isinstance(peer, int):
-            raise InternalError(f"a process elsewhere is never named by a number, since {peer} is a pid here")
+            raise InternalError(
+                f"a remote process cannot be identified by an integer: {peer} would be read as a local pid"
+            )
         if entry.state == EXITED and entry.reason is not None:
             return (EndForeign(entry, peer, entry.reason),)
         if entry.foreign is None or peer not in entry.foreign:

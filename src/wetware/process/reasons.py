@@ -113,7 +113,7 @@ class Exited(ExitReason):
 
     def __post_init__(self) -> None:
         if not 0 <= self.code <= _UINT32_MAX:
-            raise LocalError(f"an exit code is a number from 0 to {_UINT32_MAX}, not {self.code}")
+            raise LocalError(f"invalid exit code {self.code}: must be between 0 and {_UINT32_MAX}")
 
     @property
     def wait_code(self) -> int:

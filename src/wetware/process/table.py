@@ -188,7 +188,7 @@ class ProcessTable:
         """
         handler = self._handlers.get(type(stimulus))
         if handler is None:
-            raise InternalError(f"the process table knows no stimulus {type(stimulus).__name__}")
+            raise InternalError(f"unknown stimulus for the process table: {type(stimulus).__name__}")
         self._recorder.add(stimulus)
         try:
             return handler(stimulus)
@@ -209,9 +209,9 @@ class ProcessTable:
         by_pid = self._by_pid
         by, link_to = stimulus.by, stimulus.link_to
         if self.closed:
-            raise ClosedError("the node is shutting down and starts no process any more")
+            raise ClosedError("cannot spawn: the node is shutting down")
         if by is not None and not by.live:
-            raise EndingError(f"process {by.pid} is ending and starts no process any more")
+            raise EndingError(f"cannot spawn: process {by.pid} is ending")
         parent = self._parent(stimulus)
         if not parent.may_spawn:
             ended = "has ended" if parent.state == EXITED else "is ending, or one of its ancestors is"
@@ -220,9 +220,7 @@ class ProcessTable:
             if link_to is self.init:
                 raise no_init("linked")
             if not link_to.live:
-                raise EndingError(
-                    f"process {link_to.pid} is ending; a process linked with it would end at once"
-                )
+                raise EndingError(f"cannot link to process {link_to.pid}: it is ending")
             self.links.check_room(link_to)
         if len(by_pid) >= self.max_processes:
             raise limit_reached("processes", len(by_pid), self.max_processes, "this node")

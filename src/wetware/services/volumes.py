@@ -66,9 +66,9 @@ class VolumeServer(Volume_Server):
 
     async def directory(self, *, name: str, context: Any) -> Any:
         if not name or name in (".", "..") or "/" in name or "\0" in name:
-            raise LocalError(f"{name[:60]!r} is no name of a directory in a volume")
+            raise LocalError(f"invalid directory name {name[:60]!r} in a volume")
         if len(os.fsencode(name)) > MAX_NAME or len(self._inside) >= MAX_DEPTH:
-            raise LimitError("a name of a directory is too long, or leads too deep", limit="path")
+            raise LimitError("the directory name is too long, or the path is nested too deeply", limit="path")
         return {"volume": self.narrowed((*self._inside, name), writable=self._writable)}
 
     async def read_only(self, *, context: Any) -> Any:
@@ -96,7 +96,7 @@ class VolumeServer(Volume_Server):
                 with contextlib.suppress(FileExistsError):
                     at.mkdir(mode=0o700)
             if at.is_symlink() or not at.is_dir():
-                raise LocalError(f"{name!r} is no directory of the volume")
+                raise LocalError(f"{name!r} is not a directory in the volume")
         return Directory(at, path, writable=self._writable)
 
     @property
@@ -132,7 +132,10 @@ class InUse:
             place, writable = volume.place
             for other, written, who in taken:
                 if (writable or written) and (place.is_relative_to(other) or other.is_relative_to(place)):
-                    raise FailedError(f"the directory is in use by {who}, and one of the two may write to it")
+                    raise FailedError(
+                        f"the directory is already in use by {who}, and cannot be shared if either use is "
+                        "writable"
+                    )
             taken.append((place, writable, "the same process"))
 
     def given(self, process: Holder, directories: Sequence[Directory]) -> None:
@@ -153,7 +156,9 @@ async def wanted(directories: Sequence[SpawnRequest_Directory]) -> list[tuple[st
         LimitError: there are too many.
     """
     if len(directories) > MAX_DIRECTORIES:
-        raise LimitError(f"a process is given at most {MAX_DIRECTORIES} directories", limit="directories")
+        raise LimitError(
+            f"too many directories for one process (maximum {MAX_DIRECTORIES})", limit="directories"
+        )
     return [(one.path, await own_volume(one.volume)) for one in directories]
 
 
@@ -164,7 +169,7 @@ async def own_volume(capability: Any) -> VolumeServer:
         await capability.writable()  # a promise shows what it stands for once a call has been answered
         server = local(capability)
     if not isinstance(server, VolumeServer):
-        raise LocalError("a program is given volumes of its own node, and no other directories")
+        raise LocalError("a program can only be given volumes of the node that it runs on")
     return server
 
 
@@ -194,20 +199,24 @@ def reserved(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Ite
     from wetware.base.locks import CAN_LOCK, lock
 
     if not _NAME.fullmatch(name):
-        raise LocalError(f"{name[:60]!r} is no name of a volume: 1 to 64 of a-z, A-Z, 0-9, '_', '-' and '.'")
+        raise LocalError(f"invalid volume name {name[:60]!r}: use 1 to 64 letters, digits, '_', '-' or '.'")
     root = Path(os.path.realpath(path))
     if not root.is_dir():
-        raise LocalError(f"the volume {name} is to be at {path}, which is no directory")
+        raise LocalError(f"cannot use {path} for the volume {name}: it is not a directory")
     for kept in (*_of_this_user(), *away_from):
         if overlap(root, kept):
-            raise LocalError(f"{path} can be no volume: programs would reach {kept}, which nodes rely on")
+            raise LocalError(
+                f"cannot use {path} as a volume: programs could access {kept}, which nodes rely on"
+            )
     if not CAN_LOCK:  # pragma: no cover - not on this system
         yield VolumeServer(root)
         return
     descriptor = os.open(root, os.O_RDONLY)
     try:
         if not lock(descriptor):
-            raise LocalError(f"another node has {path} as a volume; give each node a directory of its own")
+            raise LocalError(
+                f"another node already uses {path} as a volume; give each node its own directory"
+            )
         yield VolumeServer(root)
     finally:
         os.close(descriptor)

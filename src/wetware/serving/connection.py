@@ -158,7 +158,7 @@ class HttpConnection:
         try:
             self._feed(data)
             if self._between > HEAD:
-                raise RefusedError(431, f"at most {HEAD} bytes stand between the pieces of a body")
+                raise RefusedError(431, f"too much data between body chunks (maximum {HEAD} bytes)")
             if self._coming is None and self._head > HEAD:
                 raise too_long(len(self._url))
         except (httptools.HttpParserError, RefusedError) as error:
@@ -208,13 +208,15 @@ class HttpConnection:
         self._url, self._headers = b"", []
         version = parser.get_http_version()
         if version not in ("1.1", "1.0"):
-            raise RefusedError(505, "HTTP/1.1 is spoken here")
+            raise RefusedError(505, "unsupported HTTP version: use HTTP/1.1")
         method = parser.get_method().decode("ascii")
         if self._large:
             check_size(url, headers)
         path, raw_path, query, length, chunked, expects = read_head(method, url, version, headers)
         if length > self.site.settings.body:
-            raise RefusedError(413, f"a body has at most {self.site.settings.body} bytes")
+            raise RefusedError(
+                413, f"the request body is too large (maximum {self.site.settings.body} bytes)"
+            )
         self._head = 0
         old = version == "1.0"
         keep = parser.should_keep_alive() and not self.site.draining and not (old and chunked)
@@ -255,7 +257,9 @@ class HttpConnection:
         request.expects = False
         request.received += len(body)
         if request.received > self.site.settings.body:
-            raise RefusedError(413, f"a body has at most {self.site.settings.body} bytes")
+            raise RefusedError(
+                413, f"the request body is too large (maximum {self.site.settings.body} bytes)"
+            )
         request.body += body
 
     def on_message_complete(self) -> None:
@@ -402,7 +406,7 @@ class HttpConnection:
         elif self._socket is not None:
             self._socket.expire()
         elif self.asks:
-            self.refuse(408, "the request took too long to come")
+            self.refuse(408, "timed out waiting for the request")
         else:
             self.transport.close()
 
@@ -425,7 +429,7 @@ class HttpConnection:
                 asked.worker.forget(asked)
             else:
                 self.site.withdraw(asked)
-            asked.lost(504, "the program takes too long")
+            asked.lost(504, "the application timed out")
         elif self.deadline < now:
             self.expire()
 
@@ -440,8 +444,8 @@ def _refusal(error: Exception, data: bytes) -> RefusedError:
             raise error
         return cause
     if isinstance(error, httptools.HttpParserInvalidMethodError) and _FIRST_LINE.match(data):
-        return RefusedError(501, "there is no such method here")
-    return RefusedError(400, "this is no HTTP request")
+        return RefusedError(501, "unknown HTTP method")
+    return RefusedError(400, "malformed HTTP request")
 
 
 def _address(given: Any) -> tuple[str, int] | None:

@@ -110,7 +110,7 @@ class HttpRequest:
                 status, size = STATUS.unpack_from(content)
                 lines, body = content[4 : 4 + size], content[4 + size :]
                 if answer.begun:
-                    raise InvalidAnswerError("the program answers twice")
+                    raise InvalidAnswerError("the application started its response twice")
                 whole = kind == ANSWER
                 answer.keep = answer.keep and (self.complete or self._ends_soon)
                 head = answer.begin(status, lines, body, connection.site.date, whole=whole)
@@ -122,7 +122,7 @@ class HttpRequest:
                 self._count(len(body))
             elif kind == PART or kind == WHOLE:  # noqa: PLR1714, SIM109 - as above
                 if not answer.begun:
-                    raise InvalidAnswerError("the program answers without a head")
+                    raise InvalidAnswerError("the application sent a body before starting its response")
                 last = kind == WHOLE
                 connection.write(answer.part(content, last=last))
                 if last:
@@ -138,13 +138,16 @@ class HttpRequest:
                     connection.expect()
                 connection.steer()
             elif kind == FAILED:
-                self.lost(500, "the program has failed")
+                self.lost(500, "the application failed")
                 return True
         except (InvalidAnswerError, struct.error) as error:
             if self.worker is not None:
                 self.worker.say(GONE, self.number)
             self.lost(
-                502, str(error) if isinstance(error, InvalidAnswerError) else "the program answers nonsense"
+                502,
+                str(error)
+                if isinstance(error, InvalidAnswerError)
+                else "the application sent a malformed response",
             )
             return True
         return False
@@ -183,7 +186,7 @@ class HttpRequest:
     def _count(self, count: int) -> None:
         self._owed += count
         if self._owed > 2 * WINDOW:
-            raise InvalidAnswerError("the program sends more than it may")
+            raise InvalidAnswerError("the application exceeded its flow control window")
         if self._owed >= WINDOW // 4 and not self.connection.slow:
             self.tell()
 

@@ -76,15 +76,17 @@ class Serve:
                 except ValueError as error:
                     raise LocalError(f"serving: {name}: {error}") from None
             elif not isinstance(value, int | float) or not value > 0:
-                raise LocalError(f"serving: {name} is a number above 0, not {value!r}")
+                raise LocalError(f"serving: {name} must be a positive number, not {value!r}")
         if not 1 <= self.processes <= MOST_PROCESSES:
-            raise LocalError(f"a program is served by 1 to {MOST_PROCESSES} processes, not {self.processes}")
+            raise LocalError(
+                f"serving: processes must be between 1 and {MOST_PROCESSES}, not {self.processes}"
+            )
         if self.connections < 1:
-            raise LocalError("a program that is served needs at least one connection")
+            raise LocalError("serving: connections must be at least 1")
         if not all(part.isidentifier() for part in self.app.replace(":", ".").split(".")):
-            raise LocalError(f"{self.app!r} names no application: write NAME or MODULE:NAME")
+            raise LocalError(f"invalid application name {self.app!r}: use NAME or MODULE:NAME")
         if bool(self.certificate) != bool(self.key):
-            raise LocalError("a certificate and its key go together: give both, or neither")
+            raise LocalError("specify both a certificate and its key, or neither")
         for name in ("certificate", "key") if self.certificate else ():
             object.__setattr__(self, name, pem(getattr(self, name), f"the {name} for https"))
 

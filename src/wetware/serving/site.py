@@ -67,7 +67,7 @@ def url_of(settings: Serve, sockets: list[socket.socket]) -> str:
 
 
 def _over(_channel: Channel) -> Running:
-    raise ClosedError("this site is closed and starts no process any more")
+    raise ClosedError("cannot start a process: this site is closed")
 
 
 class Site:
@@ -174,8 +174,10 @@ class Site:
         for worker in list(self.workers):
             patience = self.settings.answer if worker.ready else START_SECONDS
             if worker.busy and now - worker.since > patience:
-                log.warning("a process of %s reads nothing for %g s, and is replaced", self.address, patience)
-                worker.lose(504, "the program takes too long")
+                log.warning(
+                    "a process of %s has not read requests for %g s; replacing it", self.address, patience
+                )
+                worker.lose(504, "the application timed out")
                 worker.kill()
 
     async def drain(self, grace: float = GRACE) -> None:
@@ -242,7 +244,7 @@ class Site:
         for sock in self._sockets:
             sock.close()
         for worker, process in list(self.workers.items()):
-            worker.lose(502, "the program has ended")
+            worker.lose(502, "the application has exited")
             process.kill()
         for connection in list(self.connections):
             connection.transport.abort()  # the answers of `lose` have left, if the system took them at once
@@ -276,7 +278,7 @@ class Site:
             process = self._launch(channel)
         except WetwareError as error:
             self._failures += 1
-            log.warning("no process for %s: %s", self.address, error)
+            log.warning("cannot start a process for %s: %s", self.address, error)
             return None
         worker = Worker(channel, process.kill, self)
         worker.busy = True  # until it has started
@@ -287,7 +289,7 @@ class Site:
             process.kill()
             self.workers.pop(worker, None)
             self._dispatcher.remove(worker)
-            worker.lose(502, "the program has ended")
+            worker.lose(502, "the application has exited")
         if worker.used:
             self._failures = 0
         else:
@@ -319,7 +321,7 @@ class Site:
     def lost(self, worker: Worker) -> None:
         """Give a worker no more requests, and fail those that it has: its channel has ended."""
         self._dispatcher.remove(worker)
-        worker.lose(502, "the program has ended")
+        worker.lose(502, "the application has exited")
 
     # --- what connections ask
     def ask(self, asked: Asked) -> None:

@@ -116,9 +116,9 @@ class WebSocket:
         connection, headers = self._connection, self._fields[4]
         keys = [value for name, value in headers if name == b"sec-websocket-key"]
         if _words(headers, b"sec-websocket-version") != [b"13"]:
-            connection.refuse(426, "WebSockets of version 13 are spoken here")
+            connection.refuse(426, "unsupported WebSocket version: use version 13")
         elif len(keys) != 1 or not _is_key(keys[0]):
-            connection.refuse(400, "a WebSocket is asked for with a key of 16 bytes")
+            connection.refuse(400, "a WebSocket request needs one Sec-WebSocket-Key of 16 bytes")
         else:
             self._key = keys[0]
             self.deadline = connection.site.now + connection.site.settings.answer
@@ -149,7 +149,7 @@ class WebSocket:
                     self._connection.write(self._protocol.send(event))
                     self._owed += len(content)
                     if self._owed > 2 * WINDOW:
-                        raise InvalidAnswerError("the program sends more than it may")
+                        raise InvalidAnswerError("the application exceeded its flow control window")
                     if self._owed >= WINDOW // 4 and not self._connection.slow:
                         self.tell()
             elif kind == ACCEPT and self._early is not None:
@@ -163,7 +163,7 @@ class WebSocket:
         except (InvalidAnswerError, ProtocolError, ValueError, struct.error):
             if self.worker is not None:
                 self.worker.forget(self)
-            self.lost(502, "the program answers nonsense")
+            self.lost(502, "the application sent a malformed response")
         return False
 
     def _accept(self, content: bytes) -> None:
@@ -192,7 +192,9 @@ class WebSocket:
             self._send_close(code, reason)
         else:
             refused = (
-                (403, "the program does not take this WebSocket") if code else (500, "the program has failed")
+                (403, "the application rejected the WebSocket connection")
+                if code
+                else (500, "the application failed")
             )
             self._connection.refuse(*refused)
 
@@ -298,7 +300,7 @@ class WebSocket:
             self._leave(_GOING_AWAY)
         else:
             self._gone(_GOING_AWAY)
-            self._connection.refuse(503, "the program is about to end")
+            self._connection.refuse(503, "the application is shutting down")
 
     def expect(self) -> None:
         """Set the deadline for the client's next bytes."""

@@ -62,13 +62,24 @@ def targets(paths: Sequence[Path], output: Path | None) -> list[Path]:
 def main(arguments: Sequence[str] | None = None) -> int:
     """The command; its exit code is 0, or 1 where a schema was refused."""
     parser = argparse.ArgumentParser(
-        prog="python -m wetware.capnp.generate", description="Write Python modules from Cap'n Proto schemas."
+        prog="python -m wetware.capnp.generate",
+        description="Generate Python modules from Cap'n Proto schemas.",
     )
     parser.add_argument("files", nargs="+", type=Path, metavar="FILE.capnp")
     parser.add_argument(
-        "-I", dest="imports", action="append", default=[], type=Path, help="look up absolute imports here too"
+        "-I",
+        dest="imports",
+        action="append",
+        default=[],
+        type=Path,
+        help="also search this directory for absolute imports",
     )
-    parser.add_argument("-o", dest="output", type=Path, help="write here instead of beside each file")
+    parser.add_argument(
+        "-o",
+        dest="output",
+        type=Path,
+        help="write the modules to this directory instead of next to each schema",
+    )
     options = parser.parse_args(arguments)
     try:
         modules = generate(options.files, imports=options.imports, output=options.output)

@@ -59,7 +59,7 @@ def compile_schemas(paths: Sequence[Path], imports: Sequence[Path] = ()) -> byte
     """
     for path in paths:
         if not path.is_file():
-            raise CompilerError(f"there is no schema file {path}")
+            raise CompilerError(f"schema file not found: {path}")
     folders = [*imports, standard_imports(), Path(str(files("wetware"))).parent]
     command = [find_compiler(), "compile", "-o-", "--no-standard-import"]
     command += [f"-I{folder}" for folder in folders]
@@ -75,5 +75,5 @@ def compile_schemas(paths: Sequence[Path], imports: Sequence[Path] = ()) -> byte
     if done.returncode:
         said = done.stderr.decode(errors="replace").strip()
         names = ", ".join(str(path) for path in paths)
-        raise CompilerError(f"the Cap'n Proto compiler refuses {names}:\n{said}")
+        raise CompilerError(f"the Cap'n Proto compiler rejected {names}:\n{said}")
     return done.stdout

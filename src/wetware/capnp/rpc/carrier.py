@@ -164,7 +164,7 @@ def finished(call: LocalCall, result: Any) -> None:
     elif isinstance(result, Answer):
         call.link(result)
     elif isinstance(result, hooks.Answer):
-        call.finish(None, LocalError("a tail call through a hook of a foreign kind"))
+        call.finish(None, LocalError("cannot make a tail call through an unsupported hook type"))
     else:
         call.finish(result, None)
 

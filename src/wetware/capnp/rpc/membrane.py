@@ -218,7 +218,7 @@ class Membrane:
         end = hook.resolved()
         if isinstance(end, Cap):
             return self.cross(end, inward=inward)
-        return BrokenCap(LocalError("a capability of a foreign kind does not cross a membrane"))
+        return BrokenCap(LocalError("an unsupported capability type cannot cross a membrane"))
 
     def send(
         self, cap: Cap, interface_id: int, method_id: int, content: Content, hints: int, inward: bool

@@ -190,7 +190,7 @@ def _unknown(server: Any, call: LocalCall) -> UnimplementedError:
     methods = server.METHODS
     if any(interface == call.interface_id for interface, _ in methods):
         return UnimplementedError(f"the interface has no method {call.method_id}")
-    return UnimplementedError(f"the object does not have the interface {call.interface_id:#x}")
+    return UnimplementedError(f"the object does not implement the interface {call.interface_id:#x}")
 
 
 def hook_for(server: hooks.ServerBase) -> LocalCap:

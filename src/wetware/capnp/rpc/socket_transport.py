@@ -238,7 +238,11 @@ class SocketTransport:
 
     def _failed(self, error: Exception) -> None:
         self._loop.call_exception_handler(
-            {"message": "a connection's protocol has failed", "exception": error, "protocol": self._protocol}
+            {
+                "message": "unexpected error in a connection's protocol handler",
+                "exception": error,
+                "protocol": self._protocol,
+            }
         )
         self._end(error)
 

@@ -85,7 +85,7 @@ class Sealer:
     def __init__(self, key: bytes, *, older: tuple[bytes, ...] = ()) -> None:
         for one in (key, *older):
             if len(one) < 32:
-                raise LocalError("a key to seal with has at least 32 bytes; use secrets.token_bytes(32)")
+                raise LocalError("a sealing key must be at least 32 bytes long; use secrets.token_bytes(32)")
         self._keys = [
             (
                 hmac.digest(one, b"wetware sturdy seal", "sha256"),
@@ -227,4 +227,4 @@ class SturdyRefs:
 
 
 def _refused() -> FailedError:
-    return FailedError("the sturdy reference is not good: it was revoked, has expired, or never was one")
+    return FailedError("invalid sturdy reference: it was revoked, has expired, or was never issued")

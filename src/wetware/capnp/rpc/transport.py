@@ -435,11 +435,11 @@ class StreamLink(Link):
         self._slow = self._slow + tick if partial and peer.messages_in == self._messages else 0.0
         self._messages = peer.messages_in
         if self._stuck >= options.patience:
-            self.kill("the peer does not read")
+            self.kill("timed out: the peer is not reading")
         elif self.silent >= options.keep_alive + options.patience:
             self.kill("the peer does not answer")
         elif self._slow >= options.message_deadline:
-            self.kill("the peer does not complete its message")
+            self.kill("timed out: the peer did not complete its message")
         else:
             self._watch = self.runner.loop.call_later(tick, self._look, tick)
 

@@ -55,7 +55,7 @@ class Turns:
     def __init__(self, loop: asyncio.AbstractEventLoop, agenda: Agenda) -> None:
         self._loop = loop
         self._agenda = agenda
-        self._callbacks = TurnCallbacks(loop, "what a message has caused has failed")
+        self._callbacks = TurnCallbacks(loop, "unexpected error while processing a message")
         self._writing: list[_Writing] = []
         self._flush_due = False
         self.reading = False

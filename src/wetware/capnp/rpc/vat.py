@@ -227,7 +227,7 @@ class Vat:
         for connection in made:
             if connection.link is connected.link and connection in self.connections:
                 return connection
-        raise BrokenError("the connection ended as soon as it stood")
+        raise BrokenError("the connection closed immediately after it was established")
 
     def adopt(self, transport: asyncio.Transport | SocketTransport, received: bytes = b"") -> Connection:
         """Use a connected transport, such as one on which TLS has been negotiated.
@@ -242,7 +242,7 @@ class Vat:
         if self._closed:
             raise ClosedError("the vat is closed")
         if transport.is_closing():
-            raise BrokenError("the connection ended as soon as it stood")
+            raise BrokenError("the connection closed immediately after it was established")
         runner = Runner.current()
         connection = Connection(self, self.offer, lambda offered: StreamLink(runner, offered, self.options))
         link = cast("StreamLink", connection.link)

@@ -142,7 +142,7 @@ def decode_type(r: StructReader) -> Type:
                     return Type("parameter", type_id=u64(r, 16), index=u16(r, 10))
                 case 2:
                     return Type("method_parameter", index=u16(r, 10))
-    raise SchemaError(f"the schema holds a type of a kind that is not known here (tag {tag}); update wetware")
+    raise SchemaError(f"the schema contains an unknown kind of type (tag {tag}); update wetware")
 
 
 def decode_brand(r: StructReader) -> Brand:
@@ -161,7 +161,7 @@ def decode_value(r: StructReader) -> Value:
     """A `Value`."""
     tag = u16(r, 0)
     if tag >= len(VALUES):
-        raise SchemaError(f"the schema holds a value of a kind that is not known here (tag {tag})")
+        raise SchemaError(f"the schema contains an unknown kind of value (tag {tag})")
     kind = VALUES[tag]
     if tag == 1:
         return Value(kind, bit(r, 16))
@@ -190,7 +190,7 @@ def decode_field(r: StructReader, doc: str) -> Field:
     if u16(r, 8) == 1:
         return Field(name, order, discriminant, group_id=u64(r, 16), doc=doc)
     if u16(r, 8) != 0:
-        raise SchemaError(f"field {name} is of a kind that is not known here; update wetware")
+        raise SchemaError(f"field {name} is of an unknown kind; update wetware")
     return Field(
         name,
         order,
@@ -278,7 +278,7 @@ def decode_node(r: StructReader, docs: Docs = NO_DOCS) -> Node:
         case 5:
             return AnnotationNode(**common)  # type: ignore[arg-type]  # as above
         case tag:
-            raise SchemaError(f"{display_name} is a node of a kind that is not known here (tag {tag})")
+            raise SchemaError(f"{display_name} is an unknown kind of schema node (tag {tag})")
 
 
 def decode_request(

@@ -50,7 +50,7 @@ def measure(data: Segment, at: int, end: int, limits: Limits) -> tuple[int, tupl
     else:
         if last >= limits.segments:
             raise MessageLimitError(
-                f"the message has {last + 1} segments and {limits.segments} are allowed",
+                f"message has too many segments: {last + 1} (maximum {limits.segments})",
                 limit="segments",
                 used=last + 1,
                 allowed=limits.segments,
@@ -62,7 +62,7 @@ def measure(data: Segment, at: int, end: int, limits: Limits) -> tuple[int, tupl
     total = sum(sizes) << 3
     if total > limits.message_bytes:
         raise MessageLimitError(
-            f"the message has {total} bytes and {limits.message_bytes} are allowed",
+            f"message is too large: {total} bytes (maximum {limits.message_bytes})",
             limit="message_bytes",
             used=total,
             allowed=limits.message_bytes,
@@ -93,11 +93,11 @@ def read_message(
     view = data if data.__class__ is bytes and len(data) <= SMALL_MESSAGE else memoryview(data).toreadonly()
     found = measure(view, 0, len(view), limits)
     if found is None:
-        raise DecodeError(f"{len(view)} bytes are too few for a message's segment table")
+        raise DecodeError(f"truncated segment table: only {len(view)} bytes")
     head, sizes = found
     size = head + (sum(sizes) << 3)
     if size != len(view):
-        raise DecodeError(f"the message should have {size} bytes and {len(view)} are there")
+        raise DecodeError(f"wrong message length: expected {size} bytes, got {len(view)}")
     return MessageReader(cut(view, head, sizes), caps, limits)
 
 
@@ -122,16 +122,16 @@ def read_message_from(
         return None
     while (found := measure(data, 0, len(data), limits)) is None:
         if len(data) != WORD:
-            raise DecodeError("the stream ends inside a message's segment table")
+            raise DecodeError("the stream ends in the middle of a segment table")
         more = read_exactly((4 * HEADER.unpack_from(data)[0] + 4) & ~7)
         if not more:
-            raise DecodeError("the stream ends inside a message's segment table")
+            raise DecodeError("the stream ends in the middle of a segment table")
         data += more
     sizes = found[1]
     size = sum(sizes) << 3
     content = read_exactly(size) if size else b""
     if len(content) != size:
-        raise DecodeError("the stream ends inside a message")
+        raise DecodeError("the stream ends in the middle of a message")
     return MessageReader(cut(memoryview(content), 0, sizes), caps, limits)
 
 

@@ -40,24 +40,24 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found |
     else:
         s, lo, hi, o = follow(m, s, p)
         if lo & 3 != 1:
-            raise DecodeError("the message holds a struct or a capability where a list is expected")
+            raise DecodeError("expected a list, but the message contains a struct or a capability")
     code = hi & 7
     n = hi >> 3
     if o < 0:
-        raise DecodeError("a list pointer leaves its segment")
+        raise DecodeError("list pointer is out of bounds")
     if code == COMPOSITE:
         words = n + 1
         if o + (words << 3) > len(s):
-            raise DecodeError("a list pointer leaves its segment")
+            raise DecodeError("list pointer is out of bounds")
         lo, hi = unpack_pointer(s, o)
         if lo & 3:
-            raise DecodeError("the tag of a list of structs is no struct pointer")
+            raise DecodeError("the tag of a list of structs is not a struct pointer")
         n = (lo & 0xFFFFFFFF) >> 2
         dw = (hi & 0xFFFF) << 3
         pw = hi >> 16 << 3
         step = dw + pw
         if n * step > (words - 1) << 3:
-            raise DecodeError("a list of structs claims more elements than it holds")
+            raise DecodeError("a list of structs declares more elements than it contains")
         if not step:
             words += n * NOTHING
         o += 8
@@ -76,7 +76,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found |
         else:
             words = 0
         if o + (words << 3) > len(s):
-            raise DecodeError("a list pointer leaves its segment")
+            raise DecodeError("list pointer is out of bounds")
         words = words + 1 if code else n * NOTHING + 1
     if words <= LARGE:
         m.budget -= words

@@ -53,7 +53,7 @@ class ListBuilder(ListReader[T]):
         if index < 0:
             index += n
         if not 0 <= index < n:
-            raise IndexError(f"the list has {n} elements")
+            raise IndexError(f"index out of range: the list has {n} elements")
         self._put(index, value)
 
     def _put(self, index: int, value: Any) -> None:

@@ -69,7 +69,7 @@ class ListReader(Base[T]):
             index += n
         if 0 <= index < n:
             return self._get(index)
-        raise IndexError(f"the list has {n} elements")
+        raise IndexError(f"index out of range: the list has {n} elements")
 
     def __iter__(self) -> Iterator[T]:
         get = self._get

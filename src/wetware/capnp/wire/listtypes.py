@@ -76,7 +76,7 @@ class ListType(Generic[T]):
         """Follow the pointer and check the element type."""
         found = list_at(m, s, p, depth)
         if found is not None and not self.fits(found):
-            raise DecodeError(f"the message holds a list of another type where {self.name} is expected")
+            raise DecodeError(f"expected {self.name}, but the message contains a list of another type")
         return found
 
     def read_at(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListReader[T]:
@@ -147,7 +147,7 @@ ENCODINGS = (
 def check_count(count: int) -> None:
     """Refuse a length that a list pointer cannot express."""
     if not 0 <= count <= MAX_COUNT:
-        raise EncodeError(f"a list has 0 to {MAX_COUNT} elements, not {count}")
+        raise EncodeError(f"invalid list length {count}: must be between 0 and {MAX_COUNT}")
 
 
 def sized(values: Any, kind: object) -> Any:

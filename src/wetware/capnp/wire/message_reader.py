@@ -67,9 +67,9 @@ class MessageReader:
             size = sum(sizes)
             odd = max(one & 7 for one in sizes)
         else:
-            raise DecodeError("a message without segments")
+            raise DecodeError("the message has no segments")
         if odd & 7:
-            raise DecodeError("a segment is not made of whole words (8 bytes)")
+            raise DecodeError("a segment's length is not a multiple of the word size (8 bytes)")
         self.segments = segments
         self.caps: list[Any] = [] if caps is None else caps
         self.nesting = limits.nesting
@@ -149,10 +149,10 @@ def struct_at(
     lo, dw, pw = unpack_struct(s, p)
     if lo & 3:
         if lo & 3 != 2:
-            raise DecodeError("the message holds a list or a capability where a struct is expected")
+            raise DecodeError("expected a struct, but the message contains a list or a capability")
         s, lo, hi, o = follow(m, s, p)
         if lo & 3:
-            raise DecodeError("the message holds a list or a capability where a struct is expected")
+            raise DecodeError("expected a struct, but the message contains a list or a capability")
         dw, pw = hi & 0xFFFF, hi >> 16
     elif lo or dw or pw:
         o = p + 8 + lo + lo
@@ -161,7 +161,7 @@ def struct_at(
     q = o + (dw << 3)
     e = q + (pw << 3)
     if o < 0 or e > len(s):
-        raise DecodeError("a struct pointer leaves its segment")
+        raise DecodeError("struct pointer is out of bounds")
     budget = m.budget = m.budget - ((e - o + 8) >> 3)
     if budget < 0:
         raise over_budget()

@@ -47,7 +47,7 @@ def pack(data: bytes | bytearray | memoryview) -> bytes:
     data = bytes(data)
     size = len(data)
     if size & 7:
-        raise EncodeError(f"{size} bytes are not whole words")
+        raise EncodeError(f"cannot pack {size} bytes: not a multiple of the word size")
     out = bytearray()
     at = 0
     while at < size:
@@ -146,9 +146,9 @@ def unpack(data: bytes, *, limits: Limits = DEFAULT_LIMITS) -> bytes:
     for piece in unpacker.feed(bytes(data)):
         out += piece
         if len(out) > limits.message_bytes + 8 * limits.segments:
-            raise DecodeError(f"the packed bytes stand for more than {limits.message_bytes} bytes")
+            raise DecodeError(f"the packed data expands to more than {limits.message_bytes} bytes")
     if not unpacker.at_word:
-        raise DecodeError("the packed bytes end inside a word")
+        raise DecodeError("the packed data ends in the middle of a word")
     return bytes(out)
 
 

@@ -59,7 +59,7 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
         return s, lo, hi, p + 8 + (lo >> 2 << 3)
     segments = m.segments
     if hi >= len(segments):
-        raise DecodeError("a far pointer names a segment that the message does not have")
+        raise DecodeError("far pointer refers to a segment that does not exist")
     pad = segments[hi]
     at = m.base + (lo & 0xFFFFFFF8)
     m.budget -= 1
@@ -67,13 +67,13 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
         raise over_budget()
     if not lo & 4:
         if at + 8 > len(pad):
-            raise DecodeError("a far pointer leaves its segment")
+            raise DecodeError("far pointer is out of bounds")
         lo, hi = unpack_pointer(pad, at)
         if lo & 3 == 2:
-            raise DecodeError("a far pointer leads to another far pointer")
+            raise DecodeError("a far pointer points to another far pointer")
         return pad, lo, hi, at + 8 + (lo >> 2 << 3)
     if at + 16 > len(pad):
-        raise DecodeError("a far pointer leaves its segment")
+        raise DecodeError("far pointer is out of bounds")
     far, target = unpack_pointer(pad, at)
     lo, hi = unpack_pointer(pad, at + 8)
     if far & 7 != 2:
@@ -81,7 +81,7 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
     if lo & 3 == 2:
         raise DecodeError("the tag of a double-far pointer is itself a far pointer")
     if target >= len(segments):
-        raise DecodeError("a far pointer names a segment that the message does not have")
+        raise DecodeError("far pointer refers to a segment that does not exist")
     return segments[target], lo, hi, m.base + (far & 0xFFFFFFF8)
 
 
@@ -97,12 +97,12 @@ def blob_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> tuple[S
     else:
         s, lo, hi, o = follow(m, s, p)
         if lo & 3 != 1:
-            raise DecodeError("the message holds a struct or a capability where text or data is expected")
+            raise DecodeError("expected text or data, but the message contains a struct or a capability")
     if hi & 7 != 2:
-        raise DecodeError("the message holds a list of another type where text or data is expected")
+        raise DecodeError("expected text or data, but the message contains a list of another type")
     e = o + (hi >> 3)
     if o < 0 or e > len(s):
-        raise DecodeError("a list pointer leaves its segment")
+        raise DecodeError("list pointer is out of bounds")
     words = (hi >> 6) + 1
     if words <= LARGE:
         m.budget -= words
@@ -135,10 +135,10 @@ def cap_at(m: MessageReader | Arena, s: Segment, p: int) -> Any:
             return None
         s, lo, hi, _ = follow(m, s, p)
         if lo != 3:
-            raise DecodeError("the message holds a struct or a list where a capability is expected")
+            raise DecodeError("expected a capability, but the message contains a struct or a list")
     caps = m.caps
     if hi >= len(caps):
-        raise DecodeError("a capability pointer names an entry that the capability table does not have")
+        raise DecodeError("capability index is out of range for the capability table")
     return caps[hi]
 
 
@@ -176,7 +176,7 @@ def capability_index(
         if lo & 3:
             segment, lo, hi, o = follow(message, segment, pointer)
             if lo & 3:
-                raise DecodeError("the message holds a list or a capability where a struct is expected")
+                raise DecodeError("expected a struct, but the message contains a list or a capability")
             data, pointers = hi & 0xFFFF, hi >> 16
         elif lo or data or pointers:
             o = pointer + 8 + lo + lo
@@ -185,7 +185,7 @@ def capability_index(
         pointer = o + (data << 3)
         end = pointer + (pointers << 3)
         if o < 0 or end > len(segment):
-            raise DecodeError("a struct pointer leaves its segment")
+            raise DecodeError("struct pointer is out of bounds")
         message.budget -= (end - o + 8) >> 3
         if message.budget < 0:
             raise over_budget()
@@ -202,7 +202,7 @@ def capability_index(
         return hi
     if lo == 0 and hi == 0:
         return None
-    raise DecodeError("the message holds a struct or a list where a capability is expected")
+    raise DecodeError("expected a capability, but the message contains a struct or a list")
 
 
 def place(m: Arena, s: bytearray, p: int, size: int, low: int, high: int) -> tuple[bytearray, int]:
@@ -274,7 +274,7 @@ def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryvi
     except TypeError:
         raise refusal("data", data) from None
     if n + extra >= 1 << 29:
-        raise EncodeError(f"{n} bytes are more than one list can hold (536870911); split them")
+        raise EncodeError(f"data is too large for one list: {n} bytes (maximum 536870911); split it")
     if s[p : p + 8] != b"\0\0\0\0\0\0\0\0":
         clear(m, s, p)
     o = len(s)

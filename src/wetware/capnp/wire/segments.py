@@ -61,7 +61,7 @@ class Limits:
 
     def __post_init__(self) -> None:
         if self.nesting > MAX_NESTING:
-            raise LocalError(f"a nesting limit of {self.nesting} is more than {MAX_NESTING}")
+            raise LocalError(f"nesting limit is too high: {self.nesting} (maximum {MAX_NESTING})")
 
 
 DEFAULT_LIMITS: Final = Limits()
@@ -70,14 +70,14 @@ DEFAULT_LIMITS: Final = Limits()
 def over_budget() -> MessageLimitError:
     """The error of a message that makes its reader walk too far."""
     return MessageLimitError(
-        "the message makes its reader visit more words than its traversal limit allows",
+        "reading the message exceeds its traversal limit",
         limit="traversal_words",
     )
 
 
 def too_deep() -> MessageLimitError:
     """The error of a message that nests too deep."""
-    return MessageLimitError("the message nests deeper than its nesting limit allows", limit="nesting")
+    return MessageLimitError("the message exceeds its nesting limit", limit="nesting")
 
 
 @mypyc_attr(native_class=False)
@@ -86,7 +86,7 @@ class LimitReached(MessageLimitError, LocalError):  # noqa: N818 - it is an erro
 
     def __init__(self, used: int, allowed: int) -> None:
         super().__init__(
-            f"the message would take {used} bytes and {allowed} are allowed; send less at a time",
+            f"message would be too large: {used} bytes (maximum {allowed}); send less at a time",
             limit="message_bytes",
             used=used,
             allowed=allowed,

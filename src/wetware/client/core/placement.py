@@ -120,7 +120,7 @@ class Condition:
         """Read `KEY=VALUE`, or `KEY=VALUE*` for a beginning. Raises `LocalError`."""
         key, equals, value = text.partition("=")
         if not key or not equals:
-            raise LocalError(f"{text!r} is no condition: write KEY=VALUE, such as host=anna or gpu=yes")
+            raise LocalError(f"invalid condition {text!r}: use KEY=VALUE, such as host=anna or gpu=yes")
         return cls(key, value.removesuffix("*"), value.endswith("*"))
 
     def holds(self, node: Candidate) -> bool:
@@ -152,7 +152,9 @@ def matching(nodes: Iterable[Candidate], conditions: Iterable[Condition | str]) 
         condition = Condition.parse(wanted) if isinstance(wanted, str) else wanted
         fit = [node for node in left if condition.holds(node)]
         if not fit:
-            raise NoNodeError(f"no node fits: of {len(left)} that were left none has {condition}")
+            raise NoNodeError(
+                f"no node matches: none of the {len(left)} remaining candidates has {condition}"
+            )
         left = fit
     return left
 
@@ -208,7 +210,7 @@ def spread(
         LocalError: a count below 0.
     """
     if count < 0:
-        raise LocalError(f"{count} things cannot be placed")
+        raise LocalError(f"invalid count {count}: must be 0 or more")
     if not nodes:
         raise NoNodeError("there are no nodes")
     counts = {node.peer: (placed or {}).get(node.peer, 0) for node in nodes}

@@ -86,7 +86,7 @@ class Backoff:
 
     def __post_init__(self) -> None:
         if not (0 <= self.first <= self.most and self.steady >= 0):
-            raise LocalError("a back-off has 0 <= first <= most, and steady >= 0, in seconds")
+            raise LocalError("invalid backoff: expected 0 <= first <= most and steady >= 0, in seconds")
 
     def delay(self, failures: int) -> float:
         """The seconds to wait after this number of failures in a row."""
@@ -177,12 +177,15 @@ class Supervision:
         backoff: Backoff | None = None,
     ) -> None:
         if strategy not in get_args(Strategy):
-            raise LocalError(f"no strategy {strategy!r}: there are {', '.join(get_args(Strategy))}")
+            raise LocalError(f"unknown strategy {strategy!r}: use one of {', '.join(get_args(Strategy))}")
         for name, restart in children.items():
             if restart not in get_args(Restart):
-                raise LocalError(f"child {name!r} is {restart!r}: there are {', '.join(get_args(Restart))}")
+                raise LocalError(
+                    f"child {name!r} has the unknown restart policy {restart!r}: use one of "
+                    f"{', '.join(get_args(Restart))}"
+                )
         if intensity < 0 or period <= 0:
-            raise LocalError("an intensity is a number of ends, 0 or more, within a period of some seconds")
+            raise LocalError("intensity must be 0 or more, and period must be a positive number of seconds")
         self._children = [_Child(at, name, restart) for at, (name, restart) in enumerate(children.items())]
         self._by_name = {child.name: child for child in self._children}
         self._alone = strategy == "one-for-one"
@@ -239,7 +242,7 @@ class Supervision:
             child.since = now
             self._begun(child)
         elif child.state != _STOPPING:
-            raise InternalError(f"child {name!r} has started and is {child.state}")
+            raise InternalError(f"child {name!r} was reported as started while it is {child.state}")
         return self._step(now)
 
     def ended(self, name: str, now: float, *, normal: bool, why: str) -> list[Instruction]:
@@ -281,8 +284,8 @@ class Supervision:
             ends.popleft()
         if len(ends) > self._intensity:
             self._gave_up = (
-                f"{child.name} {why}, and that is end {len(ends)} within {self._period:g} s "
-                f"where {self._intensity} are borne"
+                f"{child.name} {why}; restart limit exceeded: {len(ends)} exits within {self._period:g} s "
+                f"(maximum {self._intensity})"
             )
             self._close()
             return

@@ -53,7 +53,7 @@ class Detector:
 
     def __init__(self, suspect_after: float, dead_after: float) -> None:
         if not 0 < suspect_after < dead_after:
-            raise LocalError("a node is suspected after some silence, and dead after a longer one")
+            raise LocalError("suspect_after must be greater than 0 and less than dead_after")
         self.suspect_after = suspect_after
         self.dead_after = dead_after
         self._heard: dict[PeerId, float] = {}

@@ -101,7 +101,7 @@ def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple
     """
     content = _open(ring, f"knock/{ns}", sealed)
     if len(content) != HELLO_BYTES - OVERHEAD or content[:CHALLENGE_BYTES] != challenge:
-        raise HandshakeError("the hello answers another challenge")
+        raise HandshakeError("the handshake hello does not match the challenge")
     return End.read(content[2 * CHALLENGE_BYTES :]), content[CHALLENGE_BYTES : 2 * CHALLENGE_BYTES]
 
 
@@ -119,7 +119,7 @@ def open_answer(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: by
     content = _open(ring, f"answer/{ns}", sealed)
     theirs, asked = content[CHALLENGE_BYTES:-KEY_BYTES], content[-KEY_BYTES:]
     if content[:CHALLENGE_BYTES] != challenge or len(theirs) != _END_BYTES or asked != me.public_key:
-        raise HandshakeError("the answer belongs to another hello")
+        raise HandshakeError("the handshake reply does not match the hello")
     return End.read(theirs)
 
 

@@ -157,14 +157,14 @@ def sign_heartbeat(
     beat = Heartbeat(key.peer, epoch, seq, ttl, server, host, tuple(meta), lag)
     problem = _problem(beat)
     if problem:
-        raise LocalError(f"this is no heartbeat to send: {problem}")
+        raise LocalError(f"cannot send an invalid heartbeat: {problem}")
     wire = Wire.new(ttl=ttl, server=server, host=host, meta=beat.meta, epoch=epoch, seq=seq, lag=lag)
     payload = pack(frame(wire))
     try:
         signed = seal(key, HEARTBEAT, payload)
     except LimitError as error:
         raise LimitError(
-            f"a heartbeat of {len(payload)} bytes is too large: say less in meta ({MAX_PAYLOAD} are allowed)",
+            f"heartbeat is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD}); use less metadata",
             limit="heartbeat",
             used=error.used,
             allowed=error.allowed,
@@ -183,7 +183,7 @@ def read_heartbeat(signed: bytes) -> Unverified:
         opened, signature = parse_envelope(signed, HEARTBEAT)
         wire = Wire.read(unpack(opened.payload, limits=_LIMITS), _LIMITS)
         if len(wire.meta) > MAX_META:
-            raise HeartbeatError(f"a heartbeat has at most {MAX_META} entries of meta")
+            raise HeartbeatError(f"heartbeat has too many metadata entries (maximum {MAX_META})")
         beat = Heartbeat(
             opened.peer,
             wire.epoch,
@@ -198,27 +198,27 @@ def read_heartbeat(signed: bytes) -> Unverified:
     except HeartbeatError:
         raise
     except WetwareError as error:
-        raise HeartbeatError(f"this is no heartbeat: {error}") from None
+        raise HeartbeatError(f"invalid heartbeat: {error}") from None
     problem = _problem(beat)
     if problem:
-        raise HeartbeatError(f"this is no heartbeat: {problem}")
+        raise HeartbeatError(f"invalid heartbeat: {problem}")
     return Unverified(beat, opened, signature)
 
 
 def _problem(beat: Heartbeat) -> str:
     """The reason why a heartbeat is invalid; empty for a valid one."""
     if not (0 <= beat.epoch <= _MAX_SEQ and 0 <= beat.seq <= _MAX_SEQ and 0 <= beat.server <= _MAX_SEQ):
-        return "epoch, sequence number and server are unsigned numbers of 64 bits"
+        return "epoch, sequence number and server must be unsigned 64-bit integers"
     if not MIN_TTL <= beat.ttl <= MAX_TTL:
-        return f"the time to live is {beat.ttl} ms, and is to be between {MIN_TTL} and {MAX_TTL}"
+        return f"the time to live is {beat.ttl} ms, but must be between {MIN_TTL} and {MAX_TTL}"
     if not 0 <= beat.lag <= MOST_LAG:
-        return f"the lag is {beat.lag}, and is to be between 0 and {MOST_LAG}"
+        return f"the lag is {beat.lag}, but must be between 0 and {MOST_LAG}"
     if len(beat.meta) > MAX_META:
-        return f"there are {len(beat.meta)} entries of meta and {MAX_META} are allowed"
+        return f"too many metadata entries: {len(beat.meta)} (maximum {MAX_META})"
     for text in (beat.host, *beat.meta):
         if len(text) > MAX_TEXT or not text.isprintable():
-            return f"a text is longer than {MAX_TEXT} characters or cannot be printed"
+            return f"a text field is longer than {MAX_TEXT} characters or contains unprintable characters"
     for entry in beat.meta:
         if entry.find("=") < 1:
-            return f"the entry {entry[:40]!r} of meta is not of the form key=value"
+            return f"metadata entry {entry[:40]!r} is not of the form key=value"
     return ""

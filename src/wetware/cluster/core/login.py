@@ -71,7 +71,7 @@ class Channel:
 
     def __post_init__(self) -> None:
         if len(self.local_key) != _KEY_HASH_BYTES or len(self.remote_key) != _KEY_HASH_BYTES:
-            raise LocalError(f"a channel names its keys by hashes of {_KEY_HASH_BYTES} bytes")
+            raise LocalError(f"a channel's key hashes must be {_KEY_HASH_BYTES} bytes long")
 
 
 class Login:
@@ -94,7 +94,7 @@ class Login:
             timeout: seconds that the account has for its answer.
         """
         if len(nonce) != NONCE_BYTES:
-            raise LocalError(f"a nonce has {NONCE_BYTES} bytes, not {len(nonce)}")
+            raise LocalError(f"a nonce must be {NONCE_BYTES} bytes long, not {len(nonce)}")
         self.channel = channel
         self.challenge = bytes(
             frame(
@@ -121,21 +121,22 @@ class Login:
             ClosedError: there was an answer already.
         """
         if self._used:
-            raise ClosedError("this login has had its answer: begin another")
+            raise ClosedError("this login challenge has already been answered: start a new login")
         self._used = True
         if not len(signed):
             raise LoginError("the account did not sign: it holds no key, or does not trust this channel")
         if now >= self._deadline:
-            raise LoginError("the account's answer came too late: log in again")
+            raise LoginError("the login challenge has expired: log in again")
         try:
             opened = open_envelope(signed, LOGIN)
         except EnvelopeError as error:
-            raise LoginError(f"the account's answer is no signed challenge: {error}") from None
+            raise LoginError(f"the login response is not a signed challenge: {error}") from None
         if opened.payload != self.challenge:
-            raise LoginError("the account signed something else than this login's challenge")
+            raise LoginError("the signed payload does not match the login challenge")
         if opened.peer != self.channel.remote:
             raise LoginError(
-                f"{opened.peer} signed, and {self.channel.remote} is at the other end of the channel"
+                f"the challenge was signed by {opened.peer}, but the peer on this channel is "
+                f"{self.channel.remote}"
             )
         return opened.peer
 
@@ -151,7 +152,7 @@ class AccountSigner:
 
     def __init__(self, key: NodeKey, channel: Channel) -> None:
         if key.peer != channel.local:
-            raise LocalError("an account logs in on channels of its own key only")
+            raise LocalError("an account can only log in on a channel that uses its own key")
         self._key: NodeKey | None = key
         self.channel = channel
 
@@ -164,7 +165,7 @@ class AccountSigner:
         """
         key = self._key
         if key is None:
-            raise ClosedError("this signer has signed already: a login takes a new one")
+            raise ClosedError("this signer has already been used: create a new one for each login")
         _check(bytes(challenge), self.channel)
         self._key = None
         return seal(key, LOGIN, bytes(challenge))
@@ -176,18 +177,20 @@ class AccountSigner:
 def _check(challenge: bytes, channel: Channel) -> None:
     """Raise `LoginError` unless the bytes are a challenge for this channel."""
     if len(challenge) > MAX_PAYLOAD:
-        raise LoginError(f"a challenge of {len(challenge)} bytes is none: {MAX_PAYLOAD} are the most")
+        raise LoginError(f"login challenge is too large: {len(challenge)} bytes (maximum {MAX_PAYLOAD})")
     try:
         read = Challenge.read(challenge, _LIMITS)
         nonce, server, client = bytes(read.nonce), bytes(read.server), bytes(read.client)
         keys = bytes(read.server_key), bytes(read.client_key)
     except WetwareError:
-        raise LoginError("what the node sent is no challenge") from None
+        raise LoginError("the node sent a malformed login challenge") from None
     if len(nonce) != NONCE_BYTES:
         raise LoginError(f"the challenge's nonce has {len(nonce)} bytes, not {NONCE_BYTES}")
     if server != channel.remote.binary:
-        raise LoginError("the challenge comes from another node than this channel: it was passed on")
+        raise LoginError(
+            "the login challenge was not issued by the node on this channel: it may have been relayed"
+        )
     if client != channel.local.binary:
         raise LoginError("the challenge is meant for another account")
     if keys != (channel.remote_key, channel.local_key):
-        raise LoginError("the challenge belongs to another channel: somebody stands between the two ends")
+        raise LoginError("the login challenge belongs to another channel: possible man-in-the-middle attack")

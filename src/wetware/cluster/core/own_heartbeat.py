@@ -57,7 +57,7 @@ class OwnHeartbeat:
     def current(self, now: float) -> tuple[Heartbeat, float]:
         """The last heartbeat, and its age."""
         record = self._members.table.get(self._members.me)
-        assert record is not None, "this node's own record never ends while it runs"
+        assert record is not None, "a node's own record must not expire while it is running"
         return record.beat, max(now - record.heard, 0.0)
 
     def ttl(self, lag: int) -> float:

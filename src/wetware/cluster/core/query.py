@@ -52,13 +52,17 @@ class Index:
 
     def __post_init__(self) -> None:
         if self.kind not in _KINDS:
-            raise LocalError(f"the routing table has no index {self.kind!r}: there are {', '.join(_KINDS)}")
+            raise LocalError(f"unknown routing table index {self.kind!r}: use one of {', '.join(_KINDS)}")
         if isinstance(self.value, bytes) != (self.kind == "server"):
-            raise LocalError(f"the index {self.kind} does not take {type(self.value).__name__}")
+            raise LocalError(
+                f"the index {self.kind} does not accept a value of type {type(self.value).__name__}"
+            )
         if self.kind == "server":
             size = len(self.value)
             if size > _SERVER_BYTES or (size < _SERVER_BYTES and not self.prefix):
-                raise LocalError(f"a server is {_SERVER_BYTES} bytes, or fewer as a prefix; these are {size}")
+                raise LocalError(
+                    f"invalid server id of {size} bytes: use {_SERVER_BYTES} bytes, or fewer for a prefix"
+                )
 
     def matches(self, key: str | bytes) -> bool:
         """Whether the index means a key of its kind."""
@@ -121,7 +125,8 @@ def query(
             limit = constraint.count if limit is None else min(limit, constraint.count)
         elif constraint.index.kind != kind:
             raise LocalError(
-                f"the query goes along the index {kind}: a range cannot end at {constraint.index.kind}"
+                f"the query uses the index {kind}, so its range cannot end at a value of the index "
+                f"{constraint.index.kind}"
             )
         else:
             ends.append(constraint.index)

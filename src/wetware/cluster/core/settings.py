@@ -50,12 +50,15 @@ class Settings:
 
     def __post_init__(self) -> None:
         if not 0 < self.interval <= self.ttl / 3:
-            raise LocalError("the heartbeat interval is at most a third of the time to live, or nodes flap")
+            raise LocalError(
+                "the heartbeat interval must be positive and at most a third of the time to live, or nodes "
+                "will flap"
+            )
         if not 0 < self.tick <= self.interval / 4:
-            raise LocalError("a node looks at the clock at least four times in a heartbeat interval")
+            raise LocalError("the tick must be positive and at most a quarter of the heartbeat interval")
         if self.suspect_after < 2 * self.interval:
             raise LocalError(
-                "one lost heartbeat is no ground for suspicion: suspect after two intervals or more"
+                "suspect_after must be at least two heartbeat intervals, to tolerate one lost heartbeat"
             )
 
 

@@ -59,7 +59,7 @@ class ClusterKey:
     def __init__(self, secret: bytes) -> None:
         """Make a key of 32 random bytes."""
         if len(secret) != KEY_BYTES:
-            raise LocalError(f"a cluster key has {KEY_BYTES} bytes, not {len(secret)}")
+            raise LocalError(f"a cluster key must be {KEY_BYTES} bytes long, not {len(secret)}")
         self._secret = secret
         self.id = self.derive("id")[:_ID_BYTES]
 
@@ -77,7 +77,9 @@ class ClusterKey:
             raw = b""
         secret, check = raw[:KEY_BYTES], raw[KEY_BYTES:]
         if not text.startswith(_PREFIX) or len(raw) != KEY_BYTES + _CHECK_BYTES or check != _check(secret):
-            raise LocalError("this is no cluster key: it begins with ww1- and was cut short or mistyped")
+            raise LocalError(
+                "invalid cluster key: it must start with ww1-; check that it is not truncated or mistyped"
+            )
         return cls(secret)
 
     def show(self) -> str:
@@ -100,7 +102,7 @@ class ClusterKey:
         return f"<ClusterKey {self.id.hex()}, its secret hidden>"
 
     def __reduce__(self) -> NoReturn:
-        raise LocalError("a cluster key is neither copied nor pickled: use show() to hand it on")
+        raise LocalError("a cluster key cannot be copied or pickled: use show() to export it")
 
 
 class KeyRing:
@@ -110,9 +112,9 @@ class KeyRing:
 
     def __init__(self, keys: Sequence[ClusterKey]) -> None:
         if not keys:
-            raise LocalError("a key ring takes at least one cluster key")
+            raise LocalError("a key ring needs at least one cluster key")
         if len({key.id for key in keys}) != len(keys):
-            raise LocalError("a cluster key is in the ring twice")
+            raise LocalError("the key ring contains the same cluster key twice")
         self.keys = tuple(keys)
 
     def seal(self, purpose: str, content: bytes, nonce: bytes) -> bytes:
@@ -120,7 +122,7 @@ class KeyRing:
         from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
         if len(nonce) != NONCE_BYTES:
-            raise LocalError(f"a nonce has {NONCE_BYTES} bytes, not {len(nonce)}")
+            raise LocalError(f"a nonce must be {NONCE_BYTES} bytes long, not {len(nonce)}")
         key = self.keys[0]
         cipher = ChaCha20Poly1305(key.derive(purpose, nonce))
         head = _VERSION + key.id
@@ -135,7 +137,7 @@ class KeyRing:
         for key in self.keys:
             if key.id == sealed[len(_VERSION) : len(_VERSION) + _ID_BYTES]:
                 return KeyRing([key])
-        raise SealError("these bytes were sealed with the key of another cluster, or changed on their way")
+        raise SealError("the data was sealed with another cluster's key, or was modified in transit")
 
     def open(self, purpose: str, sealed: bytes) -> bytes:
         """Decrypt bytes that were sealed for a purpose.
@@ -160,7 +162,7 @@ class KeyRing:
                     return ChaCha20Poly1305(key.derive(purpose, nonce)).decrypt(bytes(12), content, head)
                 except InvalidTag:
                     break
-        raise SealError("these bytes were sealed with the key of another cluster, or changed on their way")
+        raise SealError("the data was sealed with another cluster's key, or was modified in transit")
 
 
 def _check(secret: bytes) -> bytes:

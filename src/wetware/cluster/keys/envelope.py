@@ -77,7 +77,7 @@ def seal(key: NodeKey, use: Use, payload: bytes) -> bytes:
     """
     if len(payload) > MAX_PAYLOAD:
         raise LimitError(
-            f"a payload of {len(payload)} bytes does not fit an envelope: {MAX_PAYLOAD} are allowed",
+            f"envelope payload is too large: {len(payload)} bytes (maximum {MAX_PAYLOAD})",
             limit="payload",
             used=len(payload),
             allowed=MAX_PAYLOAD,
@@ -109,23 +109,23 @@ def parse_envelope(data: bytes, use: Use) -> tuple[Opened, bytes]:
     values = []
     for tag, longest in _FIELDS:
         if data[at : at + 1] != tag:
-            raise EnvelopeError("this is no signed envelope: a field is missing, unknown or out of place")
+            raise EnvelopeError("invalid signed envelope: a field is missing, unknown or out of order")
         length, at = _length(data, at + 1)
         if length > longest:
-            raise EnvelopeError(f"a field of the envelope has {length} bytes and {longest} are allowed")
+            raise EnvelopeError(f"envelope field is too large: {length} bytes (maximum {longest})")
         if at + length > len(data):
-            raise EnvelopeError("the envelope is cut short")
+            raise EnvelopeError("the envelope is truncated")
         values.append(data[at : at + length])
         at += length
     if at != len(data):
-        raise EnvelopeError("there is something behind the envelope")
+        raise EnvelopeError("unexpected data after the envelope")
     encoded, payload_type, payload, signature = values
     if payload_type != use.payload_type:
-        raise EnvelopeError("the envelope holds a payload of another type")
+        raise EnvelopeError("the envelope has an unexpected payload type")
     try:
         peer = PeerId.of_encoded_key(encoded)
     except LocalError:
-        raise EnvelopeError("the envelope's key is no Ed25519 key") from None
+        raise EnvelopeError("the envelope's key is not an Ed25519 key") from None
     return Opened(peer, payload), signature
 
 

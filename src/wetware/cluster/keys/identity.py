@@ -74,9 +74,7 @@ class PeerId:
             LocalError: the bytes are no peer id of an Ed25519 key.
         """
         if len(binary) != PEER_ID_BYTES or not binary.startswith(_MULTIHASH):
-            raise LocalError(
-                "this is no peer id of an Ed25519 key: it takes the 38 bytes of an identity multihash"
-            )
+            raise LocalError("invalid peer id: expected the 38-byte identity multihash of an Ed25519 key")
         self.binary = bytes(binary)
         self._hash = hash(self.binary)
 
@@ -84,7 +82,7 @@ class PeerId:
     def of_public_key(cls, raw: bytes) -> PeerId:
         """The peer id of a raw public key of 32 bytes."""
         if len(raw) != KEY_BYTES:
-            raise LocalError(f"an Ed25519 public key has {KEY_BYTES} bytes, not {len(raw)}")
+            raise LocalError(f"an Ed25519 public key must be {KEY_BYTES} bytes long, not {len(raw)}")
         return cls(_MULTIHASH + raw)
 
     @classmethod
@@ -102,7 +100,9 @@ class PeerId:
         try:
             peer = cls(b58decode(text, longest=_PEER_ID_TEXT))
         except LocalError as error:
-            raise LocalError(f"{text[:_PEER_ID_TEXT]!r} is no peer id (12D3KooW…): {error}") from None
+            raise LocalError(
+                f"invalid peer id {text[:_PEER_ID_TEXT]!r} (expected 12D3KooW…): {error}"
+            ) from None
         return peer
 
     @classmethod
@@ -149,10 +149,12 @@ class PeerId:
 
         try:
             if len(signature) != SIGNATURE_BYTES:
-                raise SignatureError(f"a signature has {SIGNATURE_BYTES} bytes, not {len(signature)}")
+                raise SignatureError(
+                    f"a signature must be {SIGNATURE_BYTES} bytes long, not {len(signature)}"
+                )
             self._verifier.verify(signature, content)
         except (InvalidSignature, ValueError):
-            raise SignatureError(f"the signature was not made by {self} for this") from None
+            raise SignatureError(f"invalid signature: {self} did not sign this data") from None
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, PeerId) and self.binary == other.binary
@@ -187,7 +189,7 @@ class NodeKey:
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
         if len(seed) != KEY_BYTES:
-            raise LocalError(f"the seed of an Ed25519 key has {KEY_BYTES} bytes, not {len(seed)}")
+            raise LocalError(f"an Ed25519 seed must be {KEY_BYTES} bytes long, not {len(seed)}")
         self._key = Ed25519PrivateKey.from_private_bytes(seed)
         self.peer = PeerId.of_public_key(self._key.public_key().public_bytes_raw())
 
@@ -210,4 +212,4 @@ class NodeKey:
         return f"<NodeKey of {self.peer}, its secret hidden>"
 
     def __reduce__(self) -> NoReturn:
-        raise LocalError("a node's key is neither copied nor pickled: keep it where it is")
+        raise LocalError("a node's private key cannot be copied or pickled")

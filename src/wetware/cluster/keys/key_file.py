@@ -48,11 +48,11 @@ def load_key(path: Path) -> NodeKey:
     try:
         key = load_pem_private_key(content, password=None)
     except (ValueError, TypeError) as error:
-        raise LocalError(f"{path} holds no private key that can be read without a password") from error
+        raise LocalError(f"{path} does not contain an unencrypted private key") from error
     except Exception as error:
-        raise LocalError(f"{path} holds a key of an unknown kind") from error
+        raise LocalError(f"{path} contains a key of an unknown type") from error
     if not isinstance(key, Ed25519PrivateKey):
-        raise LocalError(f"{path} holds no Ed25519 key")
+        raise LocalError(f"{path} does not contain an Ed25519 key")
     return NodeKey(key.private_bytes_raw())
 
 

@@ -40,7 +40,9 @@ def data_path(environment: Mapping[str, str] | None = None) -> Path:
     try:
         return (xdg_directory(environment, "XDG_DATA_HOME") or Path.home() / ".local" / "share") / "wetware"
     except RuntimeError:
-        raise LocalError("this user has no home directory: name a directory for keys in WW_DATA") from None
+        raise LocalError(
+            "the current user has no home directory: set WW_DATA to a directory for keys"
+        ) from None
 
 
 def cluster_key_path(environment: Mapping[str, str] | None = None) -> Path:
@@ -68,7 +70,7 @@ def load_ring(path: Path) -> KeyRing:
         except LocalError as error:
             raise LocalError(f"{path}, line {number}: {error}") from None
     if not keys:
-        raise LocalError(f"{path} holds no cluster key: make one with `ww cluster key create`")
+        raise LocalError(f"{path} does not contain a cluster key: create one with `ww cluster key create`")
     return KeyRing(keys)
 
 

@@ -44,4 +44,4 @@ async def log_in(connection: Connection, key: NodeKey) -> Session:
         async with asyncio.timeout(2 * LOGIN_TIMEOUT):
             return (await connection.bootstrap(Terminal).login(account=signer)).session
     except TimeoutError:
-        raise BrokenError("the node does not answer the login") from None
+        raise BrokenError("login timed out: the node did not respond") from None

@@ -109,9 +109,9 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         or (found is None and not _is_v6(host))
         or (port is None and default_port is None)
     ):
-        raise LocalError(f"{text[:80]!r} is no address: write host:port, or [address]:port for IPv6")
+        raise LocalError(f"invalid address {text[:80]!r}: use host:port, or [address]:port for IPv6")
     if int(port or 0) > 0xFFFF:
-        raise LocalError(f"{text[:80]!r} is no address: ports end at 65535")
+        raise LocalError(f"invalid address {text[:80]!r}: the port must be at most 65535")
     return Address(host, int(port) if port is not None else default_port or 0)
 
 

@@ -104,9 +104,9 @@ def peer_of_certificate(der: bytes) -> PeerId:
     try:
         public = x509.load_der_x509_certificate(der).public_key()
     except Exception as error:
-        raise CertificateError("what the peer showed is no certificate that can be read") from error
+        raise CertificateError("cannot parse the peer's certificate") from error
     if not isinstance(public, Ed25519PublicKey):
-        raise CertificateError("the peer's certificate holds no Ed25519 key")
+        raise CertificateError("the peer's certificate does not contain an Ed25519 key")
     return PeerId.of_public_key(public.public_bytes_raw())
 
 

@@ -74,7 +74,7 @@ async def dial(
     try:
         peer, name = await _handshake(caller, address, End(tls.me, instance), ring, ns)
         if expected is not None and peer.peer != expected:
-            raise WrongPeerError(f"{peer.peer} is at {address}, and not {expected}")
+            raise WrongPeerError(f"expected {expected} at {address}, but found {peer.peer}")
         return await secure(transport, tls, peer, name, server=False)
     except BrokenError as error:
         transport.abort()
@@ -107,20 +107,23 @@ async def _handshake(caller: _Caller, address: Address, me: End, ring: KeyRing, 
             transport.write(hello(ring, ns, challenge, mine, me, secrets.token_bytes(NONCE_BYTES)))
             said = await caller.read(ANSWER_BYTES)
     except TimeoutError:
-        raise UnreachableError(f"{address} takes connections and says nothing: it is no node") from None
+        raise UnreachableError(
+            f"{address} accepted the connection but sent no handshake: it is not a wetware node"
+        ) from None
     except EOFError:
         if caller.total < CHALLENGE_BYTES:
             raise UnreachableError(
-                f"{address} closed the connection at once: it is no node, or has too many "
+                f"{address} closed the connection immediately: it is not a wetware node, or has too many "
                 "unauthenticated connections"
             ) from None
         raise UnreachableError(
-            f"{address} did not answer the hello: it has another key, or is not in the namespace {ns!r}"
+            f"{address} did not answer the handshake: it uses a different cluster key, or is not in the "
+            f"namespace {ns!r}"
         ) from None
     try:
         return open_answer(ring, ns, mine, me.peer, said), mine
     except HandshakeError:
-        raise UnreachableError(f"{address} is no node of this cluster") from None
+        raise UnreachableError(f"{address} is not a node of this cluster") from None
 
 
 class _Caller(asyncio.BufferedProtocol):
@@ -191,5 +194,5 @@ class _Caller(asyncio.BufferedProtocol):
 def _in_words(error: OSError) -> str:
     text = error.strerror or str(error) or type(error).__name__
     if "Connect call failed" in text or isinstance(error, ConnectionRefusedError):
-        text = "connection refused: nothing listens there"
+        text = "connection refused: nothing is listening at that address"
     return text

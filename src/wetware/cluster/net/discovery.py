@@ -149,7 +149,8 @@ class Discovery:
         if not called and problem is not None:
             self._warn(
                 self._groups[0][0].address,
-                f"no network has multicast ({problem.strerror}): nodes are looked for once one has",
+                f"multicast is not available on any network ({problem.strerror}); discovery will start when "
+                "it is",
             )
 
     def _backoff(self, what: Any) -> ExponentialBackoff:
@@ -178,7 +179,7 @@ class Discovery:
         except OSError as error:
             why = f"cannot be resolved: {error.strerror or error}"
             self.resolved[address] = why
-            self._warn(address, f"{address} {why}; it is tried again")
+            self._warn(address, f"{address} {why}; will retry")
             return
         members = [self._membership.member_at(target) for target in targets]
         for target, member in zip(targets, members, strict=True):
@@ -206,7 +207,7 @@ class Discovery:
         )
         targets = [target for family, *_, target in found if family in families]
         if not targets:
-            raise OSError("this node does not listen on addresses of that kind (--listen)")
+            raise OSError("this node does not listen on that address family (see --listen)")
         return self._random.sample(targets, min(len(targets), _OF_A_NAME))
 
     async def _say_why(self, address: Address) -> None:
@@ -214,7 +215,7 @@ class Discovery:
         why = f"{address} does not answer" if self._explain is None else await self._explain(address)
         if why:
             self.resolved[address] = why.removeprefix(f"{address}").lstrip(": ")
-            self._warn(address, f"{why}; it is tried again")
+            self._warn(address, f"{why}; will retry")
 
     def _warn(self, address: Address, what: str) -> None:
         if (address, what) not in self._told:

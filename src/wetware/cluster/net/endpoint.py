@@ -76,7 +76,8 @@ class Endpoint:
         found = await resolved(named)
         if found.is_loopback and not named.is_loopback:
             log.warning(
-                "%s: %s is %s on this machine (/etc/hosts), where no other one can reach it; give an address",
+                "%s: %s resolves to %s on this machine (/etc/hosts), which other machines cannot reach; "
+                "use an IP address",
                 *(option, named.host, found.host),
             )
         return found
@@ -174,7 +175,7 @@ async def resolved(address: Address) -> Address:
     try:
         found = await _addresses(address.host, None)
     except OSError as error:
-        raise LocalError(f"cannot find {address.host}: {error.strerror or error}") from None
+        raise LocalError(f"cannot resolve {address.host}: {error.strerror or error}") from None
     hosts = [str(target[0]) for *_, target in found]
     return Address(next((host for host in hosts if not is_loopback(host)), hosts[0]), address.port)
 

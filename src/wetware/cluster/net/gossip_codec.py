@@ -181,7 +181,7 @@ def read_gossip(data: bytes, core: Gossip, checked: Checked | None = None) -> In
         GossipError: the bytes are no message.
     """
     if len(data) > MAX_MESSAGE:
-        raise GossipError(f"a message of {len(data)} bytes is too long: {MAX_MESSAGE} are allowed")
+        raise GossipError(f"gossip message is too long: {len(data)} bytes (maximum {MAX_MESSAGE})")
     try:
         wire = Wire.read(unpack(bytes(data), limits=_LIMITS), _LIMITS)
         sender = PeerId(bytes(wire.sender))
@@ -193,26 +193,26 @@ def read_gossip(data: bytes, core: Gossip, checked: Checked | None = None) -> In
             message = Probe(PeerId(bytes(probe.peer)), (probe.epoch, probe.seq), PeerId(bytes(probe.origin)))
         elif wire.which == "digest":
             if len(wire.digest.buckets) != BUCKETS:
-                raise GossipError(f"a digest has {BUCKETS} parts")
+                raise GossipError(f"a digest must have {BUCKETS} buckets")
             message = Digest(tuple(wire.digest.buckets))
         elif wire.which == "known":
             known = wire.known
             if len(known.buckets) > BUCKETS or len(known.members) > MAX_ITEMS:
-                raise GossipError("a list of members is too long")
+                raise GossipError("the member list is too long")
             members = tuple((PeerId(bytes(member.peer)), member.epoch) for member in known.members)
             message = Known(tuple(known.buckets), members, known.reply)
         else:
-            raise GossipError("the message is of a kind that this node does not know")
+            raise GossipError("unknown gossip message type")
     except GossipError:
         raise
     except WetwareError as error:
-        raise GossipError(f"this is no message of the membership: {error}") from None
+        raise GossipError(f"invalid gossip message: {error}") from None
     return Incoming(sender, message)
 
 
 def _news(sender: PeerId, news: Wire.News, core: Gossip, checked: Checked | None) -> Incoming:
     if len(news.beats) > MAX_ITEMS or len(news.obituaries) > MAX_ITEMS:
-        raise GossipError("a message has too many parts")
+        raise GossipError("gossip message has too many entries")
     beats, deaths, forged = [], [], 0
     for item in news.beats:
         signed = bytes(item.signed)
@@ -250,7 +250,7 @@ def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
         wire = WireObituary.read(opened.payload, _SMALL)
         obituary = Obituary(PeerId(bytes(wire.peer)), wire.epoch, wire.seq, opened.peer, signed)
     except WetwareError as error:
-        raise EnvelopeError(f"the envelope holds no obituary: {error}") from None
+        raise EnvelopeError(f"the envelope does not contain a valid leave announcement: {error}") from None
     if core is not None and not core.is_sad_news(obituary):
         return None
     verify_envelope(opened, signature, OBITUARY)

@@ -140,7 +140,7 @@ class Listener:
                 secured = await secure(transport, self.tls, peer, name, server=True)
             self._admit(secured)
         except WetwareError as error:
-            log.debug("%s was not let in: %s", peer.peer, error)
+            log.debug("rejected connection from %s: %s", peer.peer, error)
             transport.abort()
         except BaseException:
             transport.abort()

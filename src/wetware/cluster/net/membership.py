@@ -142,7 +142,7 @@ class Membership:
         try:
             self.advance()
         except Exception:  # the others would take a node for dead that falls silent over one bug
-            log.exception("the membership has failed, and goes on")
+            log.exception("unexpected error in the membership protocol; continuing")
         if self.is_lively:
             tick /= 2
             self._listen_at_once()
@@ -295,7 +295,7 @@ class Membership:
         try:
             incoming = read_gossip(heard.message, self.core, self._checked)
         except GossipError as error:
-            log.debug("%s sent what is no message: %s", sender, error)
+            log.debug("invalid gossip message from %s: %s", sender, error)
             return
         if incoming.sender == sender:
             self._carry_out(self.core.receive(sender, incoming.message, now))
@@ -392,9 +392,9 @@ class Membership:
             try:
                 subscriber(event)
             except WetwareError as error:
-                log.warning("a subscriber to the membership failed: %s", error)
+                log.warning("a membership subscriber failed: %s", error)
             except Exception:
-                log.exception("a subscriber to the membership failed")
+                log.exception("a membership subscriber failed")
 
 
 def _family(address: Any) -> socket.AddressFamily:

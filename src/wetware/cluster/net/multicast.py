@@ -43,7 +43,7 @@ class Group:
     def __init__(self, address: Address = MULTICAST) -> None:
         self.address = address
         self._joined: set[int] = set()
-        self._problem = OSError(errno.ENODEV, "no network of this machine has it")
+        self._problem = OSError(errno.ENODEV, "no network interface supports it")
         self.sock = socket.socket(self._family, socket.SOCK_DGRAM)
         try:
             self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

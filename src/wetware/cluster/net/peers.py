@@ -115,7 +115,7 @@ class Peers:
         if self._closed:
             raise ClosedError("this node has left the cluster")
         if peer == self._key.peer:
-            raise LocalError("a node has no connection to itself")
+            raise LocalError("a node cannot connect to itself")
         found = self._sessions.get(peer)
         if found is not None and not found[0].is_closed:
             return found[1]
@@ -128,8 +128,8 @@ class Peers:
             async with asyncio.timeout(timeout):
                 return await asyncio.shield(task)
         except TimeoutError:
-            where = ", ".join(map(str, self._membership.addresses(peer))) or "no address of it is known"
-            raise UnreachableError(f"{peer} was not reached in {timeout:g} s: tried {where}") from None
+            where = ", ".join(map(str, self._membership.addresses(peer))) or "no known address"
+            raise UnreachableError(f"could not reach {peer} within {timeout:g} s: tried {where}") from None
 
     async def _dial(self, peer: PeerId) -> Session:
         tried: list[str] = []
@@ -151,7 +151,7 @@ class Peers:
             tried.append(f"{peer} closed the connection after the login")
         if denied:
             raise denied[0]
-        raise UnreachableError(f"cannot reach {peer}: {'; '.join(tried) or 'no address of it is known'}")
+        raise UnreachableError(f"cannot reach {peer}: {'; '.join(tried) or 'no known address'}")
 
     def _incoming(self, peer: PeerId) -> list[Connection]:
         """The connection that a node has dialled, if there is one: the node may be impossible to dial."""
@@ -211,7 +211,9 @@ class Peers:
             or len(self._connections.get(peer, ())) >= MAX_PER_PEER
         ):
             secured.transport.abort()
-            raise LimitError(f"there are too many connections to take one of {peer}", limit="connections")
+            raise LimitError(
+                f"cannot accept a connection from {peer}: too many connections", limit="connections"
+            )
         connection = self._vat.adopt(secured.transport)
         self._connections.setdefault(peer, {})[connection] = secured.peer.instance
         connection.link.closed.add_done_callback(lambda _: self._ended(peer, connection))
@@ -255,7 +257,7 @@ class Peers:
                 loop.call_later(LEAVE, connection.kill, "the node has left")
             self._tell(event.peer, "the node has left")
         elif isinstance(event, Left):
-            why = {"dead": "the node is dead", "expired": "the node was not heard"}
+            why = {"dead": "the node is dead", "expired": "the node stopped sending heartbeats"}
             self.cut(event.peer, why[event.why])
         elif isinstance(event, Updated) and event.restarted:
             record = self._membership.record(event.peer)
@@ -265,7 +267,7 @@ class Peers:
                 if record is not None and instance != record.beat.server
             ]
             for connection in stale:
-                connection.kill("the node was started anew")
+                connection.kill("the node was restarted")
 
     def cut(self, peer: PeerId, why: str) -> None:
         """Cut the connections to a node."""
@@ -279,7 +281,7 @@ class Peers:
             try:
                 callback(peer, why)
             except Exception:
-                log.exception("what is to be done at the loss of a node has failed")
+                log.exception("a callback for a lost node failed")
 
     async def close(self) -> None:
         """Stop dialling. The vat closes the connections."""

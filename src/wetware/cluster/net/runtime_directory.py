@@ -111,7 +111,7 @@ class Registration:
             draft.replace(self._path)
         except OSError as error:
             raise LocalError(
-                f"cannot write {self._path}: {error.strerror}; name another directory in WW_RUNTIME"
+                f"cannot write {self._path}: {error.strerror}; set WW_RUNTIME to another directory"
             ) from error
         if self._file is not None:
             self._file.close()
@@ -207,7 +207,9 @@ def _usable(path: Path) -> Path:
         LocalError: the directory cannot be made, or is not this user's alone.
     """
     if path.is_symlink() and path.lstat().st_uid != path.stat().st_uid:
-        raise LocalError(f"{path} is another user's link: name another directory in WW_RUNTIME")
+        raise LocalError(
+            f"{path} is a symbolic link that belongs to another user: set WW_RUNTIME to another directory"
+        )
     return _private(path)
 
 

@@ -56,7 +56,9 @@ class _CheckedObject(ssl.SSLObject):
             raise ssl.SSLCertVerificationError(1, str(error)) from None
         expected = self.context.expected
         if peer != expected:
-            raise ssl.SSLCertVerificationError(1, f"{peer} is at the other end, and not {expected}")
+            raise ssl.SSLCertVerificationError(
+                1, f"expected to connect to {expected}, but the peer is {peer}"
+            )
         self.peer = peer
 
 
@@ -104,7 +106,7 @@ def channel_of(connection: Connection) -> Channel:
     """The channel of a connection: the peers at its ends, and their keys as the handshake has proved them."""
     ssl_object = connection.extra("ssl_object")  # noqa: S610 - no Django here
     if not isinstance(ssl_object, _CheckedObject) or ssl_object.peer is None:
-        raise InternalError("this connection has no checked handshake behind it")
+        raise InternalError("this connection has not completed a verified TLS handshake")
     me, peer = ssl_object.context.me, ssl_object.peer
     return Channel(me, peer, key_hash(me), key_hash(peer))
 

@@ -74,7 +74,7 @@ class ViewServer(View_Server):
     ) -> Any:
         """Send the records that a query selects to a handler; answers when the handler has had them all."""
         if not handler:
-            raise LocalError("iter takes a handler to send the records to")
+            raise LocalError("iter requires a handler to receive the records")
         records = query(self._take(), _selector(selector), _constraints(constraints), reverse=self._reversed)
         for record in records:
             await handler.recv(record=record_fields(record))
@@ -107,7 +107,7 @@ class NoView(View_Server):
 
 
 def _not_granted() -> FailedError:
-    return FailedError("no view of the cluster was granted to this program; whoever spawns it hands it on")
+    return FailedError("this program was not granted a view of the cluster; grant `view` when spawning it")
 
 
 def record_fields(record: Record) -> Any:
@@ -136,7 +136,7 @@ def _selector(wire: View_Selector) -> Selector:
         return Match(_index(wire.match))
     if wire.which == "from_":
         return From(_index(wire.from_))
-    raise LocalError("the selector is of a kind that this node does not know")
+    raise LocalError("unknown selector type")
 
 
 def _constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
@@ -144,7 +144,7 @@ def _constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
     for constraint in wire:
         if len(found) >= MAX_CONSTRAINTS:
             raise LimitError(
-                f"a query has at most {MAX_CONSTRAINTS} constraints",
+                f"too many constraints in the query (maximum {MAX_CONSTRAINTS})",
                 limit="constraints",
                 allowed=MAX_CONSTRAINTS,
             )
@@ -153,7 +153,7 @@ def _constraints(wire: Iterable[View_Constraint]) -> list[Constraint]:
         elif constraint.which == "to":
             found.append(To(_index(constraint.to)))
         else:
-            raise LocalError("a constraint is of a kind that this node does not know")
+            raise LocalError("unknown constraint type")
     return found
 
 
@@ -166,4 +166,4 @@ def _index(wire: View_Index) -> Index:
         return Index("host", wire.host, wire.prefix)
     if wire.which == "meta":
         return Index("meta", wire.meta, wire.prefix)
-    raise LocalError("the index is of a kind that this node does not know")
+    raise LocalError("unknown index type")

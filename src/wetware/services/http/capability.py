@@ -82,8 +82,8 @@ class RequesterServer(Requester_Server):
                 size += len(piece)
                 if size > WHOLE:
                     raise LimitError(
-                        f"the answer is larger than the {WHOLE} bytes that come in one piece: "
-                        "use `request`, and read it as it comes",
+                        f"the response is larger than the {WHOLE} bytes that can be returned at once: use "
+                        "`request` to stream it",
                         limit="response-bytes",
                         allowed=WHOLE,
                     )
@@ -102,9 +102,9 @@ class RequesterServer(Requester_Server):
     async def _request(self, request: Requester_Request) -> Any:
         source = request.source or None
         if source is not None and request.body:
-            raise LocalError("the body of a request is `body` or `source`, not both")
+            raise LocalError("a request can have `body` or `source`, but not both")
         if not 0 <= request.seconds < math.inf:
-            raise LocalError(f"a request takes 0 or more seconds, not {request.seconds}")
+            raise LocalError(f"invalid request timeout {request.seconds}: use 0 or more seconds")
         asked = Request(
             request.method,
             parse_url(request.url),
@@ -173,7 +173,9 @@ class Http(RequesterServer):
         tls: ssl.SSLContext | None = None,
     ) -> None:
         if min(request_bytes, response_bytes) < 0 or connections < 1 or not 0 < seconds < math.inf:
-            raise LocalError("sizes are 0 or more bytes, seconds and connections more than 0")
+            raise LocalError(
+                "invalid HTTP limits: sizes must be 0 or more, and seconds and connections must be positive"
+            )
         self.granted = granted = AllowList(tuple(Destination.parse(host, PORTS.values()) for host in hosts))
         added = Secrets(secrets or {})
         added.check(granted)

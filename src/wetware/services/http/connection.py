@@ -156,7 +156,7 @@ class Connection(asyncio.Protocol):
         try:
             response.feed(data)
         except ResponseSyntaxError as problem:
-            self._fail(RemoteError(f"{self._where} does not speak HTTP as it should: {problem}"))
+            self._fail(RemoteError(f"{self._where} sent an invalid HTTP response: {problem}"))
             return
         if response.size >= HELD and not self._paused:
             self._paused = True
@@ -177,7 +177,7 @@ class Connection(asyncio.Protocol):
         """See `asyncio.Protocol`."""
         self.is_open = False
         if not self.response.finish(lost=exc is not None or not self._ended) and self._error is None:
-            why = exc or "it was closed before the answer was complete"
+            why = exc or "it was closed before the response was complete"
             self._error = BrokenError(f"the connection to {self._where} was lost: {why}")
         self._tell()
         self.resume_writing()

@@ -130,8 +130,8 @@ class Pool:
         except (OSError, ssl.SSLError) as error:
             opened.close()
             why = getattr(error, "verify_message", "") or getattr(error, "reason", "") or error.strerror
-            why = why or str(error) or "it has closed the connection"
-            raise BrokenError(f"{url.host} cannot be spoken with by TLS: {why}") from None
+            why = why or str(error) or "the server closed the connection"
+            raise BrokenError(f"TLS handshake with {url.host} failed: {why}") from None
         except BaseException:
             opened.close()
             raise

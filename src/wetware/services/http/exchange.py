@@ -132,7 +132,7 @@ class Exchange:
         except TimeoutError:
             seconds = self._bounds.seconds
             error = LimitError(
-                f"{request.url.authority} has not answered in full within {seconds:g} s",
+                f"request timed out: no complete response from {request.url.authority} within {seconds:g} s",
                 limit="seconds",
                 used=seconds,
                 allowed=seconds,
@@ -142,16 +142,16 @@ class Exchange:
         except OSError as problem:
             error = BrokenError(f"the connection to {request.url.authority} was lost: {problem}")
         except asyncio.CancelledError as cancelled:
-            error = BrokenError("the request was given up")
+            error = BrokenError("the request was cancelled")
             raise cancelled.with_traceback(None)  # noqa: B904 - the caught error itself
         except Exception as problem:  # noqa: BLE001 - else the caller would wait for ever for an answer
-            error = InternalError(f"the request has failed with {type(problem).__name__}")
+            error = InternalError(f"the request failed with {type(problem).__name__}")
         finally:
             if error is not None:
                 error.__traceback__ = None
             self.body.end(error)
             if not self._head.done():
-                self._head.set_exception(error or InternalError("the request has ended without an answer"))
+                self._head.set_exception(error or InternalError("the request ended without a response"))
                 self._head.exception()  # marks it as seen: the caller may be gone, and asyncio would log it
 
     async def _send(self, request: Request, redirects: int) -> Request | None:
@@ -204,7 +204,7 @@ class Exchange:
                 got += len(piece)
                 if got > most:
                     raise LimitError(
-                        f"the answer is larger than the {most} bytes that were granted",
+                        f"the response is larger than the granted limit of {most} bytes",
                         limit="response-bytes",
                         allowed=most,
                     )
@@ -232,14 +232,14 @@ class Exchange:
             ):
                 return False
         if length is not None and sent != length:
-            raise LocalError(f"the body has not the {length} bytes that its Content-Length promises")
+            raise LocalError(f"the request body does not match its Content-Length of {length} bytes")
         return length is not None or await connection.write(b"0\r\n\r\n")
 
 
 def too_large(size: int, most: int) -> LimitError:
     """The error for a request's body that is larger than the grant permits."""
     return LimitError(
-        f"the request's body is larger than the {most} bytes that were granted",
+        f"the request body is larger than the granted limit of {most} bytes",
         limit="request-bytes",
         used=size,
         allowed=most,

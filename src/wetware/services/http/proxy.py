@@ -133,7 +133,7 @@ async def serve(
             guest.state.start_next_cycle()
     except h11.RemoteProtocolError as error:
         if guest.state.our_state in (h11.IDLE, h11.SEND_RESPONSE):
-            await _refuse(guest, error.error_status_hint, f"this is no HTTP: {error}")
+            await _refuse(guest, error.error_status_hint, f"invalid HTTP request: {error}")
 
 
 def _wants_tls(request: h11.Request) -> bool:

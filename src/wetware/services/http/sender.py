@@ -81,7 +81,7 @@ class Sender:
             raise too_large(len(request.body), bounds.sent)
         if len(self._exchanges) >= WAITING:
             raise LimitError(
-                f"{WAITING} requests are under way: wait for some of them",
+                f"too many requests in progress (maximum {WAITING}): wait for some to finish",
                 limit="requests",
                 used=WAITING,
                 allowed=WAITING,

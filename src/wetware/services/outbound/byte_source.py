@@ -99,7 +99,7 @@ class SourceServer(ByteSource_Server):
 
     async def pull(self, *, limit: int, context: Any) -> Any:
         if not limit:
-            raise LocalError("a pull of 0 bytes gives none: ask for at least one")
+            raise LocalError("cannot pull 0 bytes: request at least one")
         return {"content": await self._buffer.get(min(limit, MOST))}
 
     def released(self) -> None:

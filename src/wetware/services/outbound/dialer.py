@@ -133,7 +133,7 @@ class Dialer:
                     failed=failed,
                 )
         except TimeoutError:
-            raise BrokenError(f"{where} has not answered within {seconds:g} s") from None
+            raise BrokenError(f"connecting to {where} timed out after {seconds:g} s") from None
         if found is None:
             raise BrokenError(f"{where} cannot be reached: {problems[0]}")
         return found

@@ -55,7 +55,7 @@ class Scope:
         """
         entries = tuple(Destination.parse(host, ports) for host in hosts)
         if any(entry.address is not None for entry in entries):
-            raise LocalError("where a host is reached is what the grant says: name hosts without =ADDRESS")
+            raise LocalError("cannot override the address of a granted host: list hosts without =ADDRESS")
         return type(self)(AllowList(entries) if entries else None, self)
 
     def find(self, host: str, port: int) -> Route:

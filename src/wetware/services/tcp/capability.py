@@ -73,7 +73,7 @@ class TcpConnection(Connection_Server):
 
     async def pull(self, *, limit: int, context: Any) -> Any:
         if not limit:
-            raise LocalError("a pull of 0 bytes gives none: ask for at least one")
+            raise LocalError("cannot pull 0 bytes: request at least one")
         async with self._order:
             self._check()
             try:
@@ -88,10 +88,13 @@ class TcpConnection(Connection_Server):
     async def write(self, *, content: memoryview, context: Any) -> None:
         self._check()
         if self._ended:
-            raise LocalError("nothing can be written after the end")
+            raise LocalError("cannot write after the stream was ended")
         if len(content) > PIECE:
             raise LimitError(
-                f"at most {PIECE} bytes are written at once", limit="write", used=len(content), allowed=PIECE
+                f"write is too large (maximum {PIECE} bytes per call)",
+                limit="write",
+                used=len(content),
+                allowed=PIECE,
             )
         try:
             self._writer.write(bytes(content))
@@ -151,12 +154,14 @@ class DialerServer(Dialer_Server):
     async def connect(self, *, host: str, port: int, context: Any) -> Any:
         if not host:
             if self._only is None:
-                raise LocalError("name a host and a port: not exactly one was granted")
+                raise LocalError(
+                    "specify a host and a port: they are optional only if exactly one destination was granted"
+                )
             host, port = self._only
         route = self._scope.find(host, port)
         if len(self._open) >= self._most:
             raise LimitError(
-                f"{self._most} connections are open: close one first",
+                f"too many open connections (maximum {self._most}): close one first",
                 limit="connections",
                 used=self._most,
                 allowed=self._most,

@@ -40,9 +40,11 @@ class AddressGrants:
             every = text.endswith(":*")
             address = parse_address(text.removesuffix("*") + "0" if every else text)
             if "*" in address.host:
-                raise LocalError(f"{text!r} names no host; write 0.0.0.0 or [::] for every address")
+                raise LocalError(f"{text!r} is not a valid host; use 0.0.0.0 or [::] for all addresses")
             if not every and not address.port:
-                raise LocalError(f"{text!r} grants no port; write {text.removesuffix('0')}* for every one")
+                raise LocalError(
+                    f"{text!r} does not grant a port; use {text.removesuffix('0')}* for all ports"
+                )
             entries.append((address.host, None if every else address.port))
         return cls(tuple(entries))
 

@@ -43,7 +43,7 @@ class InvalidAnswerError(RemoteError):
 def checked_lines(lines: bytes) -> bytes:
     """Check a program's header lines, and return them. Raises `InvalidAnswerError` for invalid ones."""
     if _LINES.fullmatch(lines) is None:
-        raise InvalidAnswerError("the program answers with headers that are none")
+        raise InvalidAnswerError("the application sent invalid headers")
     return lines
 
 
@@ -61,7 +61,7 @@ def _read(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
         name = name.lower()  # noqa: PLW2901 - the same name, in small letters
         if name == b"content-length":
             if _LENGTH.fullmatch(value) is None or length is not None:
-                raise InvalidAnswerError("the program answers with a content-length that is no number")
+                raise InvalidAnswerError("the application sent an invalid Content-Length")
             length = int(value)
         elif name == b"date":
             dated = True
@@ -117,10 +117,10 @@ class Answer:
         first = _FIRST.get(status)
         if first is None:
             if not 200 <= status <= 599:
-                raise InvalidAnswerError(f"the program answers with a status of {status}")
+                raise InvalidAnswerError(f"the application sent the invalid status {status}")
             first = f"HTTP/1.1 {status} \r\n".encode()
         elif status < 200:
-            raise InvalidAnswerError(f"the program answers with a status of {status}, which is no answer")
+            raise InvalidAnswerError(f"the application sent the status {status}, which is not a final status")
         read = _read_again if len(lines) <= KEPT_BYTES else _read
         lines, length, dated, closes = read(lines)
         if closes:
@@ -139,7 +139,7 @@ class Answer:
         elif length is not None:
             self._left = length - len(body)
             if self._left < 0 or (whole and self._left):
-                raise InvalidAnswerError("the program's answer is not as long as it says")
+                raise InvalidAnswerError("the application's response does not match its Content-Length")
         elif whole:
             end = b"content-length: %d\r\n" % len(body)
         elif self._old:
@@ -168,7 +168,7 @@ class Answer:
         if self._left is not None:
             self._left -= len(body)
             if self._left < 0 or (last and self._left):
-                raise InvalidAnswerError("the program's answer is not as long as it says")
+                raise InvalidAnswerError("the application's response does not match its Content-Length")
             return body
         if not self._chunked:
             return body

@@ -61,21 +61,21 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
             if name == b"host":
                 hosts += 1
                 if not _is_host(value):
-                    raise RefusedError(400, "the header host names no host")
+                    raise RefusedError(400, "invalid Host header")
             elif name == b"content-length":
                 length = int(value)
             elif name == b"expect":
                 expects = value.lower() == b"100-continue" and version != "1.0"
             elif value.lower() != b"chunked":
-                raise RefusedError(501, "chunked is the only transfer coding here")
+                raise RefusedError(501, "unsupported Transfer-Encoding: only chunked is supported")
             else:
                 chunked = True
     if len(headers) > HEADERS:
-        raise RefusedError(431, f"a head has at most {HEADERS} headers")
+        raise RefusedError(431, f"too many request headers (maximum {HEADERS})")
     if hosts != 1 and (hosts or version != "1.0"):
-        raise RefusedError(400, "a request names its host once")
+        raise RefusedError(400, "a request must have exactly one Host header")
     if b"#" in url:
-        raise RefusedError(400, "a fragment is the client's own matter")
+        raise RefusedError(400, "the request target must not contain a fragment")
     raw_path, _, query = (url if url.startswith(b"/") else _target(method, url, headers)).partition(b"?")
     path = raw_path.decode("ascii")  # the parser lets nothing else pass
     return unquote(path) if "%" in path else path, raw_path, query, length, chunked, expects
@@ -95,18 +95,20 @@ def check_size(url: bytes, headers: list[tuple[bytes, bytes]]) -> None:
 def too_long(target: int) -> RefusedError:
     """The refusal of a head that is too long; `target` is the length of its URL."""
     if 2 * target > HEAD:
-        return RefusedError(414, f"a head has at most {HEAD} bytes, and the URL takes up most of them")
-    return RefusedError(431, f"a head has at most {HEAD} bytes")
+        return RefusedError(
+            414, f"the URL is too long (maximum {HEAD} bytes for the request line and headers)"
+        )
+    return RefusedError(431, f"the request headers are too large (maximum {HEAD} bytes)")
 
 
 def _target(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> bytes:
     """The path and query of a target that does not begin with `/`: a whole URL, or `*`."""
     if method == "CONNECT":
-        raise RefusedError(501, "this is no proxy")
+        raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")
     if url == b"*" and method == "OPTIONS":
         return url
     whole = _WHOLE_URL.fullmatch(url)
     if whole is None or not _is_host(whole[1]):
-        raise RefusedError(400, "the request's target is none")
+        raise RefusedError(400, "invalid request target")
     headers[:] = [(b"host", whole[1]), *(pair for pair in headers if pair[0] != b"host")]
     return whole[2] if whole[2].startswith(b"/") else b"/" + whole[2]

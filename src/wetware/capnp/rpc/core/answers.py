@@ -210,7 +210,7 @@ class Answers:
     ) -> None:
         """Handle a `Call`."""
         if number in self.entries:
-            raise ProtocolError(f"question {number} is in use already")
+            raise ProtocolError(f"question {number} is already in use")
         connection = self._connection
         limits = connection.limits
         if (
@@ -248,7 +248,7 @@ class Answers:
     def on_bootstrap(self, number: int) -> None:
         """Handle a `Bootstrap`."""
         if number in self.entries:
-            raise ProtocolError(f"question {number} is in use already")
+            raise ProtocolError(f"question {number} is already in use")
         connection = self._connection
         refusal = self._refuse_call(0, 0)
         if refusal is not None:
@@ -306,7 +306,7 @@ class Answers:
         """The answer that a `takeFromOtherQuestion` names."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None or not entry.elsewhere or entry.taken:
-            raise ProtocolError(f"answer {number} was not kept for another question")
+            raise ProtocolError(f"answer {number} was not retained for another question")
         entry.taken = True
         return entry.answer
 
@@ -323,23 +323,25 @@ class Answers:
         connection = self._connection
         limits = connection.limits
         if connection.wire.queued > limits.send_bytes:
-            return f"{connection.wire.queued} bytes wait for the caller to read them"
+            return f"the caller is not reading: {connection.wire.queued} bytes are queued"
         if caps and (
             caps > limits.caps_in_message or len(connection.exports.entries) + caps > limits.exports
         ):
-            return "the results hold more capabilities than the caller may be given; release some"
+            return "the results would exceed the limit on exported capabilities; release some"
         return None
 
     def _refuse_call(self, size: int, caps: int) -> str | None:
         limits = self._connection.limits
         if self.running >= limits.calls_in or len(self.entries) >= 2 * limits.calls_in:
-            return f"{self.running} calls are under way on this connection and {limits.calls_in} are allowed"
+            return (
+                f"too many calls in progress on this connection: {self.running} (maximum {limits.calls_in})"
+            )
         if self.bytes_in + size > limits.call_bytes_in and self.bytes_in:
-            return f"the params of the calls under way take {self.bytes_in} bytes"
+            return f"the parameters of calls in progress are too large: {self.bytes_in} bytes"
         if caps and (
             caps > limits.caps_in_message or len(self._connection.imports.entries) + caps > limits.imports
         ):
-            return "the call brings more capabilities than are taken; release some"
+            return "the call would exceed the limit on imported capabilities; release some"
         return None
 
 

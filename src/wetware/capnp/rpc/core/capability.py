@@ -150,7 +150,7 @@ class Answer(hooks.Answer):
             # a copy: the one kept here would hold the frames that it was raised through, and they this answer
             raise copy(self.failure)
         if self.content is None:
-            raise InternalError("an answer was read before it was there")
+            raise InternalError("an answer was read before it arrived")
         return self.content
 
     def listen(self, listener: Callable[[hooks.Answer], None]) -> None:
@@ -265,5 +265,5 @@ def capability_at(answer: Answer, path: Path) -> Cap:
     if hook is None:
         return BrokenCap(FailedError("called a null capability"))
     if not isinstance(hook, Cap):
-        return BrokenCap(InternalError("a foreign hook stands in the results"))
+        return BrokenCap(InternalError("the results contain an unsupported hook type"))
     return hook

@@ -152,7 +152,7 @@ class Connection:
     def on_resolve(self, promise: int, descriptor: Descriptor) -> None:
         """Handle a `Resolve`."""
         if len(self.imports.entries) >= self.limits.imports:
-            raise ProtocolError("more capabilities were sent than are taken")
+            raise ProtocolError("the peer exceeded the limit on imported capabilities")
         self.imports.on_resolve(promise, descriptor)
 
     def on_disembargo(self, target: Target, embargo: int, *, reply: bool) -> None:

@@ -71,7 +71,7 @@ def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
     if lo & 3:
         s, lo, hi, o = follow(m, s, p)
         if lo & 3:
-            raise DecodeError("the message holds a list or a capability where a struct is expected")
+            raise DecodeError("expected a struct, but the message contains a list or a capability")
     elif lo or hi:
         o = p + 8 + lo + lo
     else:
@@ -79,7 +79,7 @@ def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
     q = o + ((hi & 0xFFFF) << 3)
     e = q + (hi >> 16 << 3)
     if o < 0 or e > len(s):
-        raise DecodeError("a struct pointer leaves its segment")
+        raise DecodeError("struct pointer is out of bounds")
     return s, o, q, e
 
 
@@ -90,17 +90,17 @@ def _list(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, 
         return s, 0, 0, 0, 0
     s, lo, hi, o = follow(m, s, p)
     if lo & 3 != 1 or hi & 7 != 7:
-        raise DecodeError("the message holds something else where a list of structs is expected")
+        raise DecodeError("expected a list of structs, but the message contains another type")
     words = hi >> 3
     if o < 0 or o + 8 + (words << 3) > len(s):
-        raise DecodeError("a list pointer leaves its segment")
+        raise DecodeError("list pointer is out of bounds")
     tag, size = _pointer(s, o)
     count = (tag & 0xFFFFFFFF) >> 2
     data, pointers = size & 0xFFFF, size >> 16
     if tag & 3 or count * (data + pointers) > words:
-        raise DecodeError("a list holds more elements than it has room for")
+        raise DecodeError("a list's elements exceed its declared size")
     if count > limit:
-        raise ProtocolError(f"a message holds a list of {count} and {limit} are allowed")
+        raise ProtocolError(f"list is too long: {count} elements (maximum {limit})")
     return s, o + 8, count, data << 3, pointers << 3
 
 
@@ -151,7 +151,7 @@ class Decoder:
                 return
         size = len(s)
         if size < 8:
-            raise DecodeError("a message without a root")
+            raise DecodeError("the message has no root pointer")
         s, o, q, e = _struct(message, s, 0)
         which = s[o] | s[o + 1] << 8 if q > o else 0
         handler = self._handlers.get(which)
@@ -239,7 +239,7 @@ class Decoder:
             if kind == 1:
                 path.append(index)
             elif kind:
-                raise ProtocolError(f"a path has a step of the unknown kind {kind}")
+                raise ProtocolError(f"unknown pipeline operation {kind}")
             at += data + pointers
         return number, tuple(path)
 
@@ -251,13 +251,13 @@ class Decoder:
             return number, None
         if kind == 1 and q < e:
             return self._path(m, s, q)
-        raise ProtocolError("a message is addressed to a target of an unknown kind")
+        raise ProtocolError("unknown message target type")
 
     def _descriptor(self, m: RpcMessage, s: Segment, o: int, q: int, e: int) -> Descriptor:
         kind, _, number = _HHI(s, o) if q > o else (0, 0, 0)
         if kind == RECEIVER_ANSWER:
             if q >= e:
-                raise DecodeError("a capability is part of an answer that is not named")
+                raise DecodeError("a capability descriptor is missing its promised answer")
             number, path = self._path(m, s, q)
             return kind, number, path
         if kind == THIRD_PARTY_HOSTED:
@@ -265,7 +265,7 @@ class Decoder:
             s, o, q, e = _struct(m, s, q) if q < e else _NOWHERE
             return kind, _II(s, o)[0] if q > o else 0, None
         if kind > THIRD_PARTY_HOSTED:
-            raise ProtocolError(f"a capability is described in the unknown way {kind}")
+            raise ProtocolError(f"unknown capability descriptor type {kind}")
         return kind, number, None
 
     def _payload(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
@@ -315,7 +315,7 @@ class Decoder:
     def _call(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, e = _struct(m, s, p)
         if q - o < 16 or e - q < 16:
-            raise DecodeError("a call without a target or params")
+            raise DecodeError("Call message has no target or params")
         number, method, send_to, interface = _CALL_DATA(s, o)
         if send_to not in (CALLER, YOURSELF):
             self._encoder.unimplemented(m)
@@ -330,14 +330,14 @@ class Decoder:
     def _return(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, e = _struct(m, s, p)
         if q <= o:
-            raise DecodeError("a return without an answer")
+            raise DecodeError("Return message has no answer id")
         number, flags, kind = _IHH(s, o)
         release = not flags & 1
         no_finish = flags & 2 != 0
         questions = self._connection.questions
         if kind == RESULTS:
             if q >= e:
-                raise DecodeError("a return without results")
+                raise DecodeError("Return message has no results")
             descriptors = self._payload(m, s, q)
             if descriptors and questions.drop_unheld(number, release_params=release):
                 return
@@ -382,7 +382,7 @@ class Decoder:
         number, kind = _II(s, o) if q > o else (0, 0)
         kind &= 0xFFFF
         if q >= e:
-            raise DecodeError("a disembargo without a target")
+            raise DecodeError("Disembargo message has no target")
         if kind > 1:
             self._encoder.unimplemented(m)
             return
@@ -399,7 +399,7 @@ class Decoder:
         if which == 7:
             return  # the echo of a ping
         if q >= e:
-            raise ProtocolError("the peer knows none of the protocol's messages")
+            raise ProtocolError("the peer sent an empty Unimplemented message")
         s, o, q, e = _struct(m, s, q)
         if which == 2 and q - o >= 8:
             number, _, send_to = _IHH(s, o)
@@ -413,4 +413,4 @@ class Decoder:
         elif which == 3:
             connection.tail_calls = False
         else:
-            raise ProtocolError(f"the peer does not know a message of the kind {which} that this side needs")
+            raise ProtocolError(f"the peer does not implement the required message type {which}")

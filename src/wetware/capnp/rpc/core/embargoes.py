@@ -54,7 +54,7 @@ class Embargoes:
         """Lift an embargo: the peer has replied."""
         found = self.entries.pop(number, None)
         if found is None:
-            raise ProtocolError(f"embargo {number} was not imposed")
+            raise ProtocolError(f"unknown embargo {number}")
         self._ids.give_back(number)
         promise, target = found
         promise.resolve(target)
@@ -74,9 +74,7 @@ class Embargoes:
             told = entry.points_home(path)
             cap = entry.answer.pipe(path)
         if told is None:
-            raise ProtocolError(
-                "the disembargo is addressed to something that does not lead back to its sender"
-            )
+            raise ProtocolError("the disembargo target does not resolve back to its sender")
         self._reflect((cap, told, number))
 
     def _reflect(self, what: tuple[Cap, Descriptor, int]) -> None:

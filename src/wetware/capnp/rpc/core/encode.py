@@ -156,12 +156,12 @@ class Encoder:
         else:
             parts = content.segments_for_sending()
             if len(parts) != 1:
-                raise LocalError("a content of several segments cannot be sent; copy it into one")
+                raise LocalError("cannot send content with multiple segments; copy it into a single segment")
             (root,) = _unpack_q(parts[0], 0)
             body = memoryview(parts[0])[8:]
         if len(body) > self._limit:
             raise LimitError(
-                f"the message has {len(body)} bytes and {self._limit} are allowed; send it in parts",
+                f"message is too large: {len(body)} bytes (maximum {self._limit}); send it in parts",
                 limit="message_bytes",
                 used=len(body),
                 allowed=self._limit,

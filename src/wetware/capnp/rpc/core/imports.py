@@ -128,7 +128,7 @@ class Imports:
         if entry is None or cap is None:
             return  # released meanwhile: what it resolved to goes with `target`
         if not isinstance(cap, ImportPromise) or cap.target is not None:
-            raise ProtocolError(f"import {promise} is no promise, or has resolved before")
+            raise ProtocolError(f"import {promise} is not a promise, or has already resolved")
         if target is None:
             target = BrokenCap(FailedError("the promise resolved to nothing"))
         cap.resolve(target, came_home=descriptor[0] in (RECEIVER_HOSTED, RECEIVER_ANSWER))
@@ -141,7 +141,7 @@ class Imports:
         if entry is None or cap is None:
             return
         if not isinstance(cap, ImportPromise) or cap.target is not None:
-            raise ProtocolError(f"import {promise} is no promise, or has resolved before")
+            raise ProtocolError(f"import {promise} is not a promise, or has already resolved")
         cap.resolve(BrokenCap(error), came_home=False)
         self.release(entry)
 

@@ -107,7 +107,8 @@ class Questions:
         limits = self._connection.limits
         if len(self.entries) >= limits.questions:
             return OverloadedError(
-                f"{limits.questions} calls are under way on this connection; wait for some of them",
+                f"too many calls in progress on this connection (maximum {limits.questions}); wait for some "
+                "to finish",
                 limit="questions",
                 used=len(self.entries),
                 allowed=limits.questions,
@@ -115,14 +116,14 @@ class Questions:
         queued = self._connection.wire.queued
         if queued > limits.send_bytes:
             return OverloadedError(
-                f"{queued} bytes wait for the peer to read them; wait until it has",
+                f"the peer is not reading: {queued} bytes are queued; retry when it has caught up",
                 limit="send_bytes",
                 used=queued,
                 allowed=limits.send_bytes,
             )
         if content.caps and len(content.caps) > limits.caps_in_message:
             return OverloadedError(
-                f"{len(content.caps)} capabilities in one call; send fewer",
+                f"too many capabilities in one call: {len(content.caps)}; send fewer",
                 limit="caps_in_message",
                 used=len(content.caps),
                 allowed=limits.caps_in_message,
@@ -142,7 +143,7 @@ class Questions:
     def end_tail(self, question: Question) -> None:
         """Finish a tail call, whose caller has finished."""
         self.finish(question)
-        question.settle(None, CallCancelledError("the results went elsewhere"))
+        question.settle(None, CallCancelledError("the results were redirected by a tail call"))
 
     def on_results(
         self,
@@ -233,7 +234,7 @@ class Questions:
         question.returned = True
         self._connection.exports.take_back(question.exports)
         question.finished = True
-        question.settle(None, UnimplementedError("the peer does not know this message"))
+        question.settle(None, UnimplementedError("the peer does not implement this message"))
         self._end(question)
 
     def disconnect(self, error: BaseException) -> None:
@@ -247,7 +248,7 @@ class Questions:
     def _returned(self, number: int, *, release_params: bool) -> Question:
         question = self.entries.get(number)
         if question is None or question.returned:
-            raise ProtocolError(f"question {number} was not asked, or has been answered before")
+            raise ProtocolError(f"question {number} is unknown, or has already been answered")
         question.returned = True
         if question.exports:
             if release_params:

@@ -176,7 +176,7 @@ class PipelinedCap(RemotePromise):
         self.mark_used()
         question = self.question
         if question is None:
-            raise AssertionError("a resolved promise is described by what it is")
+            raise AssertionError("a resolved promise must be described by its resolution")
         return (4, question.id, self.path)
 
     def resolve(self, target: Cap, *, came_home: bool) -> None:

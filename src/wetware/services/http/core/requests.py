@@ -82,7 +82,9 @@ def checked_methods(methods: Iterable[str]) -> frozenset[str]:
     """The methods of a grant, in capitals. Raises `LocalError` for a method that cannot be granted."""
     asked = frozenset(method.upper() for method in methods)
     if unknown := sorted(asked - METHODS):
-        raise LocalError(f"{unknown[0][:40]!r} cannot be granted; there are {', '.join(sorted(METHODS))}")
+        raise LocalError(
+            f"cannot grant the HTTP method {unknown[0][:40]!r}: use one of {', '.join(sorted(METHODS))}"
+        )
     return asked
 
 
@@ -119,7 +121,9 @@ class Secrets:
             for pair in headers
         )
         if headers and readable:
-            raise NotPermittedError(f"{url.authority} is sent a secret header: ask for it by https")
+            raise NotPermittedError(
+                f"requests to {url.authority} carry a secret header, so they must use https"
+            )
         if self._first is None:
             return headers
         first = self._first.of(url, route)
@@ -131,7 +135,10 @@ class Secrets:
         for entry, _ in self._entries:
             if not any(entry.meets(other) for other in granted.entries):
                 hosts = ", ".join(map(str, granted.entries)) or "nothing"
-                raise LocalError(f"a secret header is for {entry}, and what is granted is {hosts}")
+                raise LocalError(
+                    f"a secret header is configured for {entry}, which is not among the granted hosts: "
+                    f"{hosts}"
+                )
 
     def __repr__(self) -> str:
         return f"<secret headers for {len(self._entries)} hosts>"
@@ -178,20 +185,22 @@ def body_length(headers: Headers) -> int | None:
     if not values:
         return None
     if len(values) > 1 or not re.fullmatch(r"[0-9]{1,18}", values[0]):
-        raise LocalError(f"{', '.join(values)[:60]!r} is no Content-Length")
+        raise LocalError(f"invalid Content-Length {', '.join(values)[:60]!r}")
     return int(values[0])
 
 
 def _check(headers: Headers) -> None:
     if len(headers) > MAX_HEADERS or sum(len(n) + len(v) for n, v in headers) > MAX_HEADER_BYTES:
         raise LimitError(
-            f"at most {MAX_HEADERS} headers of {MAX_HEADER_BYTES} bytes together are sent", limit="headers"
+            f"too many or too large request headers (maximum {MAX_HEADERS} headers, {MAX_HEADER_BYTES} "
+            "bytes in total)",
+            limit="headers",
         )
     for name, value in headers:
         if not _TOKEN.fullmatch(name):
-            raise LocalError(f"{name[:60]!r} is no name of a header")
+            raise LocalError(f"invalid header name {name[:60]!r}")
         if _ENDS.search(value):
-            raise LocalError(f"the value of the header {name[:60]} has a line end in it")
+            raise LocalError(f"the value of the header {name[:60]} contains a line break")
 
 
 def redirected(request: Request, status: int, location: str | None) -> Request | None:

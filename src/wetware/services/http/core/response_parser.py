@@ -101,7 +101,7 @@ class ResponseParser:
             self._other_bytes += len(content)
             if self._other_bytes > HEAD_BYTES:
                 self.close()
-                raise ResponseSyntaxError(f"there are more than {HEAD_BYTES} bytes of headers")
+                raise ResponseSyntaxError(f"the headers are larger than {HEAD_BYTES} bytes")
 
     def finish(self, *, lost: bool = False) -> bool:
         """Note that the connection has ended, or was `lost`; returns whether the answer is complete."""
@@ -160,5 +160,5 @@ class ResponseParser:
 
 def _said(problem: Exception) -> str:
     if isinstance(problem, httptools.HttpParserUpgrade):
-        return "it changes to another protocol, unasked"
+        return "unexpected protocol upgrade"
     return str(problem) or type(problem).__name__

@@ -46,7 +46,9 @@ class Gunzip:
             try:
                 piece = self._inflate.decompress(content, PIECE)
             except zlib.error:
-                raise RemoteError("the body is said to be gzip, and cannot be unpacked") from None
+                raise RemoteError(
+                    "the response body is declared as gzip, but cannot be decompressed"
+                ) from None
             content = self._inflate.unused_data if self._inflate.eof else self._inflate.unconsumed_tail
             if piece:
                 yield piece
@@ -54,4 +56,4 @@ class Gunzip:
     def finish(self) -> None:
         """Check at the end of the body that the gzip stream is complete. Raises `RemoteError` if not."""
         if self._begun and not self._inflate.eof:
-            raise RemoteError("the body has ended in the middle of its gzip")
+            raise RemoteError("the gzip response body is truncated")

@@ -64,15 +64,15 @@ def parse_url(text: str) -> Url:
     """
     match = _URL.fullmatch(text.strip()) if len(text) <= LONGEST else None
     if match is None:
-        raise LocalError(f"{text[:80]!r} is no URL that begins with http:// or https://")
+        raise LocalError(f"invalid URL {text[:80]!r}: it must start with http:// or https://")
     scheme, authority, target = match[1].lower(), match[2], match[3]
     if any(ord(character) < 32 or character == "\x7f" for character in target):
-        raise LocalError(f"{text[:80]!r} has control characters in it")
+        raise LocalError(f"invalid URL {text[:80]!r}: it contains control characters")
     if "@" in authority:
-        raise LocalError("a name and password in a URL are not sent: use an Authorization header")
+        raise LocalError("credentials in a URL are not supported: use an Authorization header")
     parts = _AUTHORITY.fullmatch(authority)
     if parts is None:
-        raise LocalError(f"{text[:80]!r} has no host that can be read")
+        raise LocalError(f"invalid URL {text[:80]!r}: cannot parse the host")
     port = normal_port(parts[2]) if parts[2] else PORTS[scheme]
     path = quote(as_bytes(target), safe=_KEPT)
     return Url(scheme, normal_host(parts[1]), port, path if path.startswith("/") else f"/{path}")

@@ -23,16 +23,16 @@ Address = IPv4Address | IPv6Address
 _IPV4: Final = [
     (IPv4Network(network), kind)
     for network, kind in (
-        ("0.0.0.0/8", "of this network"),
+        ("0.0.0.0/8", "in the local network range"),
         ("10.0.0.0/8", "private"),
-        ("100.64.0.0/10", "of a provider's inner network"),
+        ("100.64.0.0/10", "a carrier-grade NAT address"),
         ("127.0.0.0/8", "loopback"),
-        ("168.63.129.16/32", "of a cloud's platform"),
+        ("168.63.129.16/32", "a cloud platform address"),
         ("169.254.0.0/16", "link-local"),
         ("172.16.0.0/12", "private"),
         ("192.0.0.0/24", "reserved for protocols"),
         ("192.0.2.0/24", "for documentation"),
-        ("192.88.99.0/24", "of a relay"),
+        ("192.88.99.0/24", "a 6to4 address"),
         ("192.168.0.0/16", "private"),
         ("198.18.0.0/15", "for benchmarks"),
         ("198.51.100.0/24", "for documentation"),
@@ -46,10 +46,10 @@ _IPV6: Final = [
     (IPv6Network(network), kind)
     for network, kind in (
         ("::1/128", "loopback"),
-        ("64:ff9b:1::/48", "of an inner NAT64"),
+        ("64:ff9b:1::/48", "a local-use NAT64 address"),
         ("2001::/23", "reserved for protocols"),
         ("2001:db8::/32", "for documentation"),
-        ("2002::/16", "of a relay"),
+        ("2002::/16", "a 6to4 address"),
         ("3fff::/20", "for documentation"),
         ("fc00::/7", "private"),
         ("fe80::/10", "link-local"),

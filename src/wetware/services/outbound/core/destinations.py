@@ -83,23 +83,25 @@ class Destination:
             LocalError: the entry cannot be read, or names no port where `ports` is empty.
         """
         if "/" in text:
-            raise LocalError(f"{text[:80]!r} is to be a host, such as example.org, and no URL")
+            raise LocalError(f"invalid host {text[:80]!r}: use a host name such as example.org, not a URL")
         name, equals, target = text.strip().partition("=")
         host, port = _split(name, text)
         if host != "*":
             stem = normal_host(host.removeprefix("*."))
             if host.startswith("*.") and parse_literal(stem) is not None:
-                raise LocalError(f"{text[:80]!r}: an address has nothing below it")
+                raise LocalError(f"invalid host {text[:80]!r}: a wildcard cannot be used with an IP address")
             host = f"*.{stem}" if host.startswith("*.") else stem
         permitted = None if port == "*" else frozenset([normal_port(port)] if port else ports)
         if permitted is not None and not permitted:
-            raise LocalError(f"{text[:80]!r} names no port: write HOST:PORT")
+            raise LocalError(f"{text[:80]!r} has no port: use HOST:PORT")
         if not equals:
             return cls(host, permitted)
         there, at = _split(target, text)
         address = parse_literal(there)
         if address is None:
-            raise LocalError(f"{text[:80]!r}: after = stands an IP address, not {there[:60]!r}")
+            raise LocalError(
+                f"invalid host {text[:80]!r}: expected an IP address after '=', not {there[:60]!r}"
+            )
         return cls(host, permitted, address, normal_port(at) if at else None)
 
     def covers(self, host: str, port: int) -> bool:
@@ -154,8 +156,8 @@ def _split(text: str, whole: str) -> tuple[str, str]:
     match = _ENTRY.fullmatch(text.strip())
     if match is None:
         address = parse_literal(text)
-        problem = "an IPv6 address stands in brackets" if address is not None else "it is HOST or HOST:PORT"
-        raise LocalError(f"{whole[:80]!r} cannot be read: {problem}")
+        problem = "put an IPv6 address in brackets" if address is not None else "use HOST or HOST:PORT"
+        raise LocalError(f"invalid host {whole[:80]!r}: {problem}")
     return match[1], match[2] or ""
 
 
@@ -209,14 +211,14 @@ def permitted(
         elif kind := why_special(address):
             why = why or f"{address} is {kind}"
         elif is_own(address):
-            why = why or f"{address} is this machine's own"
+            why = why or f"{address} is an address of this machine"
         elif address not in public:
             public.append(address)
     if public:
         return public
     if why:
         raise NotPermittedError(
-            f"{route.host} leads to no public address ({why}), and the grant names none: "
-            f"{route.host}=ADDRESS in it would permit that address"
+            f"{route.host} does not resolve to a public address ({why}); to allow a non-public address, "
+            f"grant {route.host}=ADDRESS"
         )
     raise RemoteError(f"{route.host} has no address")

@@ -46,11 +46,13 @@ def normal_host(text: str) -> str:
     name = name.lower()
     labels = name.split(".")
     if len(name) > _LONGEST or not all(_LABEL.fullmatch(label) for label in labels):
-        raise LocalError(f"{text[:80]!r} is no name of a host, nor an address")
+        raise LocalError(f"invalid host name or address {text[:80]!r}")
     if parse_literal(name) is not None:  # an address in other digits than ASCII, or with a dot at its end
         return name
     if _NUMBER.fullmatch(labels[-1]):
-        raise LocalError(f"{text[:80]!r} is an address in an odd spelling: write four decimal numbers")
+        raise LocalError(
+            f"{text[:80]!r} is an IP address in a non-standard notation: use four decimal numbers"
+        )
     return name
 
 
@@ -68,16 +70,16 @@ def _in_ascii(name: str, text: str) -> str:
                 continue
             idna.check_initial_combiner(label)
             if not all(idna.valid_contextj(label, at) for at, c in enumerate(label) if c in _JOINERS):
-                raise idna.IDNAError("a joiner joins nothing")
+                raise idna.IDNAError("misplaced zero-width joiner")
             if is_bidi:
                 idna.check_bidi(label, check_ltr=True)
     except (idna.IDNAError, UnicodeError, ValueError):
-        raise LocalError(f"{text[:80]!r} is no name of a host") from None
+        raise LocalError(f"invalid host name {text[:80]!r}") from None
     return ".".join(each if each.isascii() else f"xn--{each.encode('punycode').decode()}" for each in labels)
 
 
 def normal_port(text: str) -> int:
     """Parse a port. Raises `LocalError` for anything but 1 to 65535 in decimal digits."""
     if not (text.isascii() and text.isdecimal() and len(text) <= 5 and 0 < int(text) <= 65_535):
-        raise LocalError(f"{text[:20]!r} is no port: it is a number from 1 to 65535")
+        raise LocalError(f"invalid port {text[:20]!r}: use a number from 1 to 65535")
     return int(text)
