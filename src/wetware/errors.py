@@ -1,26 +1,21 @@
-"""One family of errors, in which the type says whose fault it is.
+"""The exception hierarchy. An error's type identifies which side is at fault.
 
-Rules that hold here:
+Invariants:
 
-1. Every error that leaves wetware is a `WetwareError`; anything else is a bug and is reported as
+1. Every error that wetware raises is a `WetwareError`. Anything else is a bug and is reported as
    `InternalError`.
-2. The first level says whose fault it is, so that a caller can decide by type:
+2. Callers can decide how to react from the first level of the hierarchy:
 
-   =================  ==================================================  =============================
-   type               whose fault                                         what to do
-   =================  ==================================================  =============================
-   `LocalError`       the caller's: bad input, a call out of turn         mend the call
-   `RemoteError`      the peer's or the guest's: it broke the protocol    mend or replace the peer
-                      or answered with a failure
-   `LimitError`       nobody's: a stated limit was reached                raise the limit or ask less
-   `ClosedError`      this side closed the thing before using it          do not use it any more
-   `BrokenError`      an outside cause: a lost connection, a dead node    reconnect, retry elsewhere
-   `InternalError`    ours: an invariant does not hold                    report it
-   =================  ==================================================  =============================
-3. A message says what happened and what to do about it, in lower case, without a full stop at the end.
-4. No error carries a traceback, a file path or a secret to a peer: only `str(error)` crosses a boundary.
+   - `LocalError`: invalid input, or a call in the wrong state. Fix the call.
+   - `RemoteError`: a peer or guest violated the protocol or reported a failure. Fix or replace it.
+   - `LimitError`: a configured limit was reached. Raise the limit or request less.
+   - `ClosedError`: this side already closed the object. Stop using it.
+   - `BrokenError`: a connection was lost or a node died. Reconnect, or retry on another node.
+   - `InternalError`: a bug in wetware. Report it.
+3. A message states the problem and the remedy, in lower case and without a final full stop.
+4. Only `str(error)` is sent to a peer: never a traceback, a file path or a secret.
 
-This module imports nothing: every room, and every guest, may use it.
+This module imports nothing, so that every package and every guest can use it.
 """
 
 from __future__ import annotations
@@ -39,24 +34,24 @@ __all__ = [
 
 
 class WetwareError(Exception):
-    """The root of the family; catch it to catch all of ours and nothing else."""
+    """Base class of all wetware errors."""
 
 
 class LocalError(WetwareError):
-    """The caller's fault: the request was malformed, named something unknown, or came out of turn."""
+    """The caller's request was malformed, referred to something unknown, or was made in the wrong state."""
 
 
 class RemoteError(WetwareError):
-    """The fault of the other side: a peer or a guest broke the protocol, or reported a failure of its own."""
+    """A peer or a guest violated the protocol, or reported a failure of its own."""
 
 
 class LimitError(WetwareError):
-    """A stated limit was reached; nothing was done.
+    """A configured limit was reached. The operation had no effect.
 
     Attributes:
-        limit: the limit's name, as the configuration spells it.
-        used: how much was in use or asked for, in the limit's own unit; None where it is unknown.
-        allowed: how much is allowed, in the same unit; None where it is unknown.
+        limit: the name of the limit, as it is spelled in the configuration.
+        used: the amount in use or requested, in the limit's unit; None if unknown.
+        allowed: the maximum amount, in the same unit; None if unknown.
     """
 
     def __init__(
@@ -69,27 +64,27 @@ class LimitError(WetwareError):
 
 
 class ClosedError(WetwareError):
-    """This side has closed the object already (contrast `BrokenError`: there the cause came from outside)."""
+    """This side has already closed the object. If the cause is external, `BrokenError` is raised instead."""
 
 
 class BrokenError(WetwareError):
-    """Something outside ended it: the connection was lost, the other node died."""
+    """The operation failed for an external reason, such as a lost connection or a dead node."""
 
 
 class OutcomeUnknownError(BrokenError):
-    """The answer to a request was lost: what was asked for may have happened, or may still happen.
+    """The response to a request was lost, so the request may have taken effect, or may still do so.
 
-    The message says so. Look at the state that it would have changed before you ask again.
+    Unless the request is idempotent, check the state that it would have changed before you retry.
     """
 
 
 class NodeLostError(OutcomeUnknownError):
-    """A node stopped, died or froze before it had done what it was asked for.
+    """A node stopped, died or became unresponsive before it finished a request.
 
     Attributes:
-        node: the node's peer id, or the name of its host where it is in no cluster.
-        begun: whether the work may have begun there. Work that has not begun is safe to give to another node.
-        result: what a run had given until then, its output above all: a `Result`; None for other work.
+        node: the node's peer id, or its host name if it is not in a cluster.
+        begun: whether the work may have started on that node. If not, it is safe to retry on another node.
+        result: for a sandbox run, the partial `Result`, including the output so far; otherwise None.
     """
 
     def __init__(self, message: str, *, node: str = "", begun: bool = True, result: object = None) -> None:
@@ -100,4 +95,4 @@ class NodeLostError(OutcomeUnknownError):
 
 
 class InternalError(WetwareError):
-    """An invariant of ours does not hold: a bug in wetware, never the caller's fault. Please report it."""
+    """An internal invariant was violated. This is a bug in wetware; please report it."""

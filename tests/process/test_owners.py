@@ -22,7 +22,7 @@ def end(table, entry):
     table.handle(Released(entry))
 
 
-def test_no_more_than_he_may_have():
+def test_spawn_beyond_the_owners_limit_is_refused():
     table, owner = ProcessTable(), Owner("somebody", 2)
     one, two = spawn(table, owner=owner), spawn(table, owner=owner)
     for _ in range(2):
@@ -42,7 +42,7 @@ def test_no_more_than_he_may_have():
         spawn(table, owner=owner)
 
 
-def test_what_they_spawn_is_his():
+def test_descendants_inherit_the_owner():
     table, owner = ProcessTable(), Owner("somebody", 3)
     one = spawn(table, owner=owner)
     two = spawn(table, by=one, ppid=one.pid)

@@ -1,17 +1,17 @@
-"""Budgets: what a process and all processes below it may use together.
+"""Budgets: resource limits shared by a process and all its descendants.
 
-A limit of one process does not bound what it spawns. A budget belongs to the process that was spawned with
-it, and its whole subtree shares it.
+A per-process limit does not bound the processes that it spawns. A budget belongs to the process that was
+spawned with it, and covers that process's whole subtree.
 
-Rules that hold here:
+Invariants:
 
-1. A process counts in the budgets of its parent, in those of the process that asked for it (which may have
-   named a parent elsewhere), and in its own. So a budget below another one can only be smaller in effect
+1. A process counts against its own budget, its parent's budgets, and those of the process that requested the
+   spawn (which may have chosen a different parent). A nested budget can therefore only tighten the limits
    (test_a_budget_within_a_budget).
 2. A process counts from its spawn until its resources are released.
-3. The cost of an event grows with the number of budgets around a process, not with that of processes.
-4. The table counts processes. The executor counts memory and processor time, with the functions here; it sees
-   to it that one thread does so at a time.
+3. The cost of an event grows with the number of enclosing budgets, not with the number of processes.
+4. The table counts processes. The executor counts memory and CPU time with the functions in this module, and
+   ensures that only one thread calls them at a time.
 
 The named tests are in `tests/process/test_budgets.py`.
 """
@@ -31,22 +31,22 @@ __all__ = ["TOTAL_CPU", "TOTAL_MEMORY", "TOTAL_PROCESSES", "Budget", "Budgets", 
 TOTAL_PROCESSES: Final = "total-processes"
 TOTAL_MEMORY: Final = "total-memory"
 TOTAL_CPU: Final = "total-cpu"
-"""The names of these limits in errors and reasons."""
+"""The names of these limits in errors and exit reasons."""
 
 
 class Budget:
     """The budget of one subtree.
 
     Args:
-        processes: the most live processes; None is no limit, for this and the next two.
-        memory: the most bytes.
-        cpu: seconds of processor time, that of ended processes included.
+        processes: the maximum number of live processes, or None for no limit.
+        memory: the maximum memory in bytes, or None.
+        cpu: the maximum CPU time in seconds, including that of exited processes, or None.
 
     Attributes:
         root: the process that the budget belongs to, until that process is released.
-        live: the number of processes that count in the budget now.
+        live: the number of processes currently counted.
         held: the bytes that these processes hold.
-        spent: the nanoseconds of processor time that were used.
+        spent: the nanoseconds of CPU time used so far.
     """
 
     __slots__ = ("cpu", "held", "live", "memory", "processes", "root", "spent")
@@ -63,7 +63,7 @@ class Budget:
         self.spent = 0
 
     def check_process(self) -> None:
-        """Raise `LimitError` where there is no room for one more process."""
+        """Raise `LimitError` if the budget does not allow another process."""
         if self.processes is not None and self.live >= self.processes:
             raise LimitError(
                 f"process limit reached: {self.live} of {self.processes} for {self}; end some processes or "
@@ -75,7 +75,7 @@ class Budget:
 
     @property
     def overspent(self) -> bool:
-        """Whether there is no processor time left."""
+        """Whether the CPU time limit has been exceeded."""
         return self.cpu is not None and self.spent > self.cpu * 1e9
 
     def __str__(self) -> str:
@@ -84,11 +84,15 @@ class Budget:
 
 
 Budgets = tuple[Budget, ...]
-"""All budgets in which a process counts."""
+"""All budgets that a process counts against."""
 
 
 def take_memory(budgets: Budgets, count: int) -> Limit | None:
-    """Add bytes (or a negative number) to all budgets, or to none; the limit that would be passed, if any."""
+    """Charge `count` bytes to all budgets atomically; a negative count releases memory.
+
+    Returns:
+        The limit that would be exceeded, in which case nothing is charged; otherwise None.
+    """
     for budget in budgets:
         wanted = budget.held + count
         if count > 0 and budget.memory is not None and wanted > budget.memory:
@@ -99,7 +103,7 @@ def take_memory(budgets: Budgets, count: int) -> Limit | None:
 
 
 def spend(budgets: Budgets, nanoseconds: int) -> Limit | None:
-    """Add processor time to all budgets; the limit that is passed now, if any."""
+    """Charge CPU time to all budgets. Return a limit that is now exceeded, or None."""
     over = None
     for budget in budgets:
         budget.spent += nanoseconds

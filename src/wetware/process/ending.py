@@ -1,6 +1,6 @@
-"""The beginning of an end: how a process is told to end, and the reason that its links get.
+"""The first step of ending a process, and the exit reason passed to its linked processes.
 
-The way out itself (`Stop`, `Stopped`, `Release`, `Released`) is in `table.py`.
+The remaining steps (`Stop`, `Stopped`, `Release`, `Released`) are in `table.py`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ __all__ = ["begin_end", "end", "link_signal"]
 
 
 def end(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
-    """Tell a process to end, unless it is ending already; the instruction is added to `out`."""
+    """Start ending a process and append its `Stop` instruction to `out`.
+
+    No effect if it is already ending.
+    """
     if entry.live:
         entry.cause = cause
         begin_end(entry)
@@ -26,7 +29,7 @@ def end(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
 
 
 def begin_end(entry: Entry) -> None:
-    """Enter `ending`: nothing the process asks for takes effect any more, and its subtree may not spawn."""
+    """Enter the `ending` state, in which the process's requests are ignored and its subtree cannot spawn."""
     entry.enter(ENDING)
     entry.suspended = False
     if entry.may_spawn:
@@ -34,7 +37,10 @@ def begin_end(entry: Entry) -> None:
 
 
 def _forbid_spawns(entry: Entry) -> None:
-    """Let neither the process nor anything below it spawn any more; each is visited once in its life."""
+    """Forbid spawns by the process and its descendants.
+
+    Each process is visited at most once in its lifetime.
+    """
     entry.may_spawn = False
     stack = [entry] if entry.children else []
     while stack:
@@ -46,7 +52,7 @@ def _forbid_spawns(entry: Entry) -> None:
 
 
 def link_signal(ended: Entry) -> Linked:
-    """Return the reason for which the processes linked with an ended one end."""
+    """Return the exit reason for the processes that are linked to `ended`."""
     reason = ended.reason
     if isinstance(reason, Linked):
         return Linked(reason.origin, via=ended.pid, lost=reason.lost)

@@ -1,15 +1,15 @@
-"""The entry of one process in the table.
+"""A process's entry in the process table.
 
-Rules that hold here:
+Invariants:
 
-1. The entry identifies a process, and its pid does not: when the pid is reused, the old entry still means the
+1. A process is identified by its entry, not its pid: if the pid is reused, the old entry still refers to the
    old process (transcript pid-wrap).
-2. An entry stays valid after its process has left the table. It keeps the pid, the reason and the figures,
-   and no reference to other entries. So a late wait, monitor or link is answered at once
-   (late-answers, test_an_ended_process_keeps_no_other_alive).
-3. Only the table writes an entry, except for `what` and the figures, which the executor writes.
-4. Sets that most processes never need are None until then, to save memory.
-5. Every set keeps its order of insertion, so that the same stimuli give the same instructions.
+2. An entry stays valid after its process has left the table. It retains the pid, exit reason and usage
+   statistics, but no references to other entries. A late wait, monitor or link is therefore answered
+   immediately (late-answers, test_an_ended_process_keeps_no_other_alive).
+3. Only the table modifies an entry, except for `what` and the usage statistics, which the executor sets.
+4. Collections that most processes never need are None until first used, to save memory.
+5. All collections preserve insertion order, so the same stimuli always produce the same instructions.
 """
 
 from __future__ import annotations
@@ -29,37 +29,37 @@ if TYPE_CHECKING:
 __all__ = ["FIRST_PID", "INIT_PID", "MAX_PID", "Entry", "takes_effect"]
 
 INIT_PID: Final = 1
-"""The root of the tree. It is no program: it cannot be killed, and no listing shows it."""
+"""The root of the process tree. It runs no program, cannot be killed, and is not listed."""
 
 FIRST_PID: Final = 2
 """The pid of the first process."""
 
 MAX_PID: Final = 0xFFFF_FFFF
-"""Pids are UInt32 on the wire; after the last one they start again at `FIRST_PID`."""
+"""Pids are UInt32 on the wire; after this one they wrap around to `FIRST_PID`."""
 
 _SHOWN_LINKS: Final = 8
 
 
 class Entry:
-    """One process. It stays valid after the end of the process.
+    """One process. The entry stays valid after the process has exited.
 
     Attributes:
         pid: the number of the process in this table.
         ppid: the pid of the parent at the spawn, 1 for children of INIT. It does not change when the parent
             ends.
-        reason: the exit reason; None until the fiber has stopped for good.
+        reason: the exit reason; None until the fiber has stopped permanently.
         created: the time of the spawn as the caller gave it, in seconds since the epoch.
-        suspended: whether the scheduler leaves the process out; False in a paused process whose own handler
-            paused it.
+        suspended: whether the scheduler has suspended the fiber; False if the process was paused by its own
+            handler.
         may_spawn: False as soon as the process or any of its ancestors is ending.
-        max_children: the most children at one time; None (INIT): as many as the table holds.
+        max_children: the maximum number of live children; None (for INIT) means no limit.
         owner: the account for which the process runs; None for the node itself.
-        budgets: the budgets in which the process counts until it is released.
+        budgets: the budgets that the process counts against until it is released.
 
     Written by the executor:
         what: the executor's object for the process.
         cpu_seconds: CPU time used.
-        memory_bytes: bytes of memories and tables held, the highest seen.
+        memory_bytes: peak size of its WebAssembly memories and tables.
         output_bytes: bytes written to stdout and stderr.
     """
 
@@ -106,15 +106,16 @@ class Entry:
         self.may_spawn = True
         self.owner: Owner | None = None
         self.budgets: Budgets = ()
-        # notified of the end
+        # notified when the process exits
         self.links: dict[Entry, None] | None = None
         self.foreign: dict[Hashable, None] | None = None
         self.waits: dict[Hashable, None] | None = None
         self.monitors: dict[Hashable, None] | None = None
-        # why the process was told to end; `reason` is set when the fiber has stopped
+        # why the process is ending; `reason` is only set once the fiber has stopped
         self.cause: ExitReason | None = None
-        # whether the guest has a handler of its own, and whether that was called; whether the fiber is
-        # suspended; and the pause that was requested before the start (None: no pause; else whether by force)
+        # Pause state: whether the guest has a pause handler, whether that was called, whether the fiber is
+        # suspended, and a pause requested before the start (None if there is none; otherwise whether it is
+        # forced).
         self.handler = False
         self.told_pause = False
         self.suspended = False
@@ -124,11 +125,14 @@ class Entry:
         self.memory_bytes = 0
         self.output_bytes = 0
 
-    if TYPE_CHECKING:  # a plain slot, which `enter` alone may write: the type checker sees to that
+    if TYPE_CHECKING:  # a plain slot, declared read-only so that only `enter` writes it
 
         @property
         def state(self) -> Lifecycle:
-            """Its lifecycle; `running`, `runnable` and `waiting` are the scheduler's and all `alive` here."""
+            """The lifecycle state.
+
+            The scheduler's `running`, `runnable` and `waiting` are all `alive` here.
+            """
 
     def enter(self, state: Lifecycle) -> None:
         """Change the state. Raises `InternalError` for a transition that is not in `TRANSITIONS`."""
@@ -138,11 +142,11 @@ class Entry:
 
     @property
     def live(self) -> bool:
-        """Whether the process is neither ending nor ended. Only then do its requests take effect."""
+        """Whether the process is neither ending nor exited. Only a live process's requests take effect."""
         return self.state in _LIVE
 
     def is_within(self, root: Entry) -> bool:
-        """Whether the process is `root` or below it in the tree. Takes time proportional to its depth."""
+        """Return whether the process is `root` or one of its descendants. Takes O(depth) time."""
         entry: Entry | None = self
         while entry is not None and entry is not root:
             entry = entry.parent
@@ -174,7 +178,7 @@ class Entry:
 
 
 def takes_effect(by: Entry | None) -> bool:
-    """Whether a request by this process takes effect. None stands for the node itself."""
+    """Return whether a request made by the process `by` takes effect. None means the node itself."""
     return by is None or by.live
 
 

@@ -1,6 +1,6 @@
 """Errors of the process table.
 
-A reached limit is a plain `LimitError` whose `limit` is "processes", "children", "links", "monitors" or
+Reaching a limit raises a plain `LimitError` whose `limit` is "processes", "children", "links", "monitors" or
 "waits".
 """
 
@@ -18,15 +18,15 @@ __all__ = ["EndingError", "InitError", "illegal", "limit_reached", "no_init"]
 
 
 class EndingError(ClosedError):
-    """Refused, since a process that the request depends on is ending or has ended. Nothing was done."""
+    """The request was refused because a process that it depends on is ending or has exited."""
 
 
 class InitError(LocalError):
-    """Refused: process 1 is the root of the tree, and cannot be killed, paused, linked or watched."""
+    """The request was refused because process 1 (INIT) cannot be killed, paused, linked or watched."""
 
 
 def no_init(verb: str) -> InitError:
-    """Return the error for a request that is impossible for INIT."""
+    """Return the error for an operation that is not allowed on INIT."""
     return InitError(f"process {INIT_PID} is the root of the process tree and cannot be {verb}")
 
 

@@ -1,13 +1,12 @@
-"""Instructions of the process table to the executor, one class each.
+"""Instructions that the process table returns to the executor.
 
-Rules that hold here:
+Invariants:
 
-1. The executor carries instructions out in the order in which they are returned, those of an earlier stimulus
-   first.
-2. It answers `Start` with `Started`, or with `Stopped` if that failed; `Stop` with `Stopped`; `Release` with
-   `Released`. All others need no answer.
-3. New stimuli that result are queued: none is handled before all instructions of the list are carried out.
-4. Instructions are immutable by convention; like stimuli, they are not frozen, to be cheap to make.
+1. The executor carries out instructions in the order in which they are returned.
+2. It confirms `Start` with `Started` (or `Stopped` on failure), `Stop` with `Stopped`, and `Release` with
+   `Released`. Other instructions need no confirmation.
+3. Stimuli caused by an instruction are queued until the whole list of instructions has been carried out.
+4. Instructions are immutable by convention. Like stimuli, they are not frozen, so they are cheap to create.
 """
 
 from __future__ import annotations
@@ -105,12 +104,12 @@ class NotifyMonitor:
 
 @record(slots=True)
 class EndForeign:
-    """Notify the node of a linked remote process that the process here has ended.
+    """Notify the node of a linked remote process that the local process has exited.
 
     Attributes:
-        entry: the process that ended here.
+        entry: the local process.
         peer: the remote process.
-        reason: why the one here ended.
+        reason: the local process's exit reason.
     """
 
     entry: Entry

@@ -1,14 +1,15 @@
-"""Links: the end of one process ends the other, here or on another node.
+"""Links: when one of two linked processes exits, the other is ended, on this node or another.
 
-Rules that hold here:
+Invariants:
 
-1. A link is symmetric, idempotent, and removed with either process (link-pair, link-twice-unlink-once).
-2. A link with an ended process ends the other one at once; with an ending one, when that has left
-   (link-to-dead).
-3. A process of another node is known by its name alone. Each node holds its own half of such a link, and is
-   told of the end of the other (foreign).
+1. A link is symmetric and idempotent, and is removed when either process exits (link-pair,
+   link-twice-unlink-once).
+2. Linking to an exited process ends the other process immediately. Linking to an ending process ends it once
+   that process has left the table (link-to-dead).
+3. A remote process is known only by its name. Each node holds its own half of a remote link, and is notified
+   when the other process exits (foreign).
 
-The names in brackets are transcripts in `tests/process/transcripts/`.
+The names in parentheses are transcripts in `tests/process/transcripts/`.
 """
 
 from __future__ import annotations
@@ -39,17 +40,17 @@ class Links:
 
     Args:
         init: the root of the tree, which cannot be linked.
-        allowed: the most links, here and elsewhere together, of one process.
+        allowed: the maximum number of links per process, local and remote combined.
     """
 
     def __init__(self, init: Entry, allowed: int) -> None:
         self._init = init
         self.allowed = allowed
         self.peers: dict[Hashable, dict[Entry, None]] = {}
-        """The entries linked with each process elsewhere."""
+        """The local entries linked to each remote process."""
 
-    def check_room(self, entry: Entry) -> None:
-        """Raise `LimitError` for a process that may have no more links."""
+    def check_limit(self, entry: Entry) -> None:
+        """Raise `LimitError` if the process has reached its link limit."""
         used = len(entry.links or ()) + len(entry.foreign or ())
         if used >= self.allowed:
             raise limit_reached("links", used, self.allowed, f"process {entry.pid}")
@@ -77,8 +78,8 @@ class Links:
                 end(other, link_signal(dead), out)
                 return out
         if a.links is None or b not in a.links:
-            self.check_room(a)
-            self.check_room(b)
+            self.check_limit(a)
+            self.check_limit(b)
             self.connect(a, b)
         return _NOTHING
 
@@ -103,7 +104,7 @@ class Links:
         if entry.state == EXITED and entry.reason is not None:
             return (EndForeign(entry, peer, entry.reason),)
         if entry.foreign is None or peer not in entry.foreign:
-            self.check_room(entry)
+            self.check_limit(entry)
             entry.foreign = entry.foreign or {}
             entry.foreign[peer] = None
             self.peers.setdefault(peer, {})[entry] = None
@@ -121,7 +122,7 @@ class Links:
         """Handle `ForeignEnded`."""
         peer, reason = stimulus.peer, stimulus.reason
         origin = peer
-        # a number in the other node's reason is a pid there, and would be taken for a pid of this table
+        # An integer origin is a pid on the other node, and would be mistaken for a local pid.
         if isinstance(reason, Linked) and not isinstance(reason.origin, int):
             origin = reason.origin
         lost = isinstance(reason, NodeLost) or (isinstance(reason, Linked) and reason.lost)
@@ -135,7 +136,7 @@ class Links:
 
     # --- the end of a process ---
     def released(self, entry: Entry, out: list[Instruction]) -> None:
-        """End the processes that an ended process was linked with, those of this table first."""
+        """End the processes that were linked to an exited process, local ones first."""
         if entry.links:
             signal = link_signal(entry)
             for other in entry.links:

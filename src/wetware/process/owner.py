@@ -1,12 +1,11 @@
-"""The owner of processes: an account, and the number of processes that it may have.
+"""The account that owns a set of processes, and its process limit.
 
-Rules that hold here:
+Invariants:
 
-1. A process belongs to the owner that its spawn names, else to the owner of the process that requested the
-   spawn. So everything that an owner's processes spawn belongs to the owner, at any depth
-   (test_what_they_spawn_is_his).
-2. A process counts from its spawn until it is released (test_no_more_than_he_may_have).
-3. Only the table writes an owner, except for its limit.
+1. A process belongs to the owner given in its spawn, or else to the owner of the requesting process.
+   Ownership is therefore inherited at any depth (test_descendants_inherit_the_owner).
+2. A process counts from its spawn until it is released (test_spawn_beyond_the_owners_limit_is_refused).
+3. Only the table modifies an owner, except for its limit.
 
 The named tests are in `tests/process/test_owners.py`.
 """
@@ -31,8 +30,8 @@ class Owner:
 
     Attributes:
         name: the account.
-        max_processes: the most live processes of the account; None for no limit but that of the table.
-        entries: the processes of the account, in the order of their spawns.
+        max_processes: the maximum number of live processes; None if only the table's limit applies.
+        entries: the processes of the account, in spawn order.
     """
 
     __slots__ = ("__weakref__", "entries", "max_processes", "name")

@@ -1,14 +1,14 @@
-"""Pause and resume of one process.
+"""Pausing and resuming a process.
 
-Rules that hold here:
+Invariants:
 
-1. If the guest has a handler, the handler is called (`DeliverPause`, `DeliverResume`). Without one, or by
-   force, the scheduler suspends the fiber between two instructions (`Suspend`, `Continue`). The state is
-   `paused` in both cases; `suspended` tells them apart.
-2. A forced pause may follow an unforced one; the executor does so where the handler does not return in time.
-   A resume then first continues the fiber, and then calls the handler, which needs a running fiber.
-3. A guest that drops its handler during a pause is suspended.
-4. A pause before the start takes effect at the start. One of an ending process has no effect.
+1. If the guest has a pause handler, the handler is called (`DeliverPause`, `DeliverResume`). If it has none,
+   or the pause is forced, the scheduler suspends the fiber between two instructions (`Suspend`, `Continue`).
+   The state is `paused` in both cases; `suspended` distinguishes them.
+2. A forced pause may follow a cooperative one; the executor forces it if the handler does not return in time.
+   A resume then continues the fiber before calling the handler, which needs a running fiber.
+3. A guest that drops its handler while paused is suspended.
+4. A pause requested before the start takes effect at the start. Pausing an ending process has no effect.
 
 Transcripts: pause, pause-before-start, kill-paused.
 """
@@ -31,7 +31,7 @@ _NOTHING: Final[tuple[Instruction, ...]] = ()
 
 
 def start(entry: Entry) -> Sequence[Instruction]:
-    """The fiber exists: enter `alive`, or `paused` if a pause was requested before."""
+    """Mark the fiber as created: enter `alive`, or `paused` if a pause was already requested."""
     entry.enter(ALIVE)
     if entry.pending_pause is None:
         return _NOTHING
@@ -39,7 +39,7 @@ def start(entry: Entry) -> Sequence[Instruction]:
 
 
 def pause(entry: Entry, *, force: bool) -> Sequence[Instruction]:
-    """Pause a process. No effect if it is paused in this way already, or ending."""
+    """Pause a process. No effect if it is ending, or already paused in the same way."""
     if entry.state == STARTING:
         entry.pending_pause = force or bool(entry.pending_pause)
         return _NOTHING

@@ -1,10 +1,10 @@
-"""Exit reasons: why a process has ended, and the codes that each reason gives.
+"""Exit reasons, and the exit codes that they map to.
 
-Rules that hold here:
+Invariants:
 
 1. A reason is a value: immutable, comparable, hashable, and equal only to a reason of the same kind.
-2. Every reason has one code for `wait` (a UInt32, the original's numbers where it had one) and one exit
-   status for `ww run`; the table below is the whole of it.
+2. Every reason has one code for `wait` (a UInt32, the same as in the Go middleware if it defines one) and one
+   exit status for `ww run`; the table below is complete.
 3. A reason names processes by pid. An `int` in `Linked` is always a pid of the same table; a remote process
    has the name under which it was linked, which is never an `int`.
 
@@ -19,7 +19,7 @@ reason                          `wait`        `ww run` exits with
 `NodeLost(node)`                0xbfffffff    1
 ==============================  ============  ==================
 
-(`ww run` says 130 for a process that it killed at Ctrl-C: only the command knows that.)
+`ww run` exits with 130 if it killed the process on Ctrl-C, which only the command itself can know.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ __all__ = [
 ]
 
 DEADLINE: Final = "deadline"
-"""The one limit that has a code of its own, as in the original (a context deadline)."""
+"""The only limit with its own exit code, as in the Go middleware (a context deadline)."""
 
 _UNITS: Final[dict[str, Callable[[float], str]]] = {
     **dict.fromkeys((DEADLINE, "cpu", "total-cpu", "idle"), format_duration),
@@ -56,22 +56,22 @@ _UNITS: Final[dict[str, Callable[[float], str]]] = {
         format_size,
     ),
 }
-"""The formats of limits whose values are no counts."""
+"""Formatters for the limits that are durations or sizes rather than counts."""
 
 _UINT32_MAX: Final = 0xFFFF_FFFF
 _MAX_STATUS: Final = 255
 
 
 def amount(limit: str, value: float) -> str:
-    """A value of a limit as text, with the unit that belongs to the limit's name."""
+    """Format a value of the named limit with the appropriate unit."""
     return _UNITS.get(limit.replace("_", "-"), "{:.15g}".format)(value)
 
 
 class ExitReason:
-    """The end of a process. The subclasses are the only reasons there are.
+    """Why a process exited. The subclasses in this module are the only possible reasons.
 
     Attributes:
-        kind: the reason's name, as JSON and the command line spell it.
+        kind: the reason's name, as it appears in JSON and on the command line.
     """
 
     __slots__ = ()
@@ -81,7 +81,7 @@ class ExitReason:
 
     @property
     def wait_code(self) -> int:
-        """The answer to `wait`: a UInt32."""
+        """The value that `wait` returns: a UInt32."""
         return self._wait_code
 
     @property
@@ -105,7 +105,7 @@ class Exited(ExitReason):
         code: the program's own exit code, a UInt32.
 
     Raises:
-        LocalError: the code is no UInt32.
+        LocalError: the code is not a UInt32.
     """
 
     code: int
@@ -122,7 +122,7 @@ class Exited(ExitReason):
 
     @property
     def exit_status(self) -> int:
-        """The program's own code, 255 where an operating system's exit status cannot hold it."""
+        """The program's own code, capped at 255 to fit an operating-system exit status."""
         return min(self.code, _MAX_STATUS)
 
     def __str__(self) -> str:
@@ -137,7 +137,7 @@ class Killed(ExitReason):
     """The process was killed on request, or its parent has ended.
 
     Attributes:
-        by: the pid of the parent whose end took this process with it; None for a kill on request.
+        by: the pid of the parent whose exit killed this process; None if it was killed on request.
     """
 
     by: int | None = None
@@ -154,7 +154,7 @@ class Killed(ExitReason):
 
 @record(frozen=True, slots=True)
 class Shutdown(ExitReason):
-    """The node shut down in good order."""
+    """The node was shut down gracefully."""
 
     kind: ClassVar[str] = "shutdown"
     _wait_code: ClassVar[int] = 0xFFFF_FFFF
@@ -169,8 +169,8 @@ class Linked(ExitReason):
     """A process linked to this one ended.
 
     Attributes:
-        origin: the process whose end began the chain of links: a pid, or the name of a remote process.
-        via: the linked neighbour that ended; the same as `origin` where the chain has one link.
+        origin: the process whose exit started the chain: a pid, or the name of a remote process.
+        via: the directly linked process that exited; the same as `origin` if the chain has one link.
         lost: whether the node of the origin was lost, so that the origin may still run.
     """
 
@@ -200,12 +200,12 @@ class Limit(ExitReason):
     """The process reached one of its limits.
 
     Attributes:
-        which: the name of the limit, as the configuration spells it: "deadline", "memory", "cpu", "output"
-            ...
-        used: the amount that was used or asked for, in the unit of the limit; None where it is unknown.
-        allowed: the amount that is allowed, in the same unit; None where it is unknown.
-        then: the way in which the process ended itself after it was refused more; empty where the limit ended
-            it.
+        which: the name of the limit, as in the configuration: "deadline", "memory", "cpu", "output" and so
+            on.
+        used: the amount used or requested, in the unit of the limit; None if unknown.
+        allowed: the amount that is allowed, in the same unit; None if unknown.
+        then: how the process exited after a request for more was refused; empty if the limit itself ended the
+            process.
     """
 
     which: str
@@ -221,7 +221,7 @@ class Limit(ExitReason):
 
     @property
     def exit_status(self) -> int:
-        """124 for the deadline (as `timeout` has it), 125 for every other limit."""
+        """124 for the deadline, like the `timeout` command; 125 for every other limit."""
         return 124 if self.which == DEADLINE else 125
 
     def __str__(self) -> str:
@@ -239,7 +239,7 @@ class Limit(ExitReason):
 
 @record(frozen=True, slots=True)
 class Trapped(ExitReason):
-    """The program did what WebAssembly forbids: `unreachable`, an access out of bounds, a stack overflow ...
+    """The program hit a WebAssembly trap, such as `unreachable`, an out-of-bounds access or a stack overflow.
 
     Attributes:
         message: the engine's description. It may quote names that the program chose.
@@ -251,8 +251,7 @@ class Trapped(ExitReason):
     _exit_status: ClassVar[int] = 134
 
     def __str__(self) -> str:
-        # the program may have named its functions after terminal escapes: a person is shown printable text,
-        # one line
+        # Function names come from the program and may contain terminal escapes or line breaks.
         plain = "".join(c if c.isprintable() else " " for c in self.message)
         return f"trapped: {plain}"
 
@@ -262,7 +261,7 @@ class Trapped(ExitReason):
 
 @record(frozen=True, slots=True)
 class NodeLost(ExitReason):
-    """The node that ran the process is gone or out of reach; whether the process still runs is unknown.
+    """The process's node is down or unreachable. The process may still be running.
 
     Attributes:
         node: the node's name.

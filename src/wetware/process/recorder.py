@@ -1,13 +1,14 @@
-"""The recorder: the last stimuli of a process table, and the transcript that repeats them.
+"""Records the most recent stimuli of a process table, and formats them as a replayable transcript.
 
-Rules that hold here:
+Invariants:
 
-1. Recording a stimulus appends it to a ring of fixed length; text is made only when it is asked for.
-2. A record keeps no process alive beyond its entry: the owner's object of a spawn is not recorded.
-3. The transcript is in the language of `tests/process/process_transcript.py`, so that a failure in the field
-   becomes a test. Where the ring holds every stimulus, its replay gives the same table
-   (test_a_recorded_history_replays). Where earlier ones were dropped, the transcript begins by making the
-   processes that it names, in the state that the later stimuli suggest.
+1. Recording only appends to a fixed-size ring buffer; text is generated on demand.
+2. The buffer holds entries but not the executor's objects (`Spawn.what`), so it keeps no process's resources
+   alive.
+3. The transcript uses the language of `tests/process/process_transcript.py`, so a production failure can be
+   turned into a test. If the buffer holds every stimulus, replaying it produces the same table
+   (test_a_recorded_history_replays). If older stimuli were dropped, the transcript first creates the
+   processes that it mentions, in the states implied by the later stimuli.
 """
 
 from __future__ import annotations
@@ -41,11 +42,11 @@ if TYPE_CHECKING:
 __all__ = ["RECORDED", "Recorder"]
 
 RECORDED: Final = 256
-"""The number of stimuli that are kept: some fifty short processes."""
+"""The number of stimuli to retain: enough for about fifty short-lived processes."""
 
 
 Spawned = tuple[Entry, Entry | None, Entry | None, tuple[Hashable, ...]]
-"""A `Spawn` that was carried out: the process, the requesting one, the linked one, the monitors."""
+"""A successful `Spawn`: the new process, the requesting process, the linked process, and the monitors."""
 
 
 @record(slots=True)
@@ -58,7 +59,7 @@ class Refused:
 
 
 class Recorder:
-    """A ring of the last stimuli.
+    """A ring buffer of the most recent stimuli.
 
     Args:
         length: the number of stimuli.
@@ -72,12 +73,12 @@ class Recorder:
         """Records a stimulus that is about to be handled."""
 
     def spawned(self, entry: Entry, stimulus: Spawn) -> None:
-        """Note the process that the last stimulus, a spawn, has made."""
+        """Replace the last stimulus, a spawn, with a record of the process that it created."""
         if self._ring:
             self._ring[-1] = (entry, stimulus.by, stimulus.link_to, stimulus.monitors)
 
     def failed(self, error: Exception, *, refused: bool) -> None:
-        """Note that the last stimulus was refused, or has failed by a bug: its replay is to fail, too."""
+        """Record that the last stimulus was refused, or hit a bug that a replay should reproduce."""
         if not self._ring:
             return
         last = self._ring[-1]
@@ -87,7 +88,7 @@ class Recorder:
             self._ring[-1] = Refused(last, 0, type(error).__name__)
 
     def transcript(self) -> str:
-        """Return the recorded stimuli as a transcript, the oldest first; refused ones are comments in it."""
+        """Return the recorded stimuli as a transcript, oldest first. Refused stimuli appear as comments."""
         records = list(self._ring)
         writer = _Writer()
         lines = list(writer.before(records))
@@ -106,7 +107,7 @@ class _Writer:
 
     # --- what was before the first record ---
     def before(self, records: list[Stimulus | Spawned | Refused]) -> Iterator[str]:
-        """Make the processes that were spawned before the first record."""
+        """Yield the commands that recreate the processes spawned before the first record."""
         spawned = {record[0] for record in records if isinstance(record, tuple)}
         older: dict[Entry, None] = {}
         first: dict[Entry, type] = {}  # the first report of the executor on each process
@@ -192,7 +193,7 @@ class _Writer:
         return "" if entry is None else f" {name}={self._name(entry)}"
 
     def _name(self, entry: Entry) -> str:
-        """Return the pid of a process, with a `~` where another process has this pid by now."""
+        """Return a process's pid, followed by `~` if the pid has since been reused."""
         known = self._holders.get(entry.pid, entry)
         return f"{entry.pid}{'' if known is entry else '~'}"
 
@@ -201,7 +202,7 @@ class _Writer:
 
 
 def _named(record: Any) -> Iterator[Entry]:
-    """All processes that a record names."""
+    """Yield all processes that a record refers to."""
     if type(record) is Refused:
         record = record.stimulus
     if isinstance(record, tuple):
@@ -212,13 +213,13 @@ def _named(record: Any) -> Iterator[Entry]:
 
 
 def _word(text: object) -> str:
-    """One word that no reader of transcripts takes for an option, a comment or a pid."""
+    """Return `text` as one word that the transcript parser cannot mistake for an option, comment or pid."""
     word = re.sub(r"[\s=#]+", "_", str(text)) or "_"
     return f"_{word}" if word.isdigit() and not isinstance(text, int) else word
 
 
 def _words(reason: ExitReason | None) -> str:
-    """Return a reason as transcripts write it."""
+    """Format an exit reason for a transcript."""
     match reason:
         case Exited(code):
             return f"exited {code}"

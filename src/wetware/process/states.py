@@ -1,14 +1,14 @@
 """The states of a process, and every transition between them.
 
-Rules that hold here:
+Invariants:
 
-1. The table knows the *lifecycle*: `starting`, `alive`, `paused`, `ending`, `exited`. Whether an alive
+1. The table tracks the *lifecycle*: `starting`, `alive`, `paused`, `ending`, `exited`. Whether an alive
    process is runnable, running or waiting changes thousands of times a second, and only the scheduler knows
-   it. `ProcessTable.snapshot(activity)` asks the scheduler, and shows its answer in place of `alive`.
+   it. `ProcessTable.snapshot(activity)` queries the scheduler, and shows that state instead of `alive`.
 2. `TRANSITIONS` lists every transition of the lifecycle. `Entry.enter` is the only place that changes a
    state, and raises `InternalError` for a transition that is not listed. The simulation checks that each
-   listed one occurs, and the diagram in the documentation is made from the list.
-3. `ending` leads to `exited` only, and `exited` to nothing: a process ends once.
+   listed one occurs, and the diagram in the documentation is generated from the list.
+3. `ending` leads only to `exited`, which is final: a process exits once.
 """
 
 from __future__ import annotations
@@ -53,9 +53,9 @@ class Transition(NamedTuple):
     """A change from one state to another.
 
     Attributes:
-        source: the state before; None where the process enters the table.
+        source: the state before; None for a new process.
         target: the state after.
-        cause: the events that cause it, in words.
+        cause: a description of the events that cause it.
     """
 
     source: Lifecycle | None

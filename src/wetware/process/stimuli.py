@@ -1,14 +1,14 @@
-"""Stimuli of the process table: requests, and what the executor reports, one class each.
+"""Stimuli: the requests and executor reports that the process table handles.
 
-Rules that hold here:
+Invariants:
 
-1. A stimulus names processes by entry (`Spawn.ppid` alone is a number, and only looked up).
-2. `by` is the process that makes the request, None for the node itself. Requests of an ending or ended
-   process have no effect: a spawn is refused, everything else is ignored (ending-asks-nothing).
-3. A token identifies a wait or a monitor in its answer. It is hashable, and unique among those of one entry.
-4. A peer is the name of a remote process: hashable, and no `int`, since an `int` is a pid here.
-5. Stimuli are immutable by convention. Frozen classes cost three times as much to make, and several are made
-   for every process.
+1. A stimulus refers to processes by entry. Only `Spawn.ppid` is a pid.
+2. `by` is the requesting process, or None for the node itself. Requests from an ending or exited process have
+   no effect: a spawn is refused, and everything else is ignored (ending-asks-nothing).
+3. A token identifies a wait or monitor in the resulting instruction. It is hashable and unique per entry.
+4. A peer is the name of a remote process. It is hashable and never an `int`, which would be a local pid.
+5. Stimuli are immutable by convention. Frozen classes take three times as long to create, and every process
+   needs several stimuli.
 """
 
 from __future__ import annotations
@@ -52,24 +52,24 @@ _KILLED = Killed()
 
 @record(slots=True)
 class Spawn:
-    """Spawn a process. The first instruction is its `Start`, which has the entry.
+    """Spawn a process. The first instruction is its `Start`, which carries the new entry.
 
     Attributes:
-        ppid: the parent's pid. If it is 0 or unknown, the parent is the requesting process, which the child
-            would outlive as a child of INIT; or INIT if the node itself requests the spawn.
-        parent: the parent itself, in place of its pid; one that has ended is refused.
-        budget: the limits for the process and all processes below it together.
+        ppid: the parent's pid. If it is 0 or unknown, the parent is the requesting process (a child of INIT
+            would outlive it), or INIT if the node itself requests the spawn.
+        parent: the parent itself, instead of its pid; refused if it has exited.
+        budget: the limits shared by the process and its descendants.
         now: seconds since the epoch.
         what: the executor's object for the process.
         by: the requesting process.
         link_to: a process to link the new one with, before any of its code runs.
-        monitors: tokens of monitors that the process begins with.
+        monitors: tokens of the process's initial monitors.
         max_children: the limit on the children of the process; None for the table's default.
         owner: the account for which the process runs; None for that of the requesting process, if any.
 
-    Refused, with nothing done and no pid used:
+    Refused, without any effect and without using a pid:
         EndingError: the requesting process, `link_to` or the parent is ending or has ended; or an ancestor of
-            the parent is ending, and the child would escape that end.
+            the parent is ending, and the child would outlive it.
         ClosedError: the table is shut down.
         InitError: `link_to` is INIT.
         LimitError: "processes", "account-processes", "total-processes", "children", "links" or "monitors".
@@ -100,8 +100,7 @@ class Stopped:
 
     Attributes:
         entry: the process.
-        reason: the reason for which the fiber stopped. An earlier cause of the end, such as a kill, takes
-            precedence.
+        reason: why the fiber stopped. An earlier cause, such as a kill, takes precedence.
     """
 
     entry: Entry
@@ -140,11 +139,11 @@ class ShutdownAll:
 
 @record(slots=True)
 class Pause:
-    """Pause a process: by its own handler if there is one, else the scheduler suspends the process.
+    """Pause a process through its pause handler if it has one, or else by suspending its fiber.
 
     Attributes:
         entry: the process.
-        force: whether to suspend the process in any case.
+        force: whether to suspend the process even if it has a handler.
         by: the requesting process.
 
     Refused:
@@ -166,7 +165,7 @@ class Resume:
 
 @record(slots=True)
 class HandlerRegistered:
-    """The guest has registered a handler of pause and resume, or has dropped it.
+    """The guest has registered or dropped its pause and resume handler.
 
     A guest that drops its handler while paused is suspended.
     """
@@ -177,14 +176,14 @@ class HandlerRegistered:
 
 @record(slots=True)
 class Link:
-    """Link two processes: the end of either ends the other. Idempotent and symmetric.
+    """Link two processes, so that when either exits the other is ended. Idempotent and symmetric.
 
-    If one has ended already, the other ends at once; if one is ending, the other ends after it. To link a
-    process with itself has no effect.
+    If one has already exited, the other is ended immediately; if one is ending, the other is ended after it.
+    Linking a process to itself has no effect.
 
     Refused:
         InitError: one of them is INIT.
-        LimitError: "links", of either.
+        LimitError: "links", for either process.
     """
 
     a: Entry
@@ -203,9 +202,9 @@ class Unlink:
 
 @record(slots=True)
 class LinkForeign:
-    """Link a process with a remote one: this node's half of the link. As `Link`.
+    """Create this node's half of a link to a remote process. Otherwise like `Link`.
 
-    If the process has ended, `EndForeign` is returned at once.
+    If the process has ended, `EndForeign` is returned immediately.
 
     Refused:
         InitError: the process is INIT.
@@ -219,7 +218,7 @@ class LinkForeign:
 
 @record(slots=True)
 class UnlinkForeign:
-    """Remove a link with a remote process. As `Unlink`."""
+    """Remove a link to a remote process. Otherwise like `Unlink`."""
 
     entry: Entry
     peer: Hashable
@@ -228,7 +227,7 @@ class UnlinkForeign:
 
 @record(slots=True)
 class ForeignEnded:
-    """A linked remote process has ended, or its node is lost (`NodeLost`), which counts as an end."""
+    """A linked remote process has exited. The loss of its node (`NodeLost`) counts as an exit."""
 
     peer: Hashable
     reason: ExitReason
@@ -249,7 +248,7 @@ class Wait:
 
 @record(slots=True)
 class CancelWait:
-    """Withdraw a wait. No effect if it was answered."""
+    """Cancel a wait. No effect if it was already answered."""
 
     entry: Entry
     token: Hashable
@@ -270,7 +269,7 @@ class Monitor:
 
 @record(slots=True)
 class CancelMonitor:
-    """Withdraw a monitor. No effect if it was notified."""
+    """Cancel a monitor. No effect if it was already notified."""
 
     entry: Entry
     token: Hashable

@@ -1,26 +1,25 @@
-"""The process table: stimuli in, instructions out.
+"""The process table: a state machine that takes stimuli and returns instructions.
 
-Rules that hold here:
+Invariants:
 
-1. No I/O, no clock, no randomness, no call-backs: `handle` returns instructions and carries none of them out.
-   The outcome of an instruction is a later stimulus, so nothing here recurses, however deep a tree or long a
-   chain of links is (test_a_deep_tree, test_a_long_chain_of_links).
-2. Every end takes the same path, whatever caused it: `Stop` (confirmed by `Stopped`) -> the result is
-   recorded -> `Release` (confirmed by `Released`) -> the process leaves table and tree -> its waits are
-   answered, then its monitors -> its links end -> its children end. A fiber that ended by itself comes in at
-   `Stopped` (parent-exits, exit-by-itself).
-3. The first cause of an end is its reason. Later causes, and what the fiber reports after it, change nothing
+1. There is no I/O, clock, randomness or callback: `handle` returns instructions without carrying them out. An
+   instruction's outcome arrives as a later stimulus, so nothing recurses, however deep a tree or long a chain
+   of links is (test_a_deep_tree, test_a_long_chain_of_links).
+2. Every exit follows the same steps, whatever its cause: `Stop` (confirmed by `Stopped`) -> the reason is
+   recorded -> `Release` (confirmed by `Released`) -> the process leaves the table and the tree -> its waits
+   are answered, then its monitors -> its linked processes are ended -> its children are ended. A fiber that
+   exits by itself starts at `Stopped` (parent-exits, exit-by-itself).
+3. The first cause becomes the exit reason. Later causes, and later reports from the fiber, are ignored
    (kill-twice).
-4. Requests of an ending process have no effect. As soon as a process is ending, nothing in its subtree may
-   spawn, though its members end one after the other: a fork bomb cannot outrun its end
-   (ending-asks-nothing, fork-chain).
-5. A refused stimulus changes nothing. A stimulus that the engine may not send raises
-   `InternalError` (limits, illegal).
-6. Work is proportional to what changes: no stimulus but `ShutdownAll` looks at processes that it does not
-   concern.
+4. Requests from an ending process have no effect. Once a process is ending, nothing in its subtree can spawn,
+   even though its descendants are ended one by one, so a fork bomb cannot outrun a kill (ending-asks-nothing,
+   fork-chain).
+5. A refused stimulus changes nothing. A stimulus that violates the engine's protocol raises `InternalError`
+   (limits, illegal).
+6. Work is proportional to what changes: only `ShutdownAll` visits unrelated processes.
 
-The names in brackets are transcripts in `tests/process/transcripts/`, or tests beside them;
-`test_process_histories.py` compares the table with a second, naive one.
+The names in parentheses are transcripts in `tests/process/transcripts/`, or tests in `tests/process/`.
+`test_process_histories.py` compares the table with a naive reference model.
 """
 
 from __future__ import annotations
@@ -77,15 +76,15 @@ class ProcessTable:
     """All processes of one executor.
 
     Args:
-        max_processes: the most live processes (ending ones count until they are released). The default is
-            below the operating system's wall of some 16,000 to 22,000 fibers in one OS process
+        max_processes: the maximum number of live processes (ending ones count until they are released). The
+            default is below the operating system's limit of about 16,000 to 22,000 fibers in one OS process
             (`vm.max_map_count`).
-        max_children: the most children of a process, unless its `Spawn` says otherwise. INIT has no such
-            limit.
-        max_links: the most links, here and elsewhere together, of one process.
-        max_monitors: the most monitors of one process.
-        max_waits: the most pending waits on one process.
-        recorded: the number of the last stimuli that `transcript` repeats.
+        max_children: the maximum number of children per process, unless its `Spawn` overrides it. INIT has no
+            such limit.
+        max_links: the maximum number of links per process, local and remote combined.
+        max_monitors: the maximum number of monitors per process.
+        max_waits: the maximum number of pending waits per process.
+        recorded: the number of recent stimuli to retain for `transcript`.
 
     Attributes:
         links: the links, and their limit.
@@ -140,12 +139,12 @@ class ProcessTable:
         return len(self._by_pid)
 
     def __iter__(self) -> Iterator[Entry]:
-        """All processes but INIT, by pid."""
+        """Iterate over all processes except INIT, in pid order."""
         by_pid = self._by_pid
         return iter([by_pid[pid] for pid in sorted(by_pid)])
 
     def find(self, pid: int) -> Entry | None:
-        """Return the process with this pid, INIT for 1, None where there is none."""
+        """Return the process with this pid (INIT for 1), or None if there is none."""
         return self.init if pid == INIT_PID else self._by_pid.get(pid)
 
     def snapshot(
@@ -154,8 +153,8 @@ class ProcessTable:
         """Return a row for every process, by pid.
 
         Args:
-            activity: gives the scheduler's state of an alive process: runnable, running or waiting.
-            root: the process to which, with all below it, the listing is limited.
+            activity: returns the scheduler's state of an alive process: runnable, running or waiting.
+            root: if given, list only this process and its descendants.
         """
         if root is None or root is self.init:
             return listing(self._by_pid.values(), activity)
@@ -164,7 +163,7 @@ class ProcessTable:
     def tree(
         self, activity: Callable[[Entry], Activity] | None = None, *, root: Entry | None = None
     ) -> list[TreeRow]:
-        """Return the rows of `snapshot` in the order and with the depths in which a tree is printed."""
+        """Return the rows of `snapshot` in tree order, with their depths."""
         return tree(root or self.init, activity)
 
     def transcript(self) -> str:
@@ -172,19 +171,19 @@ class ProcessTable:
         return self._recorder.transcript()
 
     def is_linked_elsewhere(self, peer: Hashable) -> bool:
-        """Whether any process here is linked with a remote process."""
+        """Return whether any local process is linked to the remote process `peer`."""
         return peer in self.links.peers
 
     # --- stimuli --------------------------------------------------------------------------------------
 
     def handle(self, stimulus: Stimulus) -> Sequence[Instruction]:
-        """Handle one stimulus; return the instructions that follow from it, in order.
+        """Handle one stimulus and return the resulting instructions, in order.
 
         Raises:
-            EndingError, InitError, ClosedError, LimitError: refused, as the stimulus's class says; nothing
-                was done.
-            InternalError: no engine that keeps to the protocol sends this now; the text describes the
-                process, and a note of the error has the last stimuli.
+            EndingError, InitError, ClosedError, LimitError: the stimulus was refused, as documented on its
+                class, and had no effect.
+            InternalError: the stimulus violates the engine's protocol. The message describes the process, and
+                a note on the exception lists the most recent stimuli.
         """
         handler = self._handlers.get(type(stimulus))
         if handler is None:
@@ -202,9 +201,9 @@ class ProcessTable:
     # --- spawns -----------------------------------------------------------------------------------------
 
     def check(self, stimulus: Spawn) -> Entry:
-        """Return the parent that this spawn would get now.
+        """Validate a spawn without performing it, and return the parent that it would get.
 
-        Raises what `handle` would refuse the spawn with.
+        Raises the same errors as `handle` would.
         """
         by_pid = self._by_pid
         by, link_to = stimulus.by, stimulus.link_to
@@ -221,17 +220,17 @@ class ProcessTable:
                 raise no_init("linked")
             if not link_to.live:
                 raise EndingError(f"cannot link to process {link_to.pid}: it is ending")
-            self.links.check_room(link_to)
+            self.links.check_limit(link_to)
         if len(by_pid) >= self.max_processes:
             raise limit_reached("processes", len(by_pid), self.max_processes, "this node")
-        brood = len(parent.children or ())
-        if parent.max_children is not None and brood >= parent.max_children:
-            raise limit_reached("children", brood, parent.max_children, f"process {parent.pid}")
+        child_count = len(parent.children or ())
+        if parent.max_children is not None and child_count >= parent.max_children:
+            raise limit_reached("children", child_count, parent.max_children, f"process {parent.pid}")
         owner = stimulus.owner or (None if by is None else by.owner)
         if owner is not None and owner.max_processes is not None:
-            had = len(owner.entries)
-            if had >= owner.max_processes:
-                raise limit_reached(OWNED, had, owner.max_processes, f"the account {owner.name}")
+            owned = len(owner.entries)
+            if owned >= owner.max_processes:
+                raise limit_reached(OWNED, owned, owner.max_processes, f"the account {owner.name}")
         for budget in self._budgets(parent, stimulus):
             budget.check_process()
         if stimulus.monitors and len(dict.fromkeys(stimulus.monitors)) > self.watchers.max_monitors:
@@ -241,17 +240,17 @@ class ProcessTable:
         return parent
 
     def _parent(self, stimulus: Spawn) -> Entry:
-        """The parent of the process that a spawn makes."""
+        """Return the parent for a spawn."""
         if stimulus.parent is not None:
             return stimulus.parent
         if stimulus.ppid == INIT_PID:
             return self.init
-        # the parent is gone, and the requesting process takes its place: as INIT's child, the new process
-        # would outlive the requesting one
+        # If the parent has exited, the requesting process takes its place. As a child of INIT, the new
+        # process would outlive the requester.
         return self._by_pid.get(stimulus.ppid, stimulus.by or self.init)
 
     def budgets(self, stimulus: Spawn) -> Budgets:
-        """The budgets in which the process of a spawn counts."""
+        """Return the budgets that the spawned process would count against."""
         return self._budgets(self._parent(stimulus), stimulus)
 
     @staticmethod
@@ -264,7 +263,7 @@ class ProcessTable:
     def _spawn(self, stimulus: Spawn) -> Sequence[Instruction]:
         parent = self.check(stimulus)
         budgets = self._budgets(parent, stimulus)
-        # nothing may be refused from here on, since the table changes
+        # Nothing below may raise: a refused spawn must leave the table unchanged.
         by_pid = self._by_pid
         pid = self._next_pid
         while pid in by_pid:
@@ -298,7 +297,7 @@ class ProcessTable:
         if entry.state == STARTING:
             return start(entry)
         if entry.state == ENDING and entry.reason is None:
-            return _NOTHING  # the report crossed with the `Stop`
+            return _NOTHING  # the `Started` report raced with our `Stop`
         raise illegal(stimulus, entry)
 
     # --- ends -------------------------------------------------------------------------------------------

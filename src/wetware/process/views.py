@@ -1,9 +1,9 @@
 """Snapshots of the table: rows for a listing, and the same rows as a tree.
 
-Rules that hold here:
+Invariants:
 
 1. INIT is not listed.
-2. The scheduler is asked for its states while the rows are made, so that all rows show the same moment.
+2. The scheduler is queried while the rows are built, so that all rows show the same moment.
 3. Nothing recurses, and the size of a row does not depend on its depth.
 """
 
@@ -30,12 +30,12 @@ class Row(NamedTuple):
     Attributes:
         pid: the number of the process.
         ppid: the pid of the parent at the spawn.
-        state: the state, with the scheduler's knowledge of an alive process.
-        reason: the reason for which the process is ending; None while it is not.
+        state: the state, using the scheduler's state for an alive process.
+        reason: why the process is ending; None if it is not.
         created: the time of the spawn, in seconds since the epoch.
         suspended: whether the scheduler suspends it (a `paused` process may have paused by its own handler).
         children: the number of children.
-        links: the number of links, here and elsewhere.
+        links: the number of links, local and remote.
         cpu_seconds: CPU time used.
         memory_bytes: bytes of memories and tables held.
         output_bytes: bytes written to stdout and stderr.
@@ -61,8 +61,7 @@ class TreeRow(NamedTuple):
 
     Attributes:
         depth: the number of ancestors in this tree.
-        last: whether the process is the last of its siblings; a printer keeps these of the path to draw its
-            branches.
+        last: whether the process is the last of its siblings; used to draw the tree's branches.
         row: the process.
     """
 
@@ -100,11 +99,11 @@ def listing(entries: Iterable[Entry], activity: Callable[[Entry], Activity] | No
 
 
 def subtree(root: Entry) -> Iterator[tuple[Entry, int, bool]]:
-    """Walk a process and all below it, parents first, siblings in the order of their spawn.
+    """Walk a process and its descendants: parents first, siblings in spawn order.
 
     Yields:
-        The process, its depth below the root, and whether it is the last of its siblings. The depth counts
-        from INIT's children where INIT is the root, which is passed over itself.
+        The process, its depth below the root, and whether it is the last of its siblings. If the root is
+        INIT, it is skipped and its children have depth 0.
     """
     stack = [(root, -1 if root.pid == INIT_PID else 0, True)]
     while stack:
@@ -119,7 +118,7 @@ def subtree(root: Entry) -> Iterator[tuple[Entry, int, bool]]:
 
 
 def tree(root: Entry, activity: Callable[[Entry], Activity] | None) -> list[TreeRow]:
-    """Return the rows of a process and all below it as a tree."""
+    """Return the rows of a process and its descendants as a tree."""
     return [TreeRow(depth, last, row(entry, activity)) for entry, depth, last in subtree(root)]
 
 

@@ -1,7 +1,7 @@
-"""Waits and monitors, which are answered when a process has ended.
+"""Waits and monitors, which are answered when a process exits.
 
-Each is answered exactly once (at once where the process has ended before: late-answers) or withdrawn
-(cancel). The names in brackets are transcripts in `tests/process/transcripts/`.
+Each is either answered exactly once or cancelled (cancel). If the process has already exited, it is answered
+immediately (late-answers). The names in parentheses are transcripts in `tests/process/transcripts/`.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ class Watchers:
 
     Args:
         init: the root of the tree, which never ends.
-        max_waits: the most pending waits on one process.
-        max_monitors: the most monitors of one process.
+        max_waits: the maximum number of pending waits per process.
+        max_monitors: the maximum number of monitors per process.
     """
 
     def __init__(self, init: Entry, max_waits: int, max_monitors: int) -> None:
