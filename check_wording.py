@@ -1,0 +1,73 @@
+"""Reject non-standard wording in finished files: `python check_wording.py [PATH ...]`.
+
+Without arguments, this checks the paths in `FINISHED`. Add a file or a folder to that list once it passes.
+Only forms that are wrong in any context are rejected; everything else is left to review.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent
+
+FINISHED = (
+    "src/wetware/errors.py",
+    "src/wetware/process",
+)
+
+SUFFIXES = frozenset({".py", ".md"})
+
+_GAP = r"(?:\s+(?:#:?\s+)?)"
+"""The space between two words, which may be a line break inside a comment."""
+
+RULES = (
+    (re.compile(r"(?i)(?<![a-z])whoever(?![a-z])"), "name the subject: the caller, the client, the holder"),
+    (re.compile(r"(?i)(?<![a-z])anew(?![a-z])"), 'write "again", or use a verb such as "restart"'),
+    (re.compile(rf"\b(?:None|False|True){_GAP}where\b"), 'use "if" for a condition'),
+    (
+        # "There is no file" and "is no longer" are standard English.
+        re.compile(
+            rf"\b(?![Tt]here\b)\w+[`'\")}}]*{_GAP}(?:is|are){_GAP}no{_GAP}(?!longer|more|\w+er than)\w+"
+        ),
+        'write "is not a ..."',
+    ),
+    (
+        re.compile(r"\b_?(?:MOST|LOOK|PATIENCE)\b"),
+        "give the constant a noun and a unit, such as MAX_PENDING_CALLS or POLL_INTERVAL_SECONDS",
+    ),
+)
+
+
+def find_problems(text: str) -> list[tuple[int, str]]:
+    """Return the line number and a description of each rejected form in `text`, in line order."""
+    return sorted(
+        (text.count("\n", 0, match.start()) + 1, f"{' '.join(match[0].split())!r}: {advice}")
+        for pattern, advice in RULES
+        for match in pattern.finditer(text)
+    )
+
+
+def check_path(path: Path) -> Iterator[str]:
+    """Yield a message for each problem in a file, or in the Python and Markdown files of a folder."""
+    if not path.exists():
+        yield f"{path}: no such file or folder"
+        return
+    files = sorted(file for file in path.rglob("*") if file.suffix in SUFFIXES) if path.is_dir() else [path]
+    for file in files:
+        for line, problem in find_problems(file.read_text(encoding="utf-8")):
+            yield f"{file}:{line}: {problem}"
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Print the problems in the given paths, or in `FINISHED`, and return the exit code."""
+    paths = [Path(name) for name in arguments] or [ROOT / name for name in FINISHED]
+    messages = [message for path in paths for message in check_path(path)]
+    sys.stdout.writelines(f"{message}\n" for message in messages)
+    return 1 if messages else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
