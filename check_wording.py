@@ -14,8 +14,12 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent
 
 FINISHED = (
+    "src/wetware/client/core",
     "src/wetware/errors.py",
     "src/wetware/process",
+    "src/wetware/services/http",
+    "src/wetware/services/outbound",
+    "src/wetware/services/tcp",
 )
 
 SUFFIXES = frozenset({".py", ".md"})

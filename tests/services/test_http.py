@@ -234,7 +234,7 @@ async def test_the_requests_of_a_grant_are_counted(web):
 
 
 async def test_requests_are_bounded(web, monkeypatch):
-    monkeypatch.setattr(sender, "WAITING", 2)
+    monkeypatch.setattr(sender, "MAX_PENDING_REQUESTS", 2)
     gate = asyncio.Event()
 
     async def later(asked):

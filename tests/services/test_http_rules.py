@@ -7,7 +7,7 @@ import pytest
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.http.capability import Http
 from wetware.services.http.core.requests import Request, Secrets, checked_methods, redirected, sent_headers
-from wetware.services.http.core.unpacking import PIECE, Gunzip
+from wetware.services.http.core.unpacking import CHUNK_BYTES, Gunzip
 from wetware.services.http.core.urls import joined, parse_url
 from wetware.services.outbound.core.destinations import Destination, NotPermittedError
 
@@ -200,7 +200,7 @@ def unpacked(packed, size):
     for at in range(0, len(packed), size):
         pieces += gunzip.feed(packed[at : at + size])
     gunzip.finish()
-    assert all(0 < len(piece) <= PIECE for piece in pieces)
+    assert all(0 < len(piece) <= CHUNK_BYTES for piece in pieces)
     return b"".join(pieces)
 
 

@@ -1,1 +1,1 @@
-"""Decisions of the caller's side, without I/O."""
+"""Client-side placement and supervision logic, without I/O."""

@@ -1,19 +1,18 @@
-"""The choice of nodes for programs: pure functions over what the nodes publish of themselves.
+"""Placement: pure functions that choose nodes for programs from the nodes' published metadata.
 
     nodes = [Candidate.of_record(record) for record in await client.nodes()]
     fit = matching(nodes, ["gpu=yes", "host=lab-*"])
     for node in spread(fit, 10): ...
 
-Rules that hold here:
+Invariants:
 
-1. The same nodes and the same counts give the same choice: what is equally good is ordered by peer id
-   (test_the_same_choice_each_time).
-2. A load is what a node said some seconds ago. Who places many things counts what he has placed himself:
-   `spread` does, and `placed` is for what was placed before (test_spread_counts_what_was_placed).
-3. What a node would have to be sent first counts as load: `DISTANCE` where it has nothing of it
+1. The choice is deterministic: ties are broken by peer id (test_the_same_choice_each_time).
+2. A published load is a few seconds old, so a caller that places many programs must count its own placements.
+   `spread` does so, and `placed` passes in earlier ones (test_spread_counts_what_was_placed).
+3. Data that would have to be sent to a node counts as load, up to `DISTANCE` if the node has none of it
    (test_where_the_data_lies).
-4. A node that does not tell its load counts as loaded as the average of those that do (test_unknown_loads).
-5. Where no node fits, the error says which condition the last one failed (test_no_node_fits).
+4. A node that publishes no load is assumed to have the average load (test_unknown_loads).
+5. If no node matches, the error names the condition that eliminated the last candidate (test_no_node_fits).
 
 The named tests are in `tests/client/test_placement.py`.
 """
@@ -46,7 +45,7 @@ __all__ = [
 
 
 DISTANCE: Final = 1.0
-"""The load that a node counts as having when it lacks all of the data."""
+"""The load penalty for a node that has none of the required data."""
 
 
 class NoNodeError(LocalError):
@@ -60,8 +59,8 @@ class Candidate:
     Attributes:
         peer: the node's peer id.
         host: the name of its host.
-        server: the random number that the node drew at its start.
-        meta: the node's published properties, `key=value` each.
+        server: a random id that the node chooses at each start.
+        meta: the node's published properties, each as `key=value`.
     """
 
     peer: str
@@ -71,12 +70,12 @@ class Candidate:
 
     @classmethod
     def of_record(cls, record: View_Record) -> Candidate:
-        """The node that a record of a view describes."""
+        """Create a candidate from a record of the cluster view."""
         beat = record.heartbeat
         return cls(record.peer, beat.host, record.server, tuple(beat.meta))
 
     def values(self, key: str) -> list[str]:
-        """The node's values for a key: `peer`, `host`, `server`, or one of meta."""
+        """Return the node's values for `peer`, `host`, `server` or a metadata key."""
         own = {"peer": self.peer, "host": self.host, "server": f"{self.server:016x}"}
         if key in own:
             return [own[key]]
@@ -84,7 +83,7 @@ class Candidate:
 
     @property
     def load(self) -> float | None:
-        """The load that the node publishes; None where it publishes none, or no valid one."""
+        """The node's published load; None if it is missing or invalid."""
         for value in self.values(LOAD_KEY):
             try:
                 load = float(value)
@@ -96,19 +95,19 @@ class Candidate:
 
     @property
     def processors(self) -> int | None:
-        """The number of processors that the node publishes; None where it publishes none."""
+        """The node's published CPU count; None if it is missing or invalid."""
         told = next(iter(self.values(PROCESSORS_KEY)), "")
         return int(told) if told.isascii() and told.isdecimal() and 0 < len(told) < 5 and int(told) else None
 
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """A condition for a node.
+    """A condition that a node must meet.
 
     Attributes:
-        key: `peer`, `host`, `server`, or a key of meta.
-        value: the value that the node's has to equal, or to begin with.
-        prefix: whether the beginning is enough.
+        key: `peer`, `host`, `server`, or a metadata key.
+        value: the required value or prefix.
+        prefix: whether `value` is a prefix.
     """
 
     key: str
@@ -117,14 +116,14 @@ class Condition:
 
     @classmethod
     def parse(cls, text: str) -> Condition:
-        """Read `KEY=VALUE`, or `KEY=VALUE*` for a beginning. Raises `LocalError`."""
+        """Parse `KEY=VALUE`, or `KEY=VALUE*` for a prefix match. Raises `LocalError` if it is invalid."""
         key, equals, value = text.partition("=")
         if not key or not equals:
             raise LocalError(f"invalid condition {text!r}: use KEY=VALUE, such as host=anna or gpu=yes")
         return cls(key, value.removesuffix("*"), value.endswith("*"))
 
     def holds(self, node: Candidate) -> bool:
-        """Whether a node is that."""
+        """Return whether the node meets this condition."""
         return any(
             value.startswith(self.value) if self.prefix else value == self.value
             for value in node.values(self.key)
@@ -135,7 +134,7 @@ class Condition:
 
 
 def here(nodes: Iterable[Candidate], peer: str) -> Candidate:
-    """The node with this peer id, or with one that ends so. Raises `NoNodeError`."""
+    """Return the one node whose peer id equals or ends with `peer`, or raise `NoNodeError`."""
     found = [node for node in nodes if node.peer == peer or (peer and node.peer.endswith(peer))]
     if len(found) != 1:
         what = "no node is" if not found else f"{len(found)} nodes are"
@@ -144,7 +143,7 @@ def here(nodes: Iterable[Candidate], peer: str) -> Candidate:
 
 
 def matching(nodes: Iterable[Candidate], conditions: Iterable[Condition | str]) -> list[Candidate]:
-    """The nodes for which every condition holds, by peer id. Raises `NoNodeError` where there are none."""
+    """Return the nodes that meet all conditions, sorted by peer id. Raises `NoNodeError` if none does."""
     left = sorted(nodes, key=lambda node: node.peer)
     if not left:
         raise NoNodeError("there are no nodes")
@@ -164,13 +163,12 @@ def least_loaded(
     placed: Mapping[str, float] | None = None,
     missing: Mapping[str, float] | None = None,
 ) -> Candidate:
-    """The node with the most room.
+    """Return the node with the lowest load.
 
     Args:
         nodes: the nodes to choose from.
-        placed: the number of programs placed on each node, or their share of it, by peer id, that its load
-            may not include yet.
-        missing: the part of the needed data that each node lacks, from 0 to 1, by peer id.
+        placed: by peer id, extra load from recent placements that the published load may not include yet.
+        missing: the fraction of the required data that each node lacks, from 0 to 1, by peer id.
 
     Raises:
         NoNodeError: there are no nodes.
@@ -195,19 +193,19 @@ def spread(
     placed: Mapping[str, int] | None = None,
     missing: Mapping[str, float] | None = None,
 ) -> list[Candidate]:
-    """Nodes for so many things, as evenly as can be: on none more than one more than on any other.
+    """Choose a node for each of `count` programs, spreading them as evenly as possible.
 
-    What is left over goes to the least loaded ones.
+    The remainder goes to the least loaded nodes.
 
     Args:
         nodes: the nodes to choose from.
         count: the number of programs to place.
-        placed: the number of programs placed on each node before, by peer id.
+        placed: the number of programs already placed on each node, by peer id.
         missing: as for `least_loaded`.
 
     Raises:
         NoNodeError: there are no nodes.
-        LocalError: a count below 0.
+        LocalError: `count` is negative.
     """
     if count < 0:
         raise LocalError(f"invalid count {count}: must be 0 or more")

@@ -1,13 +1,13 @@
-"""Supervision: which children to start, to stop and to start again. No I/O.
+"""The supervisor's state machine: which children to start, stop and restart. No I/O.
 
     core = Supervision(children, strategy="one-for-one", intensity=3, period=5.0)
     do = core.begin(now)
     do = core.started(name, now)
-    do = core.ended(name, now, normal=..., why=...)   # also where it could not be started
+    do = core.ended(name, now, normal=..., why=...)   # also if it failed to start
     do = core.advance(now)                            # at `core.wakes_at`
     do = core.stop(now)
 
-Strategies, as Erlang/OTP has them: of children that stand in the order a, b, c, the end of b starts again
+The strategies are those of Erlang/OTP. Given the children a, b and c, an exit of b restarts:
 
 =================  =======================================
 `one-for-one`      b
@@ -15,27 +15,24 @@ Strategies, as Erlang/OTP has them: of children that stand in the order a, b, c,
 `rest-for-one`     b, c, after c was stopped
 =================  =======================================
 
-Rules that hold here:
+Invariants:
 
-1. Children are started one after the other in their order, each when the one before it runs; and stopped one
-   after the other in the opposite order (start-and-stop). Where each is for itself (`one-for-one`), one that
-   is slow to start again keeps no other waiting (one-for-one).
-2. A `permanent` child is restarted after every end, a `transient` one after an abnormal end, a `temporary`
-   one never. The end of a child that is not restarted does not affect the others (kinds).
-3. Nothing is started while something is being stopped, so that two instances of a child never run
+1. Children are started in order, each once the previous one is running, and are stopped one by one in reverse
+   order (start-and-stop). With `one-for-one`, a slow restart does not delay other children (one-for-one).
+2. A `permanent` child is always restarted, a `transient` one only after an abnormal exit, and a `temporary`
+   one never. The exit of a child that is not restarted does not affect the others (kinds).
+3. No child is started while another is being stopped, so two instances of a child never overlap
    (one-for-all).
-4. After more than `intensity` ends within `period` seconds the supervisor stops everything and gives up
-   (gives-up). Ends that it caused itself do not count.
-5. A child that fails repeatedly is restarted with exponential back-off, which is reset once it has run for
+4. After more than `intensity` exits within `period` seconds, the supervisor stops all children and gives up
+   (gives-up). Exits that the supervisor caused do not count.
+5. A child that fails repeatedly is restarted with exponential backoff, which is reset once it has run for
    `steady` seconds (backs-off).
-6. Every `Start` is followed by one `started` or one `ended`, every `started` by one `ended`. A `Stop` may
-   come while a child starts; then it ends when it would have started.
-7. The last instruction is one `Finished` or `GaveUp`, when no child runs any more.
+6. Every `Start` is followed by one `started` or one `ended`, and every `started` by one `ended`. A `Stop` may
+   be issued while a child is starting; the child is then ended as soon as it has started.
+7. The last instruction is a single `Finished` or `GaveUp`, issued once no child is running.
+8. An event takes O(log n) time for n children, unless it affects all of them (test_many_children).
 
-8. What an event costs grows with the logarithm of the number of children, unless it concerns them all
-   (test_many_children).
-
-The names in brackets are transcripts in `tests/client/transcripts/`. Source:
+The names in parentheses are transcripts in `tests/client/transcripts/`. Source:
 https://www.erlang.org/doc/system/sup_princ.html.
 """
 
@@ -70,14 +67,14 @@ Restart = Literal["permanent", "transient", "temporary"]
 
 @dataclass(frozen=True, slots=True)
 class Backoff:
-    """How long to wait before a child is started again.
+    """Exponential backoff between restarts of a child.
 
-    The first time not at all, then `first` seconds, then twice as long each time, up to `most`.
+    The first restart is immediate. The next waits `first` seconds, and the delay then doubles up to `most`.
 
     Attributes:
-        first: seconds.
-        most: seconds.
-        steady: seconds after which a child that runs counts as one that never failed.
+        first: the initial delay in seconds.
+        most: the maximum delay in seconds.
+        steady: the uptime in seconds after which a child's failure count is reset.
     """
 
     first: float = 0.1
@@ -89,7 +86,7 @@ class Backoff:
             raise LocalError("invalid backoff: expected 0 <= first <= most and steady >= 0, in seconds")
 
     def delay(self, failures: int) -> float:
-        """The seconds to wait after this number of failures in a row."""
+        """Return the delay in seconds after this many consecutive failures."""
         if failures <= 1:
             return 0.0
         return exponential(failures - 2, self.first, self.most)
@@ -104,22 +101,22 @@ class Start:
 
 @dataclass(frozen=True, slots=True)
 class Stop:
-    """End a child, whether it runs or is being started."""
+    """Stop a child that is running or starting."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """The supervisor is done: no child runs, and none is to be started any more."""
+    """The supervisor has finished: no child is running or due to be restarted."""
 
 
 @dataclass(frozen=True, slots=True)
 class GaveUp:
-    """The supervisor is done as with `Finished`, but because children ended too often.
+    """The supervisor has stopped all children because the restart limit was exceeded.
 
     Attributes:
-        why: the child that ended last, and how often children had ended.
+        why: a message with the last child to exit and the number of exits.
     """
 
     why: str
@@ -139,32 +136,32 @@ class _Child:
     )
 
     def __init__(self, at: int, name: str, restart: Restart) -> None:
-        self.at = at  # in the order of the children
+        self.at = at  # position in the start order
         self.name = name
         self.restart = restart
         self.state = _DOWN
-        self.wanted = True  # whether it is to run
-        self.begun = False  # whether its first start has come to something
-        self.to_stop = False  # whether it is to be stopped when those after it have been
+        self.wanted = True  # whether it should be running
+        self.begun = False  # whether its first start has succeeded or failed
+        self.to_stop = False  # whether to stop it once the later children have stopped
         self.since = 0.0
         self.failures = 0
         self.not_before = 0.0
 
     @property
     def waits(self) -> bool:
-        """Whether the child is to be started."""
+        """Whether the child is waiting to be started."""
         return self.wanted and self.state == _DOWN
 
 
 class Supervision:
-    """The decisions of one supervisor.
+    """The state machine of one supervisor.
 
     Args:
-        children: by name, when each child is started again; in the order of starting.
-        strategy: which other children are started again when one ends.
-        intensity: the most ends within `period` at which the supervisor does not give up.
-        period: the time in seconds in which ends are counted.
-        backoff: the pauses before a child is started again.
+        children: the restart policy of each child by name, in start order.
+        strategy: which other children to restart when one exits.
+        intensity: the maximum number of exits tolerated within `period`.
+        period: the window in seconds over which exits are counted.
+        backoff: the delays between restarts.
     """
 
     def __init__(
@@ -196,14 +193,14 @@ class Supervision:
         self._ends: deque[float] = deque()
         self._gave_up = ""
         self._closing = self._over = False
-        # how many children are in each state, and how many are down and not to be started
+        # The number of children in each state, and the number that are down permanently.
         self._count = Counter({_DOWN: len(self._children)})
         self._done = 0
-        # heaps, whose entries may be out of date: those to be stopped, the last one first; and those to be
-        # started: `one-for-one` by time, once all before them have begun; else by place, at `_not_before`
+        # Two heaps, which may contain stale entries. `_to_stop` yields the last child first. `_to_start` is
+        # ordered by restart time for `one-for-one`; otherwise by position, starting at `_not_before`.
         self._to_stop: list[int] = []
         self._to_start: list[tuple[float, int]] = []
-        self._first = 0  # the first child that has not begun
+        self._first = 0  # the first child whose initial start is still pending
         self._not_before = 0.0
         if self._alone:
             self._admit()
@@ -212,7 +209,7 @@ class Supervision:
 
     @property
     def wakes_at(self) -> float | None:
-        """When `advance` is to be called; None for never."""
+        """The time at which to call `advance`; None if no timer is needed."""
         if self._over or self._count[_STOPPING] or self._next_to_stop() is not None:
             return None
         child = self._next_to_start()
@@ -222,7 +219,7 @@ class Supervision:
 
     @property
     def complete(self) -> bool:
-        """Whether every child runs that is to run."""
+        """Whether every child that should be running is running."""
         return self._count[_UP] + self._done == len(self._children)
 
     # --- what happens ---
@@ -231,11 +228,11 @@ class Supervision:
         return self._step(now)
 
     def advance(self, now: float) -> list[Instruction]:
-        """Let time pass."""
+        """Advance the clock, and start the children whose backoff has elapsed."""
         return self._step(now)
 
     def started(self, name: str, now: float) -> list[Instruction]:
-        """A child runs."""
+        """Report that a child has started."""
         child = self._by_name[name]
         if child.state == _STARTING:
             self._enter(child, _UP)
@@ -246,13 +243,13 @@ class Supervision:
         return self._step(now)
 
     def ended(self, name: str, now: float, *, normal: bool, why: str) -> list[Instruction]:
-        """A child has ended, or could not be started.
+        """Report that a child has exited or failed to start.
 
         Args:
             name: the child.
-            now: the time.
-            normal: whether the child has done its work.
-            why: the reason, in words.
+            now: the current time.
+            normal: whether the child exited normally.
+            why: a description of the exit reason.
         """
         child = self._by_name[name]
         if child.state == _DOWN:
@@ -263,7 +260,7 @@ class Supervision:
             pass
         elif child.restart == "temporary" or (child.restart == "transient" and normal):
             self._forgo(child)
-        elif not child.to_stop:  # else it only came before its turn
+        elif not child.to_stop:  # otherwise it was about to be stopped anyway
             self._again(child, now, steady=was_up and now - child.since >= self._backoff.steady, why=why)
         child.to_stop = False
         if child.waits:
@@ -293,7 +290,7 @@ class Supervision:
         child.not_before = now + self._backoff.delay(child.failures)
         if self._alone:
             return
-        self._not_before = max(self._not_before, child.not_before)  # the others wait for it
+        self._not_before = max(self._not_before, child.not_before)  # the other children share its backoff
         for other in self._children[0 if self._strategy == "one-for-all" else child.at :]:
             if other.restart == "temporary" and other.state != _DOWN:
                 self._forgo(other)
@@ -306,7 +303,7 @@ class Supervision:
             self._stop_later(child)
 
     def _step(self, now: float) -> list[Instruction]:
-        """The next instructions."""
+        """Return the instructions that are due now."""
         if self._over or self._count[_STOPPING]:
             return []
         last = self._next_to_stop()
@@ -337,7 +334,7 @@ class Supervision:
         self._done += state == _DOWN and not child.wanted
 
     def _forgo(self, child: _Child) -> None:
-        """Note that a child is not to be started any more."""
+        """Mark a child as never to be started again."""
         self._done += child.waits
         child.wanted = False
 
@@ -348,7 +345,7 @@ class Supervision:
             self._admit()
 
     def _admit(self) -> None:
-        """Let the first child that has not begun be started: all before it have begun."""
+        """Queue the next child for its initial start, now that all earlier children have had theirs."""
         if self._first < len(self._children):
             heappush(self._to_start, (0.0, self._first))
 
@@ -358,14 +355,14 @@ class Supervision:
             heappush(self._to_stop, -child.at)
 
     def _next_to_stop(self) -> _Child | None:
-        """The last of the children that are to be stopped."""
+        """Return the last child, in start order, that is due to be stopped."""
         heap = self._to_stop
         while heap and not self._children[-heap[0]].to_stop:
             heappop(heap)
         return self._children[-heap[0]] if heap else None
 
     def _next_to_start(self) -> _Child | None:
-        """The child to be started next; of a strategy of several, when no other is being started."""
+        """Return the next child to start. Only `one-for-one` starts several children concurrently."""
         heap = self._to_start
         if not self._alone and self._count[_STARTING]:
             return None

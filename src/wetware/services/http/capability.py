@@ -3,11 +3,12 @@
     http = Http("example.org", "*.site.test=127.0.0.1:8080", methods=["GET"])
     await node.spawn("crawler.wasm", capabilities={"http": http})
 
-Rules that hold here:
+Invariants:
 
-1. A grant names its hosts and methods, and bounds sizes and times (test_only_what_was_granted).
-2. At most `sender.WAITING` requests of a grant are under way or waiting (test_requests_are_bounded).
-3. Releasing a capability, or an answer's body, cancels the requests behind it.
+1. A grant lists the allowed hosts and methods, and limits sizes and durations (test_only_what_was_granted).
+2. At most `sender.MAX_PENDING_REQUESTS` requests of a grant are in progress or queued
+   (test_requests_are_bounded).
+3. Releasing a capability, or a response body, cancels the associated requests.
 
 The named tests are in `tests/services/test_http.py`.
 """
@@ -40,12 +41,12 @@ if TYPE_CHECKING:
 
 __all__ = ["Http", "RequesterServer"]
 
-WHOLE: Final = 32 << 20
-"""The most bytes of a body that `get` and `post` return in one piece, whatever was granted."""
-AT_ONCE: Final = 1 << 20
-"""The most bytes of the body that come with the head, if they are there already."""
-REDIRECTS: Final = 10
-MOST_REDIRECTS: Final = 20
+MAX_WHOLE_BODY_BYTES: Final = 32 << 20
+"""The maximum body size that `get` and `post` return, regardless of the grant's limit."""
+MAX_INLINE_BODY_BYTES: Final = 1 << 20
+"""The maximum number of already received body bytes that are returned together with the headers."""
+DEFAULT_REDIRECTS: Final = 10
+MAX_REDIRECTS: Final = 20
 
 
 class RequesterServer(Requester_Server):
@@ -63,7 +64,7 @@ class RequesterServer(Requester_Server):
         self._permission = permission
 
     def revoke(self, why: str = "the capability was revoked") -> None:
-        """Refuse further calls, and cancel requests under way; also for capabilities narrowed from this."""
+        """Revoke this capability and those narrowed from it, and cancel their requests in progress."""
         self._permission.scope.revoke(why)
 
     async def get(self, *, url: str, context: Any) -> Any:
@@ -73,19 +74,20 @@ class RequesterServer(Requester_Server):
         return await self._whole(Request("POST", parse_url(url), _pairs(headers), bytes(body)))
 
     async def _whole(self, request: Request) -> Any:
-        exchange = self._sender().begin(self._permission, request, REDIRECTS)
+        exchange = self._sender().begin(self._permission, request, DEFAULT_REDIRECTS)
         try:
             head = await exchange.head()
             pieces, size = [], 0
-            while piece := await exchange.body.get(AT_ONCE):
+            while piece := await exchange.body.get(MAX_INLINE_BODY_BYTES):
                 pieces.append(piece)
                 size += len(piece)
-                if size > WHOLE:
+                if size > MAX_WHOLE_BODY_BYTES:
                     raise LimitError(
-                        f"the response is larger than the {WHOLE} bytes that can be returned at once: use "
+                        f"the response is larger than the {MAX_WHOLE_BODY_BYTES} bytes that can be returned "
+                        "at once: use "
                         "`request` to stream it",
                         limit="response-bytes",
-                        allowed=WHOLE,
+                        allowed=MAX_WHOLE_BODY_BYTES,
                     )
         finally:
             exchange.cancel()
@@ -115,43 +117,43 @@ class RequesterServer(Requester_Server):
         exchange = self._sender().begin(
             self._permission,
             asked,
-            min(request.redirects, MOST_REDIRECTS),
+            min(request.redirects, MAX_REDIRECTS),
             seconds=request.seconds,
             source=source,
         )
         head = await exchange.head()
         body = exchange.body
-        response = {**_fields(head), "body": body.take(AT_ONCE)}
+        response = {**_fields(head), "body": body.take(MAX_INLINE_BODY_BYTES)}
         if len(body) or not body.is_complete:
             response["rest"] = SourceServer(body, exchange.cancel)
         return {"response": response}
 
     async def narrowed(self, *, hosts: Sequence[str], methods: Sequence[str], context: Any) -> Any:
-        had = self._permission
-        scope = had.scope.narrowed(hosts, PORTS.values())
-        permits = had.methods & checked_methods(methods) if methods else had.methods
-        lesser = RequesterServer(self._sender, Permission(scope, permits, had.secrets))
-        return {"requester": lesser, "revoker": Revoker(scope)}
+        current = self._permission
+        scope = current.scope.narrowed(hosts, PORTS.values())
+        permits = current.methods & checked_methods(methods) if methods else current.methods
+        narrowed = RequesterServer(self._sender, Permission(scope, permits, current.secrets))
+        return {"requester": narrowed, "revoker": Revoker(scope)}
 
 
 class Http(RequesterServer):
-    """A grant of HTTP requests to some hosts.
+    """A capability to send HTTP requests to a list of hosts.
 
     Args:
-        *hosts: the permitted hosts, `HOST[:PORT][=ADDRESS[:PORT]]` each: a name, `*.NAME` for the names below
-            it, `*` for every public host, or an address. Without a port, 80 and 443 are meant. See
+        *hosts: the allowed hosts, each as `HOST[:PORT][=ADDRESS[:PORT]]`. HOST is a name, `*.NAME` for its
+            subdomains, `*` for every public host, or an IP address. The default ports are 80 and 443. See
             `docs/http.md`.
-        methods: the permitted methods.
-        request_bytes: the most bytes of a request's body.
-        response_bytes: the most bytes of an answer's body, unpacked.
-        seconds: the longest that a request may take, to the last byte of its answer.
-        connections: the most connections at one time; more requests wait.
-        requests: the most requests, of all programs together that hold the grant or a part of it; by default
-            there is no limit. A redirect that is followed belongs to its request.
-        secrets: headers that are added, and that no program sees: for each host (as above), names and values.
-            They leave by `https:` alone, or to an address that is named here.
+        methods: the allowed HTTP methods.
+        request_bytes: the maximum size of a request body.
+        response_bytes: the maximum size of a response body, after decompression.
+        seconds: the timeout for a request, up to the last byte of its response.
+        connections: the maximum number of concurrent connections; further requests wait.
+        requests: the maximum total number of requests by all holders of this grant or a narrowed one;
+            unlimited by default. Following a redirect does not count as a new request.
+        secrets: headers to add to requests, hidden from programs, as a mapping from host (as above) to header
+            names and values. They are only sent over HTTPS, or to an address given in `hosts`.
         dialer: opens the connections.
-        tls: the context with the trusted certificate authorities; by default those of this system.
+        tls: the TLS context with the trusted certificate authorities; by default the system's.
 
     Raises:
         LocalError: an argument is invalid.
@@ -195,11 +197,11 @@ class Http(RequesterServer):
         super().__init__(make, Permission(scope, checked_methods(methods), added))
 
     def lent(self) -> RequesterServer:
-        """The same capability for another holder, which can be revoked by itself."""
+        """Return an equivalent capability for another holder, which can be revoked separately."""
         return _Lent(self)
 
     def released(self) -> None:
-        """Close the connections once they are idle: the capability has no holder now."""
+        """Close the connections once they are idle. Called when the capability has no holders left."""
         if self._made is not None:
             self._made.rest()
 
@@ -210,19 +212,20 @@ class _Lent(RequesterServer):
     __slots__ = ("_lender",)
 
     def __init__(self, lender: Http) -> None:
-        had = lender._permission  # noqa: SLF001 - of this file
-        super().__init__(lender._sender, Permission(had.scope.narrowed(()), had.methods, had.secrets))  # noqa: SLF001
+        current = lender._permission  # noqa: SLF001 - of this file
+        permission = Permission(current.scope.narrowed(()), current.methods, current.secrets)
+        super().__init__(lender._sender, permission)  # noqa: SLF001
         self._lender = lender
 
     def add(self, secrets: Mapping[str, Mapping[str, str]]) -> None:
-        """Send further secret headers, for this holder alone. Raises `LocalError` as `Http` does."""
-        had = self._permission
-        added = Secrets(secrets, had.secrets)
+        """Add secret headers for this holder only. Raises `LocalError` if they are invalid, like `Http`."""
+        current = self._permission
+        added = Secrets(secrets, current.secrets)
         added.check(self._lender.granted)
-        self._permission = Permission(had.scope, had.methods, added)
+        self._permission = Permission(current.scope, current.methods, added)
 
     def released(self) -> None:
-        """Close the grant's idle connections: this holder has gone. Other holders open them anew."""
+        """Close the grant's idle connections when this holder goes away. Other holders reconnect."""
         self._lender.released()
 
 

@@ -1,9 +1,9 @@
-"""A connection to a web server: one request and its answer at a time.
+"""An HTTP/1.1 client connection, which handles one request at a time.
 
-Rules that hold here:
+Invariants:
 
-1. No more is read from the server while `HELD` bytes of an answer wait to be taken.
-2. Bytes that a server sends without a request end the connection.
+1. Reading pauses while `MAX_BUFFERED_BYTES` bytes of the response are buffered (backpressure).
+2. If the server sends data without a request, the connection is closed.
 """
 
 from __future__ import annotations
@@ -20,30 +20,30 @@ if TYPE_CHECKING:
 
 __all__ = ["Connection"]
 
-HELD: Final = 256 << 10
+MAX_BUFFERED_BYTES: Final = 256 << 10
 
 
 class Connection(asyncio.Protocol):
-    """A connection to a web server; used from the event loop alone.
+    """A connection to a web server; not thread-safe.
 
     Args:
-        where: the server, for messages.
+        where: the server's name, for error messages.
 
     Attributes:
         is_open: whether a request can be sent.
         used: the number of requests that were sent.
         idle_since: the loop's time at which the connection was last used; for the pool.
-        response: the answer to the last request, as far as it has come.
+        response: the response to the last request, as received so far.
     """
 
     __slots__ = (
         "_ended",
         "_error",
-        "_flowing",
-        "_news",
         "_paused",
+        "_received",
         "_transport",
         "_where",
+        "_writable",
         "idle_since",
         "is_open",
         "response",
@@ -54,10 +54,10 @@ class Connection(asyncio.Protocol):
         self._where = where
         self._transport: asyncio.Transport | None = None
         self._error: WetwareError | None = None
-        self._news: asyncio.Future[None] | None = None  # done when more of the answer has come
-        self._flowing: asyncio.Future[None] | None = None  # done when the transport takes more bytes
+        self._received: asyncio.Future[None] | None = None  # resolved when more of the response arrives
+        self._writable: asyncio.Future[None] | None = None  # resolved when the transport can accept data
         self._paused = False
-        self._ended = False  # whether the server has ended its side properly
+        self._ended = False  # whether the server closed its side cleanly
         self.is_open = False
         self.used = 0
         self.idle_since = 0.0
@@ -65,11 +65,11 @@ class Connection(asyncio.Protocol):
 
     # --- the request ---
     def send(self, content: bytes, *, has_body: bool = True) -> None:
-        """Send the beginning of a request.
+        """Start sending a request.
 
         Args:
-            content: the request's head, and its body as far as it is known.
-            has_body: whether the answer can have one.
+            content: the request line, the headers, and any part of the body that is available.
+            has_body: whether the response can have a body.
         """
         assert self._transport is not None, "it is connected"
         self.response = ResponseParser(has_body=has_body)
@@ -77,19 +77,19 @@ class Connection(asyncio.Protocol):
         self._transport.write(content)
 
     async def write(self, content: bytes) -> bool:
-        """Send more of the body, as fast as the server takes it; False once the server takes no more."""
+        """Send more of the body, with backpressure. Return False if the server accepts no more."""
         if self.is_open and not self.response.complete:
             cast("asyncio.Transport", self._transport).write(content)
-            if self._flowing is not None:
-                await self._flowing
+            if self._writable is not None:
+                await self._writable
         return self.is_open and not self.response.complete
 
     # --- the answer ---
     async def head(self) -> ResponseParser:
-        """Wait until the answer's head is there.
+        """Wait for the response's status line and headers.
 
         Raises:
-            RemoteError: the server does not speak HTTP as it should.
+            RemoteError: the server sent an invalid HTTP response.
             BrokenError: the connection was lost.
         """
         while not self.response.status:
@@ -97,7 +97,7 @@ class Connection(asyncio.Protocol):
         return self.response
 
     async def read(self) -> bytes:
-        """More of the answer's body; empty at its end. Raises as `head`."""
+        """Return the next chunk of the response body, or b"" at the end. Raises the same errors as `head`."""
         response = self.response
         while not response.size:
             if response.complete:
@@ -112,21 +112,21 @@ class Connection(asyncio.Protocol):
     async def _more(self) -> None:
         if self._error is not None:
             raise self._error
-        self._news = asyncio.get_running_loop().create_future()
+        self._received = asyncio.get_running_loop().create_future()
         try:
-            await self._news
+            await self._received
         finally:
-            self._news = None
+            self._received = None
 
     # --- its end ---
     @property
     def is_reusable(self) -> bool:
-        """Whether another request can be sent: the last one is over, and the server agrees."""
+        """Whether the last response was fully read and the server keeps the connection alive."""
         response = self.response
         return self.is_open and response.complete and response.persistent and not response.size
 
     def cut(self) -> None:
-        """Close the connection at once."""
+        """Abort the connection."""
         self.is_open = False
         self.response.close()
         if self._transport is not None:
@@ -135,11 +135,11 @@ class Connection(asyncio.Protocol):
     def _fail(self, error: WetwareError) -> None:
         self._error = self._error or error
         self.cut()
-        self._tell()
+        self._wake_reader()
 
-    def _tell(self) -> None:
-        if self._news is not None and not self._news.done():
-            self._news.set_result(None)
+    def _wake_reader(self) -> None:
+        if self._received is not None and not self._received.done():
+            self._received.set_result(None)
 
     # --- asyncio's callbacks ---
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -151,26 +151,26 @@ class Connection(asyncio.Protocol):
         """See `asyncio.Protocol`."""
         response = self.response
         if not self.used or (response.complete and not response.size):
-            self.cut()  # rule 2
+            self.cut()  # unsolicited data could be mistaken for the next response
             return
         try:
             response.feed(data)
         except ResponseSyntaxError as problem:
             self._fail(RemoteError(f"{self._where} sent an invalid HTTP response: {problem}"))
             return
-        if response.size >= HELD and not self._paused:
+        if response.size >= MAX_BUFFERED_BYTES and not self._paused:
             self._paused = True
             cast("asyncio.Transport", self._transport).pause_reading()
-        self._tell()
+        self._wake_reader()
 
     def eof_received(self) -> None:
-        """See `asyncio.Protocol`. With TLS, only an authenticated end counts (RFC 9112, section 9.8)."""
+        """Record whether the server closed cleanly. TLS requires a close_notify (RFC 9112, section 9.8)."""
         tls = cast("asyncio.Transport", self._transport).get_extra_info("ssl_object")
         try:
             self._ended = tls is None or not tls.read(1)
         except ssl.SSLZeroReturnError:
             self._ended = True
-        except ssl.SSLError:  # somebody may have cut the answer off
+        except ssl.SSLError:  # possibly a truncation attack
             self._ended = False
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -179,15 +179,15 @@ class Connection(asyncio.Protocol):
         if not self.response.finish(lost=exc is not None or not self._ended) and self._error is None:
             why = exc or "it was closed before the response was complete"
             self._error = BrokenError(f"the connection to {self._where} was lost: {why}")
-        self._tell()
+        self._wake_reader()
         self.resume_writing()
 
     def pause_writing(self) -> None:
         """See `asyncio.Protocol`."""
-        self._flowing = asyncio.get_running_loop().create_future()
+        self._writable = asyncio.get_running_loop().create_future()
 
     def resume_writing(self) -> None:
         """See `asyncio.Protocol`."""
-        flowing, self._flowing = self._flowing, None
+        flowing, self._writable = self._writable, None
         if flowing is not None and not flowing.done():
             flowing.set_result(None)

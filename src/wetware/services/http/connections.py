@@ -1,13 +1,13 @@
-"""The pool of a grant's connections to web servers.
+"""The HTTP connection pool of one grant.
 
-Rules that hold here:
+Invariants:
 
-1. Every connection is opened by the dialer, along the route that the grant has for its host and port.
-2. No proxy of the environment is used: it would connect where nothing was checked.
-3. A grant limits its connections: further requests wait, in their order. An idle connection is closed when
-   another host needs its place.
-4. The system's certificates are read when TLS is first spoken, and in a thread: that takes 30 ms, in which
-   the node would serve nobody (test: `test_certificates_are_read_for_tls_alone`).
+1. Every connection is opened by the dialer, using the grant's route for the host and port.
+2. Proxy environment variables are ignored: a proxy would connect to addresses that were not checked.
+3. The number of connections is limited, and further requests wait in order. An idle connection is closed when
+   another host needs its slot.
+4. The system's certificates are loaded on first use of TLS, in a thread, because that would block the event
+   loop for 30 ms (test_certificates_are_read_for_tls_alone).
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ IDLE_SECONDS: Final = 15.0
 
 
 def _trusted() -> ssl.SSLContext:
-    """A TLS context with this system's certificate authorities; on a system without any, with certifi's."""
+    """Return a TLS context that trusts the system's certificate authorities, or certifi's if it has none."""
     context = ssl.create_default_context()
     paths = ssl.get_default_verify_paths()
     if not context.get_ca_certs() and not (paths.capath and any(Path(paths.capath).iterdir())):
@@ -45,49 +45,56 @@ def _trusted() -> ssl.SSLContext:
 
 
 class Pool:
-    """The open connections, for use by several requests one after the other.
+    """A pool of keep-alive connections.
 
     Args:
         dialer: opens the connections.
         find: returns the route to a host and port, or raises an error.
-        most: the most connections at one time; more requests wait.
-        tls: the context with the trusted certificate authorities; by default those of this system.
+        max_connections: the maximum number of concurrent connections; further requests wait.
+        tls: the context with the trusted certificate authorities; by default the system's.
     """
 
-    __slots__ = ("_dialer", "_find", "_idle", "_most", "_open", "_slots", "_tls")
+    __slots__ = ("_dialer", "_find", "_idle", "_max_connections", "_open", "_slots", "_tls")
 
     def __init__(
-        self, dialer: Dialer, find: Callable[[str, int], Route], most: int, tls: ssl.SSLContext | None
+        self,
+        dialer: Dialer,
+        find: Callable[[str, int], Route],
+        max_connections: int,
+        tls: ssl.SSLContext | None,
     ) -> None:
         self._dialer = dialer
         self._find = find
-        self._most = most
-        self._slots = asyncio.Semaphore(most)  # one for each request that has a connection, or opens one
+        self._max_connections = max_connections
+        self._slots = asyncio.Semaphore(
+            max_connections
+        )  # held by each request that uses or opens a connection
         self._tls = tls
-        self._open = 0  # connections, and those that are being opened
-        self._idle: dict[Connection, tuple[str, str, int]] = {}  # with their origins, longest unused first
+        self._open = 0  # includes connections that are still being opened
+        # values are origins; least recently used first
+        self._idle: dict[Connection, tuple[str, str, int]] = {}
 
     async def take(self, url: Url, *, fresh: bool = False) -> Connection:
-        """Take a connection for one request, to be given back afterwards.
+        """Acquire a connection for one request. Release it with `give_back`.
 
         Args:
             url: the URL of the request.
-            fresh: whether the connection has to be new.
+            fresh: whether to open a new connection even if an idle one exists.
 
         Raises:
             NotPermittedError: the host has no permitted address.
             RemoteError: the host does not exist.
-            BrokenError: the host does not answer, or has no trusted certificate.
+            BrokenError: the host does not respond, or has no trusted certificate.
         """
         await self._slots.acquire()
         try:
-            return (None if fresh else self._resting(url.origin)) or await self._opened(url)
+            return (None if fresh else self._take_idle(url.origin)) or await self._opened(url)
         except BaseException:
             self._slots.release()
             raise
 
     def give_back(self, connection: Connection, url: Url) -> None:
-        """Give a connection back after its request; one that cannot serve another request is closed."""
+        """Return a connection to the pool, or close it if it cannot be reused."""
         if connection.is_reusable:
             connection.idle_since = asyncio.get_running_loop().time()
             self._idle[connection] = url.origin
@@ -95,8 +102,8 @@ class Pool:
             self._close(connection)
         self._slots.release()
 
-    def _resting(self, origin: tuple[str, str, int]) -> Connection | None:
-        """The idle connection to an origin that was used last; None where there is none."""
+    def _take_idle(self, origin: tuple[str, str, int]) -> Connection | None:
+        """Take the most recently used idle connection to an origin; None if there is none."""
         too_old = asyncio.get_running_loop().time() - IDLE_SECONDS
         while self._idle and (oldest := next(iter(self._idle))).idle_since < too_old:
             self._drop(oldest)
@@ -108,8 +115,8 @@ class Pool:
         return None
 
     async def _opened(self, url: Url) -> Connection:
-        if self._open >= self._most:
-            # an idle one exists: of `_most` slots this request holds one, so fewer connections are in use
+        if self._open >= self._max_connections:
+            # An idle connection must exist: this request holds a slot, so fewer than the maximum are in use.
             self._drop(next(iter(self._idle)))
         self._open += 1
         try:

@@ -1,13 +1,12 @@
-"""A request and its answer: a task that ends with the last byte, at its deadline, or when it is cancelled.
+"""One HTTP request and its response, run as a task until it completes, times out or is cancelled.
 
-Rules that hold here:
+Invariants:
 
-1. `permit` checks every request before it is sent: the first one, and each that follows a redirect
-   (test_redirects_are_checked).
-2. The limit on an answer's body counts its unpacked bytes, as the program gets them (test_a_bomb_is_stopped).
-3. The server is read no faster than the program takes the answer: `ByteBuffer` holds it back.
-4. An ended exchange is in no reference cycle: a kept error has no traceback, whose frames would hold the
-   buffers until the collector comes (test_what_ended_early_is_freed_at_once).
+1. `permit` checks every request before it is sent, including each redirect (test_redirects_are_checked).
+2. The response size limit applies to the decompressed body (test_a_bomb_is_stopped).
+3. The server is read no faster than the program consumes the response: `ByteBuffer` applies backpressure.
+4. A finished exchange is not part of a reference cycle. Its stored error has no traceback, whose frames would
+   keep the buffers alive until the next garbage collection (test_what_ended_early_is_freed_at_once).
 
 The named tests are in `tests/services/test_http.py`.
 """
@@ -40,8 +39,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Bounds", "Exchange", "Head"]
 
-PIECE: Final = 64 << 10
-_PACKED: Final = frozenset({"content-encoding", "content-length"})
+CHUNK_BYTES: Final = 64 << 10
+_COMPRESSION_HEADERS: Final = frozenset({"content-encoding", "content-length"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,9 +48,9 @@ class Bounds:
     """The limits of one request.
 
     Attributes:
-        seconds: the time from the request's start to the last byte of the answer.
-        sent: the most bytes of the request's body.
-        received: the most bytes of the answer's body, unpacked.
+        seconds: the timeout, from the start of the request to the last byte of the response.
+        sent: the maximum size of the request body.
+        received: the maximum size of the decompressed response body.
     """
 
     seconds: float
@@ -61,7 +60,7 @@ class Bounds:
 
 @dataclass(frozen=True, slots=True)
 class Head:
-    """The head of an answer: its status and headers, and the URL that gave it after all redirects."""
+    """A response's status and headers, and its final URL after redirects."""
 
     status: int
     headers: Headers
@@ -69,19 +68,19 @@ class Head:
 
 
 class Exchange:
-    """A request under way.
+    """An HTTP request in progress.
 
     Args:
         pool: the pool of connections.
         request: the request.
         permit: checks a request, and returns the secret headers that go with it.
-        redirects: the most redirects that are followed; with 0, a redirect is the answer.
+        redirects: the maximum number of redirects to follow; with 0, a redirect is returned as the response.
         bounds: the limits of the request.
-        source: the source of the request's body, where the body is streamed.
+        source: the source of the request's body, if it is streamed.
         ended: called at the end of the exchange.
 
     Attributes:
-        body: the answer's body, as it comes.
+        body: the response body, filled as it arrives.
     """
 
     __slots__ = ("_bounds", "_head", "_permit", "_pool", "_source", "_task", "body")
@@ -107,7 +106,7 @@ class Exchange:
         self._task.add_done_callback(lambda _: self._ended(ended))
 
     async def head(self) -> Head:
-        """Wait for the answer's head. Raises the error of a failed request."""
+        """Wait for the response's status and headers. Raises the request's error if it failed."""
         try:
             return await asyncio.shield(self._head)
         except asyncio.CancelledError:
@@ -115,7 +114,7 @@ class Exchange:
             raise
 
     def cancel(self) -> None:
-        """Give the request up, or the rest of its answer."""
+        """Cancel the request, or discard the rest of its response."""
         if self._task is not None:
             self._task.cancel()
 
@@ -152,10 +151,11 @@ class Exchange:
             self.body.end(error)
             if not self._head.done():
                 self._head.set_exception(error or InternalError("the request ended without a response"))
-                self._head.exception()  # marks it as seen: the caller may be gone, and asyncio would log it
+                # Mark the exception as retrieved: the caller may be gone, and asyncio would log it.
+                self._head.exception()
 
     async def _send(self, request: Request, redirects: int) -> Request | None:
-        """Send a request and hand on its answer; returns the next request where a redirect is followed."""
+        """Send a request and deliver its response. If it is redirected, return the next request instead."""
         headers, unpacks = sent_headers(request, self._permit(request))
         head = request_head(request, headers)
         promised = body_length(headers) if request.streamed else None
@@ -168,11 +168,13 @@ class Exchange:
                 connection.send(head + request.body, has_body=request.method != "HEAD")
                 if request.streamed and not await self._upload(connection, promised):
                     await connection.head()
-                    connection.response.persistent = False  # the server would read the rest as a new request
+                    # The upload was cut short, so the server would take the next request for the rest of the
+                    # body.
+                    connection.response.persistent = False
                 return await self._answer(connection, request, redirects, unpacks=unpacks)
             except (
                 BrokenError
-            ):  # the server may have closed an idle connection meanwhile (RFC 9112, section 9.3.1)
+            ):  # the server may have closed an idle connection: retry once (RFC 9112, section 9.3.1)
                 if connection.response.status or not again:
                     raise
             finally:
@@ -181,7 +183,7 @@ class Exchange:
     async def _answer(
         self, connection: Connection, request: Request, redirects: int, *, unpacks: bool
     ) -> Request | None:
-        """Hand on the answer; returns the next request where a redirect is followed."""
+        """Deliver the response. If it is a redirect to follow, return the next request instead."""
         response = await connection.head()
         received = tuple((name.decode("latin-1"), as_text(value)) for name, value in response.headers)
         if redirects > 0:
@@ -191,37 +193,37 @@ class Exchange:
                 return following
         packed = unpacks and _is_gzip(received)
         if packed:
-            received = tuple(pair for pair in received if pair[0].lower() not in _PACKED)
+            received = tuple(pair for pair in received if pair[0].lower() not in _COMPRESSION_HEADERS)
         self._head.set_result(Head(response.status, received, str(request.url)))
         await self._receive(connection, Gunzip() if packed else None)
         return None
 
     async def _receive(self, connection: Connection, gunzip: Gunzip | None) -> None:
-        most = self._bounds.received
+        limit_bytes = self._bounds.received
         got = 0
         while content := await connection.read():
             for piece in (content,) if gunzip is None else gunzip.feed(content):
                 got += len(piece)
-                if got > most:
+                if got > limit_bytes:
                     raise LimitError(
-                        f"the response is larger than the granted limit of {most} bytes",
+                        f"the response is larger than the granted limit of {limit_bytes} bytes",
                         limit="response-bytes",
-                        allowed=most,
+                        allowed=limit_bytes,
                     )
                 await self.body.put(piece)
         if gunzip is not None:
             gunzip.finish()
 
     async def _upload(self, connection: Connection, length: int | None) -> bool:
-        """Send a streamed body; returns whether the server has taken all of it.
+        """Send a streamed body. Return whether the server accepted all of it.
 
         Args:
             connection: the connection to the server.
-            length: the length that the head promised; None for a body in chunks, the last of which is empty.
+            length: the declared Content-Length; None for chunked encoding.
         """
         assert self._source is not None, "a streamed request has a source"
         sent = 0
-        while content := bytes((await self._source.pull(limit=PIECE)).content):
+        while content := bytes((await self._source.pull(limit=CHUNK_BYTES)).content):
             sent += len(content)
             if sent > self._bounds.sent:
                 raise too_large(sent, self._bounds.sent)
@@ -236,13 +238,13 @@ class Exchange:
         return length is not None or await connection.write(b"0\r\n\r\n")
 
 
-def too_large(size: int, most: int) -> LimitError:
-    """The error for a request's body that is larger than the grant permits."""
+def too_large(size: int, limit_bytes: int) -> LimitError:
+    """Return the error for a request body that exceeds the grant's limit."""
     return LimitError(
-        f"the request body is larger than the granted limit of {most} bytes",
+        f"the request body is larger than the granted limit of {limit_bytes} bytes",
         limit="request-bytes",
         used=size,
-        allowed=most,
+        allowed=limit_bytes,
     )
 
 

@@ -19,11 +19,11 @@ _LIMITS: Final = {"granted": 403, "request-bytes": 413, "headers": 431, "request
 
 
 def status_of(error: WetwareError) -> int:
-    """The HTTP status that stands for an error in a proxy's answer (RFC 9110, section 15).
+    """Return the HTTP status with which the proxy reports an error (RFC 9110, section 15).
 
-    403 stands for missing grants alone.
+    403 is used only for requests that the grant does not permit.
     """
-    if isinstance(error, NotPermittedError | FailedError):  # the latter says that the grant was revoked
+    if isinstance(error, NotPermittedError | FailedError):  # FailedError means that the grant was revoked
         return 403
     if isinstance(error, LimitError):
         return _LIMITS.get(error.limit, 502)
@@ -45,7 +45,7 @@ class Permission:
     secrets: Secrets
 
     def check(self, request: Request) -> Headers:
-        """Check a request; returns the secret headers that go with it. Raises `NotPermittedError`."""
+        """Return the secret headers for a request, or raise `NotPermittedError` if it is not allowed."""
         url = request.url
         if request.method not in self.methods:
             granted = ", ".join(sorted(self.methods)) or "none"

@@ -1,14 +1,14 @@
 """An HTTP/1.1 proxy between a guest's socket and a `Requester`, for programs with ordinary HTTP clients.
 
-Rules that hold here:
+Invariants:
 
-1. A request goes to the host and port that the socket was opened for, whatever its `Host` says. A request in
-   absolute form, as for a proxy, goes to its URL: so `https:` works without TLS in the guest.
-2. A client that asks to upgrade to TLS gets the answer that it may, and goes on in plain text: its further
-   requests go out by `https:`. That is how the guest's `ssl` wraps a socket.
+1. A request goes to the host and port that the socket was opened for, regardless of its `Host` header. A
+   request in absolute form goes to its URL, so `https:` works without TLS in the guest.
+2. A TLS upgrade request is accepted, but the socket stays in plain text and later requests are forwarded over
+   HTTPS. This is how the guest's `ssl` module wraps a socket.
 3. The client follows redirects itself.
-4. A request that was not granted gets a response 403 of the proxy, whose reason says why; a failed request
-   gets another status, such as 413, 502 or 504 (`permission.status_of`).
+4. A request that is not granted gets a 403 response whose reason phrase explains why. A failed request gets
+   another status, such as 413, 502 or 504 (`permission.status_of`).
 
 Source: RFC 9112, section 3.2; RFC 2817, section 3.2.
 """
@@ -34,11 +34,11 @@ if TYPE_CHECKING:
 
 __all__ = ["serve"]
 
-HEAD: Final = 128 << 10
-"""The most bytes of a request's first line and headers; a grant allows fewer."""
-PIECE: Final = 64 << 10
-IN_ONE: Final = 1 << 20
-"""The most bytes of a body that is sent with its request; the requester pulls a longer body from here."""
+MAX_HEAD_BYTES: Final = 128 << 10
+"""The maximum size of a request line and headers. A grant's own limit is lower."""
+CHUNK_BYTES: Final = 64 << 10
+MAX_INLINE_BODY_BYTES: Final = 1 << 20
+"""The maximum size of a body that is sent inline with its request. Larger bodies are streamed."""
 _REASONS: Final = {status.value: status.phrase.encode() for status in HTTPStatus}
 _HOPS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
@@ -61,29 +61,29 @@ class _Body(ByteSource_Server):
 
 
 class _Guest:
-    """The guest's side of the conversation."""
+    """The HTTP connection to the guest."""
 
     __slots__ = ("_stream", "state")
 
     def __init__(self, stream: ChannelStream) -> None:
         self._stream = stream
-        self.state = h11.Connection(h11.SERVER, HEAD)
+        self.state = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
 
     async def event(self) -> Any:
-        """The next event of the request, as h11 parses it."""
+        """Return the next h11 event, reading from the socket as needed."""
         while (event := self.state.next_event()) is h11.NEED_DATA:
             if self.state.they_are_waiting_for_100_continue:
                 await self.send(h11.InformationalResponse(status_code=100, headers=[]))
-            self.state.receive_data(await self._stream.read(PIECE))
+            self.state.receive_data(await self._stream.read(CHUNK_BYTES))
         return event
 
     async def body(self) -> bytes:
-        """A piece of the request's body; empty at its end."""
+        """Return the next chunk of the request body, or b"" at the end."""
         event = await self.event()
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
     async def upgrade(self) -> None:
-        """Answer a request for TLS, and go on in plain text."""
+        """Accept a TLS upgrade request, but continue in plain text."""
         await self.event()  # the end of that request
         await self.send(
             h11.InformationalResponse(
@@ -91,7 +91,7 @@ class _Guest:
             )
         )
         begun, _ended = self.state.trailing_data
-        self.state = h11.Connection(h11.SERVER, HEAD)
+        self.state = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
         if begun:
             self.state.receive_data(begun)
 
@@ -104,14 +104,14 @@ class _Guest:
 async def serve(
     stream: ChannelStream, requester: Requester, host: str, port: int, begun: Callable[[], None]
 ) -> None:
-    """Answer the requests of one socket.
+    """Serve the HTTP requests on one socket.
 
     Args:
         stream: the socket.
         requester: sends the requests.
         host: the host that the socket was opened for.
         port: the port that the socket was opened for.
-        begun: called at each request.
+        begun: called at the start of each request.
     """
     guest = _Guest(stream)
     authority = f"[{host}]" if ":" in host else host
@@ -142,8 +142,8 @@ def _wants_tls(request: h11.Request) -> bool:
     )
 
 
-def _of_message(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
-    """The headers of the message itself, without those of the connection (RFC 9110, section 7.6.1)."""
+def _end_to_end_headers(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+    """Return the headers without hop-by-hop headers (RFC 9110, section 7.6.1)."""
     named = b",".join(value for name, value in headers if name.lower() == b"connection").lower()
     hops = _HOPS | {word.strip() for word in named.split(b",")}
     return [(name, value) for name, value in headers if name.lower() not in hops]
@@ -155,14 +155,14 @@ async def _answer(guest: _Guest, requester: Requester, request: h11.Request, bas
     source = None
     while piece := await guest.body():
         body += piece
-        if len(body) > IN_ONE:
+        if len(body) > MAX_INLINE_BODY_BYTES:
             source = _Body(guest, bytes(body))
             break
     asked = {
         "method": request.method.decode("latin-1"),
         "url": target if target.lower().startswith(("http://", "https://")) else base + target,
         "headers": [
-            header_fields(key.decode("latin-1"), value) for key, value in _of_message(request.headers)
+            header_fields(key.decode("latin-1"), value) for key, value in _end_to_end_headers(request.headers)
         ],
         "redirects": 0,
         "reports": True,
@@ -179,12 +179,12 @@ async def _answer(guest: _Guest, requester: Requester, request: h11.Request, bas
     if response.error:
         await _refuse(guest, response.status, response.error)
         return
-    await _hand_on(guest, response, request)
+    await _forward_response(guest, response, request)
 
 
-async def _hand_on(guest: _Guest, response: Requester_Response, request: h11.Request) -> None:
+async def _forward_response(guest: _Guest, response: Requester_Response, request: h11.Request) -> None:
     received = [(h.key.encode(), bytes(h.raw) or h.value.encode()) for h in response.headers]
-    headers = _of_message(received)
+    headers = _end_to_end_headers(received)
     bodiless = request.method == b"HEAD" or response.status in (204, 304)
     known = any(key.lower() == b"content-length" for key, _ in headers)
     if not known and not response.rest and not bodiless:
@@ -195,16 +195,16 @@ async def _hand_on(guest: _Guest, response: Requester_Response, request: h11.Req
         await guest.send(h11.Data(data=bytes(response.body)))
     if response.rest and not bodiless:
         try:
-            while piece := bytes((await response.rest.pull(limit=PIECE)).content):
+            while piece := bytes((await response.rest.pull(limit=CHUNK_BYTES)).content):
                 await guest.send(h11.Data(data=piece))
         except WetwareError:
-            guest.state.send_failed()  # the client sees that the body is not whole
+            guest.state.send_failed()  # lets the client see that the body is truncated
             return
     await guest.send(h11.EndOfMessage())
 
 
 async def _refuse(guest: _Guest, status: int, why: str) -> None:
-    """Answer with an error of this proxy's own, and close the connection."""
+    """Send an error response generated by the proxy, and close the connection."""
     line = " ".join(why.split())
     text = f"{line}\n".encode()
     await guest.send(

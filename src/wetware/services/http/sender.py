@@ -1,4 +1,4 @@
-"""The sender of a grant's requests, within the grant's limits."""
+"""Sends a grant's HTTP requests and enforces its limits."""
 
 from __future__ import annotations
 
@@ -18,25 +18,25 @@ if TYPE_CHECKING:
     from wetware.services.outbound.dialer import Dialer
     from wetware.services.outbound.scope import Scope
 
-__all__ = ["WAITING", "Sender"]
+__all__ = ["MAX_PENDING_REQUESTS", "Sender"]
 
-WAITING: Final = 1024
-"""The most requests of a grant that are under way or waiting."""
+MAX_PENDING_REQUESTS: Final = 1024
+"""The maximum number of requests per grant that are in progress or queued."""
 
 
 class Sender:
-    """The connections and exchanges of a grant, for all its holders.
+    """The connections and requests of a grant, shared by all its holders.
 
     Args:
-        scope: the grant's own scope, which gives the routes of connections.
+        scope: the grant's root scope, which determines connection routes.
         bounds: the limits of one request.
-        connections: the most connections at one time.
+        connections: the maximum number of concurrent connections.
         dialer: opens the connections.
-        tls: the context with the trusted certificate authorities; None for those of this system.
-        allowance: the requests that may be sent.
+        tls: the context with the trusted certificate authorities; None for the system's.
+        allowance: the remaining request quota.
     """
 
-    __slots__ = ("_allowance", "_exchanges", "_pool", "_resting", "bounds")
+    __slots__ = ("_allowance", "_close_when_idle", "_exchanges", "_pool", "bounds")
 
     def __init__(
         self,
@@ -50,7 +50,7 @@ class Sender:
         self._allowance = allowance
         self._pool = Pool(dialer, scope.find, connections, tls)
         self._exchanges: set[Exchange] = set()
-        self._resting = False
+        self._close_when_idle = False
         self.bounds = bounds
 
     def begin(
@@ -67,26 +67,26 @@ class Sender:
         Args:
             permission: the requests that the holder may send.
             request: the request.
-            redirects: the most redirects that are followed.
-            seconds: the longest that the request may take; 0, or more than is granted, is the granted time.
-            source: the source of the request's body, where the body is streamed.
+            redirects: the maximum number of redirects to follow.
+            seconds: the timeout, capped at the grant's; 0 means the grant's timeout.
+            source: the source of the request's body, if it is streamed.
 
         Raises:
             NotPermittedError: the request is not permitted.
-            LimitError: the request is too large, too many requests are under way, or all that were granted
-                are used up.
+            LimitError: the request is too large, too many requests are in progress, or the request quota is
+                used up.
         """
         bounds = self.bounds
         if len(request.body) > bounds.sent:
             raise too_large(len(request.body), bounds.sent)
-        if len(self._exchanges) >= WAITING:
+        if len(self._exchanges) >= MAX_PENDING_REQUESTS:
             raise LimitError(
-                f"too many requests in progress (maximum {WAITING}): wait for some to finish",
+                f"too many requests in progress (maximum {MAX_PENDING_REQUESTS}): wait for some to finish",
                 limit="requests",
-                used=WAITING,
-                allowed=WAITING,
+                used=MAX_PENDING_REQUESTS,
+                allowed=MAX_PENDING_REQUESTS,
             )
-        permission.check(request)  # a refused request does not wait for a connection
+        permission.check(request)  # fail now, rather than after waiting for a connection
         self._allowance.take()
         if 0 < seconds < bounds.seconds:
             bounds = Bounds(seconds, bounds.sent, bounds.received)
@@ -94,17 +94,17 @@ class Sender:
         def ended(exchange: Exchange) -> None:
             self._exchanges.discard(exchange)
             permission.scope.closed(exchange.cancel)
-            if self._resting:
+            if self._close_when_idle:
                 self.rest()
 
-        self._resting = False
+        self._close_when_idle = False
         exchange = Exchange(self._pool, request, permission.check, redirects, bounds, source, ended)
         self._exchanges.add(exchange)
         permission.scope.opened(exchange.cancel)
         return exchange
 
     def rest(self) -> None:
-        """Close the connections, as soon as no request is under way."""
-        self._resting = True
+        """Close the connections as soon as no request is in progress."""
+        self._close_when_idle = True
         if not self._exchanges:
             self._pool.close()

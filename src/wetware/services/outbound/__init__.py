@@ -1,1 +1,1 @@
-"""Connections to the outside: which are permitted, and how they are made."""
+"""Outbound connections: access control and dialling."""

@@ -1,10 +1,10 @@
-"""A bounded buffer between a writer that receives bytes and readers that pull them.
+"""A bounded byte buffer with one writer and pull-based readers.
 
-Rules that hold here:
+Invariants:
 
-1. A writer waits while `BUFFER` bytes or more are in the buffer.
-2. Readers get an error, like the end, after the bytes that were written before it.
-3. Several pulls may wait; they are answered in their order.
+1. The writer blocks while the buffer holds `BUFFER_BYTES` bytes or more (backpressure).
+2. Readers see an error or EOF only after the bytes that were written before it.
+3. Concurrent pulls are served in order.
 """
 
 from __future__ import annotations
@@ -19,33 +19,33 @@ from wetware.schema.tcp_capnp import ByteSource_Server
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["BUFFER", "ByteBuffer", "SourceServer"]
+__all__ = ["BUFFER_BYTES", "ByteBuffer", "SourceServer"]
 
-BUFFER: Final = 256 << 10
-MOST: Final = 1 << 20
-"""The most bytes that one pull returns."""
+BUFFER_BYTES: Final = 256 << 10
+MAX_PULL_BYTES: Final = 1 << 20
+"""The maximum number of bytes that one pull returns."""
 
 
 class ByteBuffer:
-    """The buffer; used from the event loop alone.
+    """A bounded byte buffer. Not thread-safe.
 
     Attributes:
         ended: whether the writer has ended, so that only the buffered bytes are left.
     """
 
-    __slots__ = ("_bytes", "_error", "_news", "_order", "_room", "ended")
+    __slots__ = ("_bytes", "_error", "_order", "_readable", "_writable", "ended")
 
     def __init__(self) -> None:
         self._bytes = bytearray()
         self._error: Exception | None = None
-        self._news = asyncio.Event()
-        self._room = asyncio.Event()
+        self._readable = asyncio.Event()
+        self._writable = asyncio.Event()
         self._order = asyncio.Lock()
         self.ended = False
 
     @property
     def is_complete(self) -> bool:
-        """Whether the writer has ended without an error, so that the buffered bytes are the whole rest."""
+        """Whether the writer finished without an error, so the buffer holds all remaining data."""
         return self.ended and self._error is None
 
     def __len__(self) -> int:
@@ -54,41 +54,42 @@ class ByteBuffer:
     async def put(self, content: bytes) -> None:
         """Add bytes, and wait while the buffer is full."""
         self._bytes += content
-        self._news.set()
-        while len(self._bytes) >= BUFFER:
-            self._room.clear()
-            await self._room.wait()
+        self._readable.set()
+        while len(self._bytes) >= BUFFER_BYTES:
+            self._writable.clear()
+            await self._writable.wait()
 
     def end(self, error: Exception | None = None) -> None:
-        """End the buffer, with the error that cut the bytes off, if there was one."""
+        """Signal EOF, or the error that truncated the stream."""
         if not self.ended:
             self.ended, self._error = True, error
-            self._news.set()
+            self._readable.set()
 
     def take(self, limit: int) -> bytes:
         """Take at most `limit` of the buffered bytes, without waiting."""
         content = bytes(memoryview(self._bytes)[:limit])
         del self._bytes[:limit]
-        self._room.set()
+        self._writable.set()
         return content
 
     async def get(self, limit: int) -> bytes:
-        """Take at least one byte, at most `limit`; empty at the end. Raises the error of `end`."""
+        """Wait for data and return up to `limit` bytes, or b"" at EOF. Raises the error passed to `end`."""
         async with self._order:
             while not self._bytes and not self.ended:
-                self._news.clear()
-                await self._news.wait()
+                self._readable.clear()
+                await self._readable.wait()
             if not self._bytes and self._error is not None:
-                raise copy(self._error)  # the kept one would get a traceback, and so keep the buffer alive
+                # Raise a copy: the stored error would gain a traceback, which would keep the buffer alive.
+                raise copy(self._error)
             return self.take(limit)
 
 
 class SourceServer(ByteSource_Server):
-    """A buffer as a capability.
+    """Exposes a buffer as a `ByteSource` capability.
 
     Args:
         buffer: the buffer that is read from.
-        released: called when the capability has no holder any more.
+        released: called when the capability has no holders left.
     """
 
     __slots__ = ("_buffer", "_released")
@@ -100,7 +101,7 @@ class SourceServer(ByteSource_Server):
     async def pull(self, *, limit: int, context: Any) -> Any:
         if not limit:
             raise LocalError("cannot pull 0 bytes: request at least one")
-        return {"content": await self._buffer.get(min(limit, MOST))}
+        return {"content": await self._buffer.get(min(limit, MAX_PULL_BYTES))}
 
     def released(self) -> None:
         self._released()

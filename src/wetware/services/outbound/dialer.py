@@ -1,11 +1,11 @@
-"""The dialer of granted connections: it resolves a name, checks the addresses, and connects to one of them.
+"""Opens outbound connections: resolves a name, checks the addresses, and connects to one of them.
 
-Rules that hold here:
+Invariants:
 
-1. A connection goes to an address that was checked: a name is resolved once for each connection
-   (test_a_name_that_changes_its_address).
-2. Where the grant names the address, no resolver is asked.
-3. Resolving and connecting are functions of the caller's choice, so that tests send nothing.
+1. A name is resolved once per connection, and only the checked addresses are used. This prevents DNS
+   rebinding (test_a_name_that_changes_its_address).
+2. If the grant gives the address, there is no DNS lookup.
+3. The resolve and connect functions are injectable, so tests do not touch the network.
 
 The named test is in `tests/services/test_outbound_guard.py`.
 """
@@ -36,7 +36,7 @@ Connect = Callable[[str, int], Awaitable[socket.socket]]
 """Connects to an address and a port; returns a non-blocking socket."""
 
 CONNECT_SECONDS: Final = 15.0
-MOST_ADDRESSES: Final = 8
+MAX_ADDRESSES: Final = 8
 
 
 async def _resolve(host: str, port: int) -> list[str]:
@@ -61,9 +61,10 @@ async def _connect(address: str, port: int) -> socket.socket:
 
 
 def _is_own(address: Address) -> bool:
-    """Whether an address is this machine's own.
+    """Return whether an address belongs to this machine.
 
-    Nothing is sent: connecting a datagram socket only chooses its source address, which is then the same one.
+    Nothing is sent: connecting a UDP socket only selects a source address, which for a local destination is
+    the destination itself.
     """
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6
     with socket.socket(family, socket.SOCK_DGRAM) as probe:
@@ -74,8 +75,8 @@ def _is_own(address: Address) -> bool:
             return False
 
 
-def _by_turns(addresses: list[Address]) -> list[Address]:
-    """The addresses with IPv4 and IPv6 in turn (RFC 8305, section 4): one of the two may be out of reach."""
+def _interleave(addresses: list[Address]) -> list[Address]:
+    """Interleave IPv4 and IPv6 addresses (RFC 8305, section 4), since one family may be unreachable."""
     kinds = [[each for each in addresses if each.version == version] for version in (4, 6)]
     kinds.sort(key=lambda kind: kind[:1] != addresses[:1])
     return [each for each in chain.from_iterable(zip_longest(*kinds)) if each is not None]
@@ -87,7 +88,7 @@ class Dialer:
     Args:
         resolve: the function that resolves names.
         connect: the function that connects to an address.
-        is_own: whether a public address is this machine's own.
+        is_own: the function that checks whether a public address belongs to this machine.
     """
 
     __slots__ = ("_connect", "_is_own", "_resolve")
@@ -103,12 +104,12 @@ class Dialer:
         self._is_own = is_own
 
     async def open(self, route: Route, seconds: float = CONNECT_SECONDS) -> socket.socket:
-        """Open a connection; returns its socket.
+        """Open a connection and return its socket.
 
         Raises:
-            NotPermittedError: the name leads to no address that is permitted.
+            NotPermittedError: the name does not resolve to a permitted address.
             RemoteError: the name does not exist.
-            BrokenError: no address answers.
+            BrokenError: no address accepted the connection in time.
         """
         where = f"{route.host}:{route.port}"
         problems: list[str] = []
@@ -128,7 +129,7 @@ class Dialer:
                 if not addresses:
                     addresses = permitted(route, await self._resolve(route.host, route.port), self._is_own)
                 found = await race(
-                    [partial(attempt, address) for address in _by_turns(addresses)[:MOST_ADDRESSES]],
+                    [partial(attempt, address) for address in _interleave(addresses)[:MAX_ADDRESSES]],
                     discard=socket.socket.close,
                     failed=failed,
                 )

@@ -36,9 +36,9 @@ def with_network(
     http: HttpGrant,
     tcp: TcpGrant,
 ) -> dict[str, Client | Server]:
-    """The capabilities of a spawn by name, with those that `http` and `tcp` grant added.
+    """Return a spawn's capabilities by name, including those granted by `http` and `tcp`.
 
-    Raises `LocalError` for what cannot be handed over.
+    Raises `LocalError` for an object that cannot be passed as a capability.
     """
     held: dict[str, Client | Server] = {}
     if capabilities:
@@ -57,7 +57,7 @@ def with_network(
 
 
 def _made(given: Any, kind: type[Http | Tcp]) -> Client | Server:
-    """The grant of some hosts; or one that was made already, which may be on a leash."""
+    """Create a grant from a list of hosts, or return an existing (possibly leashed) capability."""
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
 
@@ -68,9 +68,9 @@ def _made(given: Any, kind: type[Http | Tcp]) -> Client | Server:
 
 
 def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> Network | None:
-    """The network behind a process's sockets, from the capabilities of its session; None without one.
+    """Return the network for a process's sockets, or None if its session has no network capability.
 
-    What goes through it is counted in `usages`.
+    Traffic is counted in `usages`.
     """
     if held.keys().isdisjoint(NETWORK):
         return None
@@ -80,16 +80,16 @@ def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> 
 
 
 class Lendable(Protocol):
-    """A capability that several holders can have, and that can be revoked for each."""
+    """A capability that can be given to several holders and revoked for each separately."""
 
     def lent(self) -> Any:
-        """The same capability for another holder, with a method `revoke`."""
+        """Return an equivalent capability for another holder, with its own `revoke` method."""
 
 
 class AccountNetwork(Generic[K]):
-    """The network capabilities that a node grants to accounts, which are of the type K.
+    """The network capabilities that a node grants to accounts. K is the type that identifies an account.
 
-    Each session gets capabilities of its own, so that those of one account can be revoked.
+    Each session gets its own capabilities, so that those of one account can be revoked.
     """
 
     def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: Lendable) -> None:
@@ -97,7 +97,7 @@ class AccountNetwork(Generic[K]):
         self._lent: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
 
     def makers(self) -> dict[str, Callable[[K], Server]]:
-        """The functions that make the capabilities of an account, by the capabilities' names."""
+        """Return a factory for each capability name, which creates that capability for an account."""
         return {name: partial(self._lend, server) for name, server in self._granted.items()}
 
     def _lend(self, server: Lendable, account: K) -> Server:
@@ -106,7 +106,7 @@ class AccountNetwork(Generic[K]):
         return lent
 
     def revoke(self, account: K, why: str) -> None:
-        """Close the connections of an account, and refuse it further ones."""
+        """Close an account's connections and revoke its network capabilities."""
         for lent, holder in list(self._lent.items()):
             if holder == account:
                 lent.revoke(why)

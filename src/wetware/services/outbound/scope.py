@@ -1,10 +1,10 @@
 """The scope of a network capability: the hosts and ports that its holder may reach, until it is revoked.
 
-Rules that hold here:
+Invariants:
 
-1. A narrowed scope permits only places that both its own list and the scope above it permit; the route of a
-   connection comes from the first scope (test_narrowed).
-2. Revoking a scope closes the connections of this scope and of every scope below it, and no others
+1. A narrowed scope permits only destinations that both its own list and its parent scope permit; routes
+   always come from the root scope (test_narrowed).
+2. Revoking a scope closes the connections of this scope and of all scopes narrowed from it, and no others
    (test_revoked).
 
 The named tests are in `tests/services/test_http.py`.
@@ -44,14 +44,14 @@ class Scope:
         self._revoked = ""
 
     def narrowed(self, hosts: Iterable[str], ports: Iterable[int] = ()) -> Self:
-        """A scope within this one.
+        """Return a child scope that permits a subset of this one.
 
         Args:
             hosts: entries in the syntax of a grant, without addresses; an empty list narrows nothing.
             ports: the ports that an entry without a port permits.
 
         Raises:
-            LocalError: an entry cannot be read.
+            LocalError: an entry is invalid.
         """
         entries = tuple(Destination.parse(host, ports) for host in hosts)
         if any(entry.address is not None for entry in entries):
@@ -59,7 +59,7 @@ class Scope:
         return type(self)(AllowList(entries) if entries else None, self)
 
     def find(self, host: str, port: int) -> Route:
-        """The route of a connection to a host and port.
+        """Return the route for a connection to a host and port.
 
         Raises:
             NotPermittedError: the host and port are not permitted.
@@ -74,7 +74,7 @@ class Scope:
         return route
 
     def check(self) -> None:
-        """Raise `FailedError` if this scope, or one above it, was revoked."""
+        """Raise `FailedError` if this scope or one of its ancestors was revoked."""
         if self._revoked:
             raise FailedError(self._revoked)
         if self._above is not None:
@@ -87,7 +87,7 @@ class Scope:
             self._above.opened(close)
 
     def closed(self, close: Callable[[], object]) -> None:
-        """Remove the function of a connection that has ended by itself."""
+        """Unregister the close function of a connection that has already ended."""
         self._open.discard(close)
         if self._above is not None:
             self._above.closed(close)

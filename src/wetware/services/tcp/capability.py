@@ -3,13 +3,12 @@
     tcp = Tcp("redis.test:6379=10.1.2.3")
     await node.spawn("app.py", capabilities={"tcp": tcp})
 
-Rules that hold here:
+Invariants:
 
 1. Only hosts and ports that the grant names can be reached: see `services/outbound`
    (test_only_what_was_granted).
-2. Neither side is read faster than the other one takes: bytes that are not pulled stay with the sender
-   (test_back_pressure).
-3. The two directions end one by one (test_half_close).
+2. Both directions apply backpressure: bytes that are not pulled stay with the sender (test_back_pressure).
+3. Each direction can be closed separately (test_half_close).
 
 The named tests are in `tests/services/test_tcp.py`.
 """
@@ -31,8 +30,8 @@ if TYPE_CHECKING:
 __all__ = ["Tcp", "TcpConnection"]
 
 CONNECTIONS: Final = 64
-PIECE: Final = 1 << 20
-"""The most bytes that one call reads or writes."""
+MAX_CHUNK_BYTES: Final = 1 << 20
+"""The maximum number of bytes that one call reads or writes."""
 
 
 class TcpConnection(Connection_Server):
@@ -40,7 +39,7 @@ class TcpConnection(Connection_Server):
 
     __slots__ = ("_closed", "_counted", "_ended", "_order", "_reader", "_scope", "_writer")
 
-    SERIAL_STREAMS = False  # reading goes on while writing waits for the other side
+    SERIAL_STREAMS = False  # reads must continue while a write is blocked, or both sides could deadlock
 
     def __init__(
         self,
@@ -58,7 +57,7 @@ class TcpConnection(Connection_Server):
         scope.opened(self.close)
 
     def close(self) -> None:
-        """Close the connection at once."""
+        """Close the connection immediately."""
         if not self._closed:
             self._closed = True
             self._counted.discard(self)
@@ -77,10 +76,10 @@ class TcpConnection(Connection_Server):
         async with self._order:
             self._check()
             try:
-                content = await self._reader.read(min(limit, PIECE))
+                content = await self._reader.read(min(limit, MAX_CHUNK_BYTES))
             except OSError as error:
                 raise _lost(error) from None
-            if not content:  # without these checks, a connection that was cut here would look complete
+            if not content:  # otherwise a locally closed connection would look like a clean EOF
                 self._scope.check()
                 self._check()
             return {"content": content}
@@ -89,12 +88,12 @@ class TcpConnection(Connection_Server):
         self._check()
         if self._ended:
             raise LocalError("cannot write after the stream was ended")
-        if len(content) > PIECE:
+        if len(content) > MAX_CHUNK_BYTES:
             raise LimitError(
-                f"write is too large (maximum {PIECE} bytes per call)",
+                f"write is too large (maximum {MAX_CHUNK_BYTES} bytes per call)",
                 limit="write",
                 used=len(content),
-                allowed=PIECE,
+                allowed=MAX_CHUNK_BYTES,
             )
         try:
             self._writer.write(bytes(content))
@@ -122,34 +121,36 @@ class DialerServer(Dialer_Server):
     Args:
         scope: the permitted hosts and ports.
         only: the host and port, if exactly one is permitted.
-        most: the most connections that all holders together may have open.
+        max_connections: the maximum number of open connections, across all holders.
         dialer: opens the connections.
         opened: the open connections of all holders.
     """
 
-    __slots__ = ("_dialer", "_most", "_only", "_open", "_scope")
+    __slots__ = ("_dialer", "_max_connections", "_only", "_open", "_scope")
 
     def __init__(
         self,
         scope: Scope,
         only: tuple[str, int] | None,
-        most: int,
+        max_connections: int,
         dialer: Dialer,
         opened: set[TcpConnection],
     ) -> None:
         self._scope = scope
         self._only = only
-        self._most = most
+        self._max_connections = max_connections
         self._dialer = dialer
         self._open = opened
 
     def revoke(self, why: str = "the capability was revoked") -> None:
-        """Refuse further connections, and close the open ones; also for dialers narrowed from this one."""
+        """Revoke this dialer and those narrowed from it, and close their open connections."""
         self._scope.revoke(why)
 
     def lent(self) -> DialerServer:
-        """The same capability for another holder, which can be revoked by itself."""
-        return DialerServer(self._scope.narrowed(()), self._only, self._most, self._dialer, self._open)
+        """Return an equivalent capability for another holder, which can be revoked separately."""
+        return DialerServer(
+            self._scope.narrowed(()), self._only, self._max_connections, self._dialer, self._open
+        )
 
     async def connect(self, *, host: str, port: int, context: Any) -> Any:
         if not host:
@@ -159,12 +160,12 @@ class DialerServer(Dialer_Server):
                 )
             host, port = self._only
         route = self._scope.find(host, port)
-        if len(self._open) >= self._most:
+        if len(self._open) >= self._max_connections:
             raise LimitError(
-                f"too many open connections (maximum {self._most}): close one first",
+                f"too many open connections (maximum {self._max_connections}): close one first",
                 limit="connections",
-                used=self._most,
-                allowed=self._most,
+                used=self._max_connections,
+                allowed=self._max_connections,
             )
         opened = await self._dialer.open(route)
         streams = await asyncio.open_connection(sock=opened)
@@ -178,20 +179,20 @@ class DialerServer(Dialer_Server):
     async def narrowed(self, *, hosts: Sequence[str], context: Any) -> Any:
         scope = self._scope.narrowed(hosts)
         only = _only([Destination.parse(host) for host in hosts]) if hosts else self._only
-        lesser = DialerServer(scope, only, self._most, self._dialer, self._open)
-        return {"dialer": lesser, "revoker": Revoker(scope)}
+        narrowed = DialerServer(scope, only, self._max_connections, self._dialer, self._open)
+        return {"dialer": narrowed, "revoker": Revoker(scope)}
 
 
 class Tcp(DialerServer):
-    """Connections to some hosts and ports.
+    """A capability to open TCP connections to a list of hosts and ports.
 
     Args:
-        *places: the permitted hosts and ports, `HOST:PORT[=ADDRESS[:PORT]]` each; see `docs/http.md`.
-        connections: the most connections that may be open at one time.
+        *places: the permitted hosts and ports, each as `HOST:PORT[=ADDRESS[:PORT]]`; see `docs/http.md`.
+        connections: the maximum number of open connections.
         dialer: opens the connections.
 
     Raises:
-        LocalError: a place cannot be read.
+        LocalError: an entry of `places` is invalid.
     """
 
     __slots__ = ()

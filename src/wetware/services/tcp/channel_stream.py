@@ -14,15 +14,15 @@ __all__ = ["ChannelStream"]
 
 
 class ChannelStream:
-    """Both directions of a channel, each with back pressure from its reader.
+    """A bidirectional stream over a channel, with backpressure in both directions.
 
     Args:
         channel: the channel, which has no other receiver.
         stir: called when the guest's socket may have become readable or writable.
-        moved: called with the number of bytes that have gone either way.
+        moved: called with the number of bytes transferred in either direction.
     """
 
-    __slots__ = ("_channel", "_ended", "_moved", "_news", "_stir", "_taken")
+    __slots__ = ("_channel", "_ended", "_moved", "_readable", "_stir", "_taken")
 
     def __init__(self, channel: Channel, stir: Callable[[], None], moved: Callable[[int], None]) -> None:
         self._moved = moved
@@ -30,42 +30,42 @@ class ChannelStream:
         self._stir = stir
         self._taken = bytearray()
         self._ended = False
-        self._news = asyncio.Event()
+        self._readable = asyncio.Event()
         channel.receive(self._on_data, self._on_end)
 
     def _on_data(self, content: bytes) -> None:
         self._moved(len(content))
         self._taken += content
         self._channel.pause()
-        self._news.set()
-        self._stir()  # the channel has room for the guest's next bytes
+        self._readable.set()
+        self._stir()  # the guest's socket is writable again
 
     def _on_end(self) -> None:
         self._ended = True
-        self._news.set()
+        self._readable.set()
 
     async def read(self, limit: int) -> bytes:
-        """The next bytes that the guest has written, at most `limit`; empty at the end."""
+        """Return up to `limit` bytes written by the guest, or b"" at EOF."""
         while not self._taken:
             if self._ended:
                 return b""
-            self._news.clear()
+            self._readable.clear()
             self._channel.resume()
-            await self._news.wait()
+            await self._readable.wait()
         content = bytes(memoryview(self._taken)[:limit])
         del self._taken[:limit]
         return content
 
     async def write(self, content: bytes) -> None:
-        """Hand bytes to the guest, and wait while too many are unread."""
+        """Send bytes to the guest, and wait while its buffer is full."""
         self._moved(len(content))
-        roomy = self._channel.feed(content)
+        has_capacity = self._channel.feed(content)
         self._stir()
-        if not roomy:
+        if not has_capacity:
             await self._channel.drain()
 
     def end(self) -> None:
-        """End the guest's input: it reads the bytes that wait, then the end."""
+        """Send EOF to the guest, after any buffered bytes."""
         self._channel.end()
         self._stir()
 
@@ -74,12 +74,13 @@ class ChannelStream:
         self._channel.close()
         self._stir()
         self._moved = _uncounted
-        self._stir = _nobody  # the channel keeps this object, which would keep the process's network alive
+        # The channel references this object, so the callback would keep the process's network alive.
+        self._stir = _do_nothing
 
 
 def _uncounted(_size: int) -> None:
-    """Stands in for `moved` after the end."""
+    """Do nothing. Replaces `moved` once the stream is closed."""
 
 
-def _nobody() -> None:
-    """Stands in for `stir` after the end."""
+def _do_nothing() -> None:
+    """Do nothing. Replaces `stir` once the stream is closed."""

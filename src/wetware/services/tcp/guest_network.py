@@ -1,13 +1,13 @@
-"""The network behind a process's sockets: the TCP and HTTP capabilities of its session.
+"""Implements a process's sockets on top of its session's TCP and HTTP capabilities.
 
-Rules that hold here:
+Invariants:
 
-1. A socket is another form of a capability, and reaches no host that the session's capabilities do not reach
+1. A socket can reach only the hosts that the session's capabilities can reach
    (test_sockets_reach_what_was_granted).
-2. A name is not resolved for the process, which gets an address of `PLACEHOLDERS` for it. When the process
-   connects to that address, the capability resolves and checks the name.
-3. A connection that TCP does not permit is served by the session's HTTP, as a proxy would (`http/proxy.py`).
-4. Bytes that were written before a socket was closed are still sent.
+2. A DNS lookup by the process returns a placeholder address from `PLACEHOLDERS`. When the process connects to
+   that address, the capability resolves and checks the name.
+3. A connection that the TCP capability denies is proxied through the HTTP capability (`http/proxy.py`).
+4. Bytes written before a socket is closed are still sent.
 
 The named test is in `tests/guest/test_network.py`.
 """
@@ -43,17 +43,17 @@ if TYPE_CHECKING:
 __all__ = ["GuestNetwork"]
 
 PLACEHOLDERS: Final = IPv4Network("198.18.0.0/15")
-"""The block of addresses for benchmarks: no host on the Internet has one of them."""
-MOST_NAMES: Final = 10_000
-MOST_SOCKETS: Final = 256
-PIECE: Final = 64 << 10
+"""The address block reserved for benchmarking, which no Internet host uses."""
+MAX_NAMES: Final = 10_000
+MAX_SOCKETS: Final = 256
+CHUNK_BYTES: Final = 64 << 10
 DENIED: Final = "access-denied"
 LINGER_SECONDS: Final = 30.0
-"""Seconds that the unsent bytes of a closed socket may take to leave."""
+"""How long to keep sending buffered data after a socket is closed."""
 
 
 class _Link:
-    """One connection of a process; `wasi2.sockets.Connecting`."""
+    """One connection of a process. Implements `wasi2.sockets.Connecting`."""
 
     __slots__ = ("_lock", "_network", "_task", "_waiting", "channel", "problem", "sent", "shut")
 
@@ -65,7 +65,7 @@ class _Link:
         self.channel: Channel | None = None
         self.problem = ""
         self.shut = False  # whether the process has closed the socket
-        self.sent = False  # whether all bytes that the process has written have left
+        self.sent = False  # whether everything that the process wrote has been sent
 
     def ready(self, waker: Waker) -> bool:
         with self._lock:
@@ -115,13 +115,13 @@ class _Link:
             self._settle(channel, "")
             try:
                 if connection is not None:
-                    with connection:  # closes the connection at once, even if references to it remain
+                    with connection:  # closes the connection on exit, even if references to it remain
                         await self._relay(stream, connection)
                 else:
                     from wetware.services.http.proxy import serve
 
                     assert network.http is not None, "checked above"
-                    self.sent = True  # a closed socket needs no answer: the task may be cancelled then
+                    self.sent = True  # a closed socket needs no response, so closing may cancel the task
                     await serve(stream, network.http, host, port, network.requested)
             finally:
                 stream.close()
@@ -129,38 +129,38 @@ class _Link:
             network.open -= 1
 
     async def _relay(self, stream: ChannelStream, connection: Connection) -> None:
-        """Carry bytes both ways until both sides have ended."""
+        """Relay bytes in both directions until both reach EOF."""
 
         async def inwards() -> None:
-            while content := bytes((await connection.pull(limit=PIECE)).content):
+            while content := bytes((await connection.pull(limit=CHUNK_BYTES)).content):
                 await stream.write(content)
             stream.end()
 
         async def outwards() -> None:
-            while content := await stream.read(PIECE):
+            while content := await stream.read(CHUNK_BYTES):
                 await connection.write(content=content)
             await connection.end()
             self.sent = True
             if self.shut:
                 reading.cancel()
 
-        with contextlib.suppress(ExceptionGroup):  # the connection was lost: both sides see the end
+        with contextlib.suppress(ExceptionGroup):  # the connection was lost: both sides see EOF
             async with asyncio.TaskGroup() as both:
                 reading = both.create_task(inwards())
                 both.create_task(outwards())
 
 
 class GuestNetwork:
-    """The network of one process; `wasi2.sockets.Network`.
+    """The network of one process. Implements `wasi2.sockets.Network`.
 
     Args:
         tcp: the session's TCP capability; None without one.
         http: the session's HTTP capability; None without one.
-        usages: count the process's requests and bytes.
+        usages: the counters for the process's requests and bytes.
 
     Attributes:
         http: the client of the session's HTTP capability; None without one.
-        loop: the event loop, on which everything runs but the methods that the process calls.
+        loop: the event loop, which runs everything except the methods that the process calls.
         open: the number of open connections.
     """
 
@@ -203,7 +203,7 @@ class GuestNetwork:
         with self._lock:
             at = self._by_name.get(host)
             if at is None:
-                if len(self._names) >= MOST_NAMES:
+                if len(self._names) >= MAX_NAMES:
                     return []
                 at = self._by_name[host] = len(self._names)
                 self._names.append(host)
@@ -217,7 +217,7 @@ class GuestNetwork:
             at = int(parsed) - int(PLACEHOLDERS.network_address) - 1
             with self._lock:
                 host = self._names[at] if 0 <= at < len(self._names) else address
-        if self.open >= MOST_SOCKETS:
+        if self.open >= MAX_SOCKETS:
             link.problem = "new-socket-limit"
             return link
         self.loop.call_soon_threadsafe(link.begin, host, port)
@@ -239,7 +239,7 @@ class GuestNetwork:
 
     # --- on the loop
     def moved(self, size: int) -> None:
-        """Count bytes that the process has sent or been sent."""
+        """Count bytes that the process has sent or received."""
         for usage in self._usages:
             usage.bytes += size
 
@@ -249,9 +249,9 @@ class GuestNetwork:
             usage.requests += 1
 
     async def dial(self, host: str, port: int) -> tuple[Connection | None, str]:
-        """Connect by TCP; returns the connection, or None and the problem.
+        """Open a TCP connection. Return it and "", or None and a WASI error code.
 
-        The problem is an error code of WASI: `access-denied` where the capability is missing, or refuses.
+        The code is `access-denied` if the capability is missing or refuses the connection.
         """
         if self._tcp is None:
             return None, DENIED

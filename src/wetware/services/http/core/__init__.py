@@ -1,1 +1,1 @@
-"""The rules of HTTP requests and answers, without I/O."""
+"""HTTP request and response logic, without I/O."""

@@ -1,15 +1,15 @@
-"""The head of a request as it is sent, and the requests that follow redirects.
+"""Builds outgoing request headers, and the requests that follow redirects.
 
-Rules that hold here:
+Invariants:
 
-1. The host alone sets headers that belong to the connection: a program's `Host` cannot name another site than
-   its URL (test_headers_of_the_connection).
-2. A redirect makes a new request, which is checked anew. To another origin, it goes without the headers that
-   identify the program (test_redirects, test_another_origin_is_told_nothing).
-3. A secret header replaces a program's own, and leaves only over TLS, or to an address that the grant names
-   (test_secrets).
+1. Programs cannot set connection-level headers, so `Host` always matches the URL
+   (test_headers_of_the_connection).
+2. A redirect creates a new request, which is checked again. Credentials and cookies are removed if it goes to
+   another origin (test_redirects, test_another_origin_is_told_nothing).
+3. A secret header replaces the program's header of the same name, and is only sent over TLS or to an address
+   given in the grant (test_secrets).
 
-The named tests are in `tests/services/test_http_rules.py`. Source of the redirects: RFC 9110, section 15.4.
+The named tests are in `tests/services/test_http_rules.py`. Redirects follow RFC 9110, section 15.4.
 """
 
 from __future__ import annotations
@@ -41,34 +41,34 @@ Headers = tuple[tuple[str, str], ...]
 
 METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
 REPEATABLE: Final = METHODS - {"POST", "PATCH"}
-"""The idempotent methods, which can be repeated after a lost connection (RFC 9110, section 9.2.2)."""
+"""The idempotent methods, which can be retried after a lost connection (RFC 9110, section 9.2.2)."""
 MAX_HEADERS: Final = 128
 MAX_HEADER_BYTES: Final = 64 << 10
 
-_USUAL: Final = frozenset(PORTS.values())
-_OF_CONNECTION: Final = frozenset(
+_DEFAULT_PORTS: Final = frozenset(PORTS.values())
+_CONNECTION_HEADERS: Final = frozenset(
     {
         *("connection", "expect", "host", "http2-settings", "keep-alive", "proxy-authorization"),
         *("proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"),
     }
 )
-_OF_BODY: Final = frozenset({"content-encoding", "content-language", "content-length", "content-type"})
-_OF_ASKER: Final = frozenset({"authorization", "cookie", "cookie2"})
-_ENDS: Final = re.compile(r"[\r\n\0\v\f]")
+_BODY_HEADERS: Final = frozenset({"content-encoding", "content-language", "content-length", "content-type"})
+_CREDENTIAL_HEADERS: Final = frozenset({"authorization", "cookie", "cookie2"})
+_LINE_BREAKS: Final = re.compile(r"[\r\n\0\v\f]")
 _TOKEN: Final = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 _REDIRECTS: Final = frozenset({301, 302, 303, 307, 308})
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A request of a program.
+    """An HTTP request made by a program.
 
     Attributes:
-        method: the method, in capitals.
+        method: the method, in upper case.
         url: the URL.
         headers: the program's headers.
         body: the body; empty for a streamed one.
-        streamed: whether the body is pulled from the program, which can be done once.
+        streamed: whether the body is streamed from the program, and so cannot be replayed.
     """
 
     method: str
@@ -79,7 +79,7 @@ class Request:
 
 
 def checked_methods(methods: Iterable[str]) -> frozenset[str]:
-    """The methods of a grant, in capitals. Raises `LocalError` for a method that cannot be granted."""
+    """Return the methods in upper case. Raises `LocalError` for a method that cannot be granted."""
     asked = frozenset(method.upper() for method in methods)
     if unknown := sorted(asked - METHODS):
         raise LocalError(
@@ -89,15 +89,15 @@ def checked_methods(methods: Iterable[str]) -> frozenset[str]:
 
 
 class Secrets:
-    """Headers that a grant adds, by the hosts that get them.
+    """The secret headers that a grant adds to requests, by host.
 
     Args:
-        by_host: the names and values of headers, for each entry in the syntax of an allow-list. An entry
-            without a port is for 443, and for 80 where the grant names the address.
-        first: headers of the same grant that were there before; these never replace one of them.
+        by_host: header names and values, keyed by allow-list entry. An entry without a port applies to port
+            443, and also to port 80 if the grant gives an explicit address.
+        first: existing secret headers of the same grant, which take precedence.
 
     Raises:
-        LocalError: a header cannot be sent.
+        LocalError: a header is invalid.
     """
 
     __slots__ = ("_entries", "_first")
@@ -112,12 +112,12 @@ class Secrets:
             _check(headers)
 
     def of(self, url: Url, route: Route) -> Headers:
-        """The secret headers of a request. Raises `NotPermittedError` where they would leave unencrypted."""
+        """Return the secret headers for a URL. Raises `NotPermittedError` if they would be sent in clear."""
         readable = url.scheme != "https" and not route.addresses
         headers = tuple(
             pair
             for entry, headers in self._entries
-            if entry.covers(url.host, url.port) and not (readable and entry.ports == _USUAL)
+            if entry.covers(url.host, url.port) and not (readable and entry.ports == _DEFAULT_PORTS)
             for pair in headers
         )
         if headers and readable:
@@ -131,7 +131,7 @@ class Secrets:
         return (*first, *(pair for pair in headers if pair[0].lower() not in taken))
 
     def check(self, granted: AllowList) -> None:
-        """Raise `LocalError` for a header that would never be sent."""
+        """Raise `LocalError` if a header is configured for a host that is not granted."""
         for entry, _ in self._entries:
             if not any(entry.meets(other) for other in granted.entries):
                 hosts = ", ".join(map(str, granted.entries)) or "nothing"
@@ -145,14 +145,14 @@ class Secrets:
 
 
 def sent_headers(request: Request, secret: Headers) -> tuple[Headers, bool]:
-    """The headers that leave, and whether a compressed answer is to be unpacked for the program.
+    """Return the headers to send, and whether to decompress the response for the program.
 
     Raises:
-        LocalError: a header cannot be sent.
+        LocalError: a header is invalid.
         LimitError: there are too many headers.
     """
     _check(request.headers)
-    replaced = _OF_CONNECTION | {name.lower() for name, _ in secret}
+    replaced = _CONNECTION_HEADERS | {name.lower() for name, _ in secret}
     own = [(name, value) for name, value in request.headers if name.lower() not in replaced]
     names = {name.lower() for name, _ in own}
     if not request.streamed:
@@ -170,16 +170,16 @@ def sent_headers(request: Request, secret: Headers) -> tuple[Headers, bool]:
 
 
 def request_head(request: Request, headers: Headers) -> bytes:
-    """The bytes of a request's head."""
+    """Serialize the request line and headers."""
     lines = "".join([f"{name}: {value}\r\n" for name, value in headers])
     return as_bytes(f"{request.method} {request.url.target} HTTP/1.1\r\n{lines}\r\n")
 
 
 def body_length(headers: Headers) -> int | None:
-    """The Content-Length of a request's headers; None without one.
+    """Return the Content-Length in the headers, or None if there is none.
 
     Raises:
-        LocalError: the length is no number, or there are several.
+        LocalError: the length is not a number, or there are several.
     """
     values = [value.strip() for name, value in headers if name.lower() == "content-length"]
     if not values:
@@ -199,15 +199,15 @@ def _check(headers: Headers) -> None:
     for name, value in headers:
         if not _TOKEN.fullmatch(name):
             raise LocalError(f"invalid header name {name[:60]!r}")
-        if _ENDS.search(value):
+        if _LINE_BREAKS.search(value):
             raise LocalError(f"the value of the header {name[:60]} contains a line break")
 
 
 def redirected(request: Request, status: int, location: str | None) -> Request | None:
-    """The request that follows a redirect; None where the program gets the answer itself.
+    """Return the request that follows a redirect, or None if the response should go to the program.
 
     Raises:
-        LocalError: the redirect names no URL of HTTP.
+        LocalError: the redirect target is not an HTTP or HTTPS URL.
     """
     if status not in _REDIRECTS or not location:
         return None
@@ -216,9 +216,9 @@ def redirected(request: Request, status: int, location: str | None) -> Request |
     becomes_get = method == "POST" if status in (301, 302) else status == 303 and method != "HEAD"
     if becomes_get:
         method, body = "GET", b""
-        headers = tuple(pair for pair in headers if pair[0].lower() not in _OF_BODY)
+        headers = tuple(pair for pair in headers if pair[0].lower() not in _BODY_HEADERS)
     elif request.streamed:
         return None  # a streamed body cannot be sent again
     if url.origin != request.url.origin:
-        headers = tuple(pair for pair in headers if pair[0].lower() not in _OF_ASKER)
+        headers = tuple(pair for pair in headers if pair[0].lower() not in _CREDENTIAL_HEADERS)
     return replace(request, method=method, url=url, headers=headers, body=body, streamed=False)

@@ -1,16 +1,16 @@
-"""The parser of one answer of a web server, fed with the bytes of a connection as they come.
+"""An incremental parser for one HTTP response.
 
-Rules that hold here:
+Invariants:
 
-1. At most `HEAD_BYTES` are read without a head that is complete, or more of the body
+1. At most `HEAD_BYTES` are consumed without completing the headers or yielding body data
    (test_heads_are_bounded).
-2. A connection can be used again if the answer marks its own end, the end was reached, and no bytes follow
+2. A connection is reusable if the response is self-delimiting, is complete, and is not followed by extra data
    (test_when_a_connection_can_be_used_again).
-3. An answer that ends with its connection is complete only if it names no length
+3. A response that is ended by closing the connection is complete only if it declares no length
    (test_answers_that_end_with_the_connection).
 
-The named tests are in `tests/services/test_http_responses.py`. Source: RFC 9112, sections 6 and 9; the syntax
-is llhttp's business.
+The named tests are in `tests/services/test_http_responses.py`. This follows RFC 9112, sections 6 and 9;
+llhttp parses the syntax.
 """
 
 from __future__ import annotations
@@ -22,28 +22,28 @@ import httptools
 __all__ = ["HEAD_BYTES", "ResponseParser", "ResponseSyntaxError"]
 
 HEAD_BYTES: Final = 128 << 10
-"""The most bytes of a head with the interim answers before it, of a chunk's extensions, or of trailers."""
+"""The maximum size of the headers (including interim responses), of chunk extensions, or of trailers."""
 _AS_SPACES: Final = bytes.maketrans(b"\0\v\f\r\n", b"     ")
 """The characters that a value cannot contain, replaced by spaces (RFC 9110, section 5.5)."""
 
 
 class ResponseSyntaxError(Exception):
-    """A server does not speak HTTP as it should; the text says how."""
+    """The server sent an invalid HTTP response."""
 
 
 class ResponseParser:
-    """The parser of one answer.
+    """Parses one HTTP response.
 
     Args:
-        has_body: whether the answer can have a body; one to HEAD has none, whatever its head says.
+        has_body: False for a response to HEAD, which has no body regardless of its headers.
 
     Attributes:
-        status: the answer's status; 0 until the head is complete.
-        headers: the names and values of the headers, as they have come.
-        pieces: the pieces of the body that the reader has not taken yet.
+        status: the status code; 0 until the headers are complete.
+        headers: the names and values of the headers, as received.
+        pieces: the body chunks that have not been read yet.
         size: the number of bytes in `pieces`.
-        complete: whether the whole answer has come.
-        persistent: whether the connection can be used again after the answer.
+        complete: whether the whole response has arrived.
+        persistent: whether the connection can be reused after the response.
     """
 
     __slots__ = (
@@ -61,9 +61,9 @@ class ResponseParser:
 
     def __init__(self, *, has_body: bool = True) -> None:
         self._parser: httptools.HttpResponseParser | None = httptools.HttpResponseParser(self)
-        # safe here: one reader alone reads the connection, so no second one can understand it otherwise
+        # Leniency is safe here: this is the connection's only parser, so there is no response smuggling.
         self._parser.set_dangerous_leniencies(
-            lenient_headers=True,  # a header may go on in further lines (section 5.2)
+            lenient_headers=True,  # allow obsolete line folding (section 5.2)
             lenient_optional_cr_before_lf=True,
             lenient_spaces_after_chunk_size=True,
         )
@@ -77,10 +77,10 @@ class ResponseParser:
         self.complete = self.persistent = False
 
     def feed(self, content: bytes) -> None:
-        """Parse bytes of the connection.
+        """Parse bytes received from the connection.
 
         Raises:
-            ResponseSyntaxError: the bytes are no HTTP answer, or its head is too long.
+            ResponseSyntaxError: the data is not a valid HTTP response, or the headers are too long.
         """
         if self._parser is None:
             self.persistent = False
@@ -91,7 +91,7 @@ class ResponseParser:
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as problem:
             if not self.complete:
                 self.close()
-                raise ResponseSyntaxError(_said(problem)) from None
+                raise ResponseSyntaxError(_describe(problem)) from None
             self.persistent = False
         if self.complete:
             self.close()
@@ -104,14 +104,14 @@ class ResponseParser:
                 raise ResponseSyntaxError(f"the headers are larger than {HEAD_BYTES} bytes")
 
     def finish(self, *, lost: bool = False) -> bool:
-        """Note that the connection has ended, or was `lost`; returns whether the answer is complete."""
+        """Report that the connection was closed or `lost`. Return whether the response is complete."""
         self.complete = self.complete or (self.status > 0 and self._until_close and not lost)
         self.persistent = False
         self.close()
         return self.complete
 
     def take(self) -> bytes:
-        """Take the bytes of the body that have come since the last call."""
+        """Return and discard the body bytes received since the last call."""
         pieces = self.pieces
         content = pieces[0] if len(pieces) == 1 else b"".join(pieces)
         pieces.clear()
@@ -119,13 +119,13 @@ class ResponseParser:
         return content
 
     def close(self) -> None:
-        """Stop parsing, and drop httptools' parser: it refers to this object, which makes a cycle."""
+        """Stop parsing and drop the httptools parser, to break its reference cycle with this object."""
         self._parser = None
 
     # --- httptools' callbacks ---
     def on_message_begin(self) -> None:
         if self.complete:
-            self.persistent = False  # a second answer, without a request
+            self.persistent = False  # an unsolicited second response
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if not self.status:
@@ -155,10 +155,10 @@ class ResponseParser:
         if self.status:
             self.complete = True
         else:
-            self.headers.clear()  # the headers of an interim answer
+            self.headers.clear()  # discard the headers of an interim (1xx) response
 
 
-def _said(problem: Exception) -> str:
+def _describe(problem: Exception) -> str:
     if isinstance(problem, httptools.HttpParserUpgrade):
         return "unexpected protocol upgrade"
     return str(problem) or type(problem).__name__

@@ -1,4 +1,4 @@
-"""The unpacking of gzip in small pieces, so that the caller can stop a decompression bomb in time."""
+"""Incremental gzip decompression in small chunks, so that the caller can stop a decompression bomb."""
 
 from __future__ import annotations
 
@@ -10,28 +10,29 @@ from wetware.errors import RemoteError
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["PIECE", "Gunzip"]
+__all__ = ["CHUNK_BYTES", "Gunzip"]
 
-PIECE: Final = 64 << 10
+CHUNK_BYTES: Final = 64 << 10
 _GZIP: Final = 31  # zlib's `wbits` for gzip with its header
 _MAGIC: Final = b"\x1f\x8b"
 
 
 class Gunzip:
-    """A stream of gzip, of one member or several."""
+    """Decompresses a gzip stream with one or more members."""
 
     __slots__ = ("_begun", "_held", "_inflate")
 
     def __init__(self) -> None:
         self._inflate = zlib.decompressobj(_GZIP)
         self._begun = False
-        self._held = b""  # the first byte behind a member: too little to tell padding from another member
+        # A single byte after a member is not enough to distinguish padding from the next member.
+        self._held = b""
 
     def feed(self, content: bytes) -> Iterator[bytes]:
-        """Unpack more of the stream, at most `PIECE` bytes at a time.
+        """Decompress more of the stream, yielding at most `CHUNK_BYTES` bytes at a time.
 
         Raises:
-            RemoteError: the content is no gzip.
+            RemoteError: the content is not valid gzip.
         """
         content, self._held = self._held + content, b""
         while content:
@@ -44,7 +45,7 @@ class Gunzip:
                 self._inflate = zlib.decompressobj(_GZIP)
             self._begun = True
             try:
-                piece = self._inflate.decompress(content, PIECE)
+                piece = self._inflate.decompress(content, CHUNK_BYTES)
             except zlib.error:
                 raise RemoteError(
                     "the response body is declared as gzip, but cannot be decompressed"
@@ -54,6 +55,6 @@ class Gunzip:
                 yield piece
 
     def finish(self) -> None:
-        """Check at the end of the body that the gzip stream is complete. Raises `RemoteError` if not."""
+        """Raise `RemoteError` if the gzip stream is truncated. Call this at the end of the body."""
         if self._begun and not self._inflate.eof:
             raise RemoteError("the gzip response body is truncated")

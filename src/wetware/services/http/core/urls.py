@@ -1,4 +1,4 @@
-"""URLs of HTTP, parsed once, so that the host that is checked is the host that gets the request.
+"""HTTP URL parsing. A URL is parsed once, so the host that is checked is the host that is contacted.
 
 Source: RFC 9110, section 4.2; RFC 3986.
 """
@@ -18,11 +18,11 @@ from wetware.services.outbound.core.hosts import normal_host, normal_port
 __all__ = ["PORTS", "Url", "joined", "parse_url"]
 
 PORTS: Final = {"http": 80, "https": 443}
-LONGEST: Final = 16 << 10
+MAX_URL_LENGTH: Final = 16 << 10
 _URL: Final = re.compile(r"(https?)://([^/?#]*)([^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
 _AUTHORITY: Final = re.compile(r"(\[[^\]]*\]|[^:\[\]]*)(?::([^:]*))?")
-_KEPT: Final = string.punctuation
-"""The punctuation, which a URL's path and query keep as the program wrote it."""
+_SAFE_CHARACTERS: Final = string.punctuation
+"""The characters that are not percent-encoded in a URL's path and query."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +32,7 @@ class Url:
     Attributes:
         scheme: `http` or `https`.
         host: the host, in its normal form (`normal_host`).
-        port: the port, also where the text names none.
+        port: the explicit port, or the scheme's default.
         target: the path and query, in ASCII.
     """
 
@@ -49,7 +49,7 @@ class Url:
 
     @property
     def origin(self) -> tuple[str, str, int]:
-        """The origin: scheme, host and port. Headers with secrets stay within it."""
+        """The scheme, host and port. Credentials are not forwarded to another origin."""
         return self.scheme, self.host, self.port
 
     def __str__(self) -> str:
@@ -60,9 +60,9 @@ def parse_url(text: str) -> Url:
     """Parse a URL.
 
     Raises:
-        LocalError: the text is no URL of HTTP, or contains a name and password.
+        LocalError: the text is not an HTTP or HTTPS URL, or contains credentials.
     """
-    match = _URL.fullmatch(text.strip()) if len(text) <= LONGEST else None
+    match = _URL.fullmatch(text.strip()) if len(text) <= MAX_URL_LENGTH else None
     if match is None:
         raise LocalError(f"invalid URL {text[:80]!r}: it must start with http:// or https://")
     scheme, authority, target = match[1].lower(), match[2], match[3]
@@ -74,10 +74,10 @@ def parse_url(text: str) -> Url:
     if parts is None:
         raise LocalError(f"invalid URL {text[:80]!r}: cannot parse the host")
     port = normal_port(parts[2]) if parts[2] else PORTS[scheme]
-    path = quote(as_bytes(target), safe=_KEPT)
+    path = quote(as_bytes(target), safe=_SAFE_CHARACTERS)
     return Url(scheme, normal_host(parts[1]), port, path if path.startswith("/") else f"/{path}")
 
 
 def joined(base: Url, location: str) -> Url:
-    """The URL that a `Location` header names, relative to `base`. Raises `LocalError` as `parse_url`."""
+    """Resolve a `Location` header against `base`. Raises `LocalError` if the result is invalid."""
     return parse_url(urljoin(str(base), location.strip()))

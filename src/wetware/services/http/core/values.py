@@ -1,7 +1,7 @@
-"""The values of headers, which are bytes that are mostly text.
+"""Conversion of header values between bytes and text.
 
-RFC 9110, section 5.5 gives bytes above 127 no meaning. Here, a value is a `str` in which bytes that are not
-UTF-8 are kept by `surrogateescape`; in `http.capnp`, such a value has its bytes beside it.
+RFC 9110, section 5.5 treats bytes above 127 as opaque. Here, a value is a `str` that preserves invalid UTF-8
+with `surrogateescape`. In `http.capnp`, such a value also carries its raw bytes.
 """
 
 from __future__ import annotations
@@ -10,17 +10,17 @@ __all__ = ["as_bytes", "as_text", "header_fields"]
 
 
 def as_text(value: bytes) -> str:
-    """The text of a value."""
+    """Decode a header value losslessly."""
     return value.decode("utf-8", "surrogateescape")
 
 
 def as_bytes(value: str) -> bytes:
-    """The bytes of a value, as it is sent."""
+    """Encode a header value for sending."""
     return value.encode("utf-8", "surrogateescape")
 
 
 def header_fields(key: str, value: bytes) -> dict[str, str | bytes]:
-    """The fields of a `Header`."""
+    """Return the fields of a Cap'n Proto `Header`, including `raw` if the value is not UTF-8."""
     try:
         return {"key": key, "value": value.decode()}
     except UnicodeDecodeError:

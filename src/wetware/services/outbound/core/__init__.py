@@ -1,1 +1,1 @@
-"""The rules of granted hosts, ports and addresses, without I/O."""
+"""Allow-list logic for hosts, ports and addresses, without I/O."""

@@ -1,10 +1,10 @@
-"""The distinction of public IP addresses from special ones.
+"""Distinguishes public IP addresses from special-purpose ones, to prevent server-side request forgery.
 
-Rules that hold here:
+Invariants:
 
-1. An address is public if no registry of special addresses lists it; an IPv6 address has to be in the block
-   of global unicast addresses, too (test_special_addresses).
-2. An IPv6 address that stands for an IPv4 address is judged as the latter (test_ipv4_in_ipv6).
+1. An address is public if no registry of special addresses lists it; an IPv6 address must also be a global
+   unicast address (test_special_addresses).
+2. An IPv6 address that embeds an IPv4 address is classified as that IPv4 address (test_ipv4_in_ipv6).
 
 Sources: the IANA registries of special-purpose IPv4 and IPv6 addresses; RFC 6052 (addresses in NAT64).
 
@@ -60,7 +60,7 @@ _NAT64: Final = IPv6Network("64:ff9b::/96")
 
 
 def plain(address: Address) -> Address:
-    """The IPv4 address that an IPv6 address stands for; every other address itself."""
+    """Return the IPv4 address embedded in an IPv4-mapped or NAT64 address; otherwise the address itself."""
     if isinstance(address, IPv6Address):
         if address.ipv4_mapped is not None:
             return address.ipv4_mapped
@@ -70,7 +70,7 @@ def plain(address: Address) -> Address:
 
 
 def why_special(address: Address) -> str:
-    """The kind of a special address, in words; empty for a public address."""
+    """Return a description of a special-purpose address, or "" for a public address."""
     address = plain(address)
     if isinstance(address, IPv4Address):
         return next((kind for network, kind in _IPV4 if address in network), "")
@@ -79,9 +79,9 @@ def why_special(address: Address) -> str:
 
 
 def parse_literal(text: str) -> Address | None:
-    """Parse an IP address in its usual spelling; None for any other text.
+    """Parse an IP address in standard notation. Return None for any other text.
 
-    An IPv6 address may stand in brackets. One with a zone gives None: it is valid on one link only.
+    An IPv6 address may be in brackets. An address with a zone id returns None, because it is link-local.
     """
     if text.startswith("[") and text.endswith("]"):
         text = text[1:-1]

@@ -1,17 +1,17 @@
-"""The allow-list of a network grant: hosts and ports that may be reached.
+"""The allow-list of a network grant: the hosts and ports that may be reached.
 
     HOST[:PORT][=ADDRESS[:PORT]]
 
-HOST is a name, `*.NAME` (every name below it, and not itself), `*` (every name and public address), or an
-address. PORT is a number, or `*`. ADDRESS is the address that connections go to in place of a resolver's.
+HOST is a name, `*.NAME` (all subdomains, but not NAME itself), `*` (every name and public address), or an IP
+address. PORT is a number or `*`. ADDRESS overrides DNS resolution.
 
-Rules that hold here:
+Invariants:
 
-1. A host and port that no entry names is refused. Of several entries that match, the most exact one counts
+1. A host and port that match no entry are refused. If several entries match, the most specific one applies
    (test_the_most_exact_entry_counts).
-2. An address that is not public is reached only where an entry names it: as its host, or after `=`.
-   `localhost` names loopback and nothing else (test_special_addresses_are_named).
-3. An entry with an address asks no resolver (test_a_named_address_asks_no_resolver).
+2. A non-public address is reachable only if an entry gives it explicitly, as HOST or as ADDRESS. `localhost`
+   always means loopback (test_special_addresses_are_named).
+3. An entry with an address causes no DNS lookup (test_a_named_address_asks_no_resolver).
 
 The named tests are in `tests/services/test_outbound_guard.py`.
 """
@@ -36,7 +36,7 @@ _ENTRY: Final = re.compile(r"(\[[^\]]*\]|[^:=\[\]]*)(?::([^:=]*))?")
 
 
 class NotPermittedError(LocalError):
-    """The grant does not permit a host, port or method; only the giver of the grant can change that."""
+    """The grant does not permit this host, port or method. Only the grantor can change that."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,8 +46,8 @@ class Route:
     Attributes:
         host: the host's name or address.
         port: the port to connect to.
-        addresses: the addresses that the grant names; empty where a resolver is to be asked, and its answer
-            to be checked.
+        addresses: the addresses given in the grant; empty if the host must be resolved and the result
+            checked.
     """
 
     host: str
@@ -62,8 +62,8 @@ class Destination:
     Attributes:
         host: a name, an address, `*.NAME` or `*`.
         ports: the permitted ports; None for every port.
-        address: the address that connections go to; None for the addresses of the name.
-        at: the port to connect to at that address; None for the port that was asked for.
+        address: the address that connections go to; None to resolve the name.
+        at: the port to connect to at that address; None for the requested port.
     """
 
     host: str
@@ -73,14 +73,14 @@ class Destination:
 
     @classmethod
     def parse(cls, text: str, ports: Iterable[int] = ()) -> Destination:
-        """Read an entry.
+        """Parse an allow-list entry.
 
         Args:
             text: the entry, in the syntax of this module's docstring.
-            ports: the ports that the entry permits if it names none.
+            ports: the default ports, used if the entry has none.
 
         Raises:
-            LocalError: the entry cannot be read, or names no port where `ports` is empty.
+            LocalError: the entry is invalid, or has no port and `ports` is empty.
         """
         if "/" in text:
             raise LocalError(f"invalid host {text[:80]!r}: use a host name such as example.org, not a URL")
@@ -105,7 +105,7 @@ class Destination:
         return cls(host, permitted, address, normal_port(at) if at else None)
 
     def covers(self, host: str, port: int) -> bool:
-        """Whether the entry permits a host (as `normal_host` writes it) and a port."""
+        """Return whether the entry permits a host (normalized by `normal_host`) and port."""
         if self.ports is not None and port not in self.ports:
             return False
         if self.host == "*":
@@ -116,7 +116,7 @@ class Destination:
         return host == self.host
 
     def meets(self, other: Destination) -> bool:
-        """Whether this entry and another one have hosts and ports in common."""
+        """Return whether this entry overlaps another."""
         if self.ports is not None and other.ports is not None and not self.ports & other.ports:
             return False
         one, two = self.host.removeprefix("*"), other.host.removeprefix("*")
@@ -128,7 +128,7 @@ class Destination:
 
     @property
     def only(self) -> tuple[str, int] | None:
-        """The one host and port that the entry permits; None where it permits more."""
+        """The host and port, if the entry permits exactly one; otherwise None."""
         if self.host.startswith("*") or self.ports is None or len(self.ports) != 1:
             return None
         return self.host, next(iter(self.ports))
@@ -139,7 +139,7 @@ class Destination:
         return exact, len(self.host), self.address is not None, self.ports is not None
 
     def route(self, host: str, port: int) -> Route:
-        """The route of a connection that this entry permits."""
+        """Return the route for a connection that this entry permits."""
         if self.address is not None:
             return Route(host, self.at or port, (self.address,))
         literal = parse_literal(host)
@@ -172,10 +172,10 @@ class AllowList:
     entries: tuple[Destination, ...]
 
     def find(self, host: str, port: int) -> Route:
-        """The route of a connection to a host and port.
+        """Return the route for a connection to a host and port.
 
         Raises:
-            LocalError: `host` is no name or address of a host.
+            LocalError: `host` is not a valid host name or address.
             NotPermittedError: no entry permits the host and port.
         """
         host = normal_host(host)
@@ -190,17 +190,17 @@ class AllowList:
 def permitted(
     route: Route, resolved: Sequence[str], is_own: Callable[[Address], bool] = lambda _: False
 ) -> list[Address]:
-    """The addresses of a resolver's answer that a route may connect to: the public ones.
+    """Return the resolved addresses that a route may connect to: the public ones.
 
     Args:
         route: the route of the connection.
-        resolved: the addresses in the resolver's answer.
-        is_own: whether a public address is this machine's own: it would reach services that listen for this
-            machine alone, as loopback does.
+        resolved: the addresses returned by the resolver.
+        is_own: returns whether a public address belongs to this machine. Like loopback, such an address would
+            expose services that are meant to be local.
 
     Raises:
-        NotPermittedError: the answer has addresses, but no public one.
-        RemoteError: the answer has no address.
+        NotPermittedError: none of the addresses is public.
+        RemoteError: the resolver returned no addresses.
     """
     public: list[Address] = []
     why = ""

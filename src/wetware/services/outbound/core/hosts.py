@@ -1,11 +1,11 @@
-"""Names of hosts, brought into one form.
+"""Host name normalization.
 
-Rules that hold here:
+Invariants:
 
-1. A host has one spelling here: ASCII, lower case, without a dot at its end. An internationalized name is
-   encoded as browsers encode it (test_names_have_one_form).
-2. Odd spellings of IPv4 addresses (`127.1`, `0x7f.1`, `2130706433`) are refused: resolvers read them in
-   different ways (test_odd_spellings_of_addresses).
+1. A host has one normal form: ASCII, lower case, without a trailing dot. Internationalized names are encoded
+   as browsers encode them (test_names_have_one_form).
+2. Non-standard IPv4 notations (`127.1`, `0x7f.1`, `2130706433`) are refused, because resolvers interpret them
+   inconsistently (test_odd_spellings_of_addresses).
 
 The named tests are in `tests/services/test_outbound_guard.py`.
 """
@@ -24,15 +24,15 @@ __all__ = ["normal_host", "normal_port"]
 
 _LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
 _NUMBER: Final = re.compile(r"[0-9]+|0x[0-9a-f]*")
-_LONGEST: Final = 253
+_MAX_NAME_LENGTH: Final = 253
 _JOINERS: Final = "\u200c\u200d"
-_KEPT: Final = 256
-"""The number of hosts whose normal form is cached: each request needs that of its host several times."""
+_CACHED_HOSTS: Final = 256
+"""The number of normalized hosts to cache. Each request normalizes its host several times."""
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHED_HOSTS)
 def normal_host(text: str) -> str:
-    """The normal form of a host's name or address: IPv6 without brackets, and IPv4 in IPv6 as IPv4.
+    """Normalize a host name or address. IPv6 loses its brackets, and IPv4-mapped addresses become IPv4.
 
     Raises:
         LocalError: the text is neither a name nor an address.
@@ -45,9 +45,9 @@ def normal_host(text: str) -> str:
         name = _in_ascii(name, text)
     name = name.lower()
     labels = name.split(".")
-    if len(name) > _LONGEST or not all(_LABEL.fullmatch(label) for label in labels):
+    if len(name) > _MAX_NAME_LENGTH or not all(_LABEL.fullmatch(label) for label in labels):
         raise LocalError(f"invalid host name or address {text[:80]!r}")
-    if parse_literal(name) is not None:  # an address in other digits than ASCII, or with a dot at its end
+    if parse_literal(name) is not None:  # an address with non-ASCII digits or a trailing dot
         return name
     if _NUMBER.fullmatch(labels[-1]):
         raise LocalError(
@@ -57,8 +57,8 @@ def normal_host(text: str) -> str:
 
 
 def _in_ascii(name: str, text: str) -> str:
-    """An internationalized name as browsers encode it (UTS 46): with emoji, unlike the standard of 2008."""
-    import idna  # most names need none of its tables
+    """Encode an internationalized name like a browser (UTS 46), which allows emoji, unlike IDNA 2008."""
+    import idna  # imported lazily: its tables are large and rarely needed
 
     try:
         labels = idna.uts46_remap(name, std3_rules=False, transitional=False).split(".")
