@@ -2,7 +2,7 @@
 
 from heartbeats import beat, peer
 
-from wetware.cluster.core.dissemination import URGENT, Dissemination
+from wetware.cluster.core.dissemination import URGENT_ROUNDS, Dissemination
 from wetware.cluster.core.messages import Obituary
 from wetware.cluster.core.routing_table import Record, Table
 from wetware.cluster.core.tombstones import Tombstones
@@ -30,7 +30,7 @@ def test_changes_go_out_some_times():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(1, 5)), Tombstones(9)
     assert not rumours.is_due(1.0)
     rumours.changed(beat(1, 5))
-    for _ in range(URGENT):
+    for _ in range(URGENT_ROUNDS):
         assert rumours.is_due(1.0)
         assert told(rumours.round(table, tombstones, 1.0, at=1.0, gather=0.5)) == ([(A, 5, 1.0)], [])
     assert not rumours.is_due(1.0)
@@ -77,7 +77,7 @@ def test_obituaries():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(2)), Tombstones(9)
     tombstones.bury(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
     rumours.died(A)
-    for _ in range(URGENT):
+    for _ in range(URGENT_ROUNDS):
         assert told(rumours.round(table, tombstones, 1.0, at=1.0, gather=0.5)) == ([], [A])
     assert not rumours.is_due(1.0)
     rumours.died(A)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.cluster.core.local_health import HABIT, MOST_LAG, Clock, LocalHealth
+from wetware.cluster.core.local_health import MAX_LAG, WINDOW_INTERVALS, Clock, LocalHealth
 
 
 def test_a_stall_of_ones_own_is_no_silence():
@@ -41,16 +41,16 @@ def test_lag_is_a_habit():
     assert lags == [0] * 6  # one stall, and what is no lateness
     lags = play(LocalHealth(0.1, 1.0), [0.5, 0.5, 0.1, 2.0, 0.1, 3.0, 0.1])
     assert lags == [0, 1, 1, 1, 1, 3, 3]
-    assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MOST_LAG, MOST_LAG]
+    assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MAX_LAG, MAX_LAG]
 
 
 def test_lag_passes():
     """With time in which the work was done in time; however long that takes, nothing else is no habit."""
     lateness = LocalHealth(0.1, 1.0)
     assert play(lateness, [2.0, 2.0, 1.0])[-1] == 3
-    assert play(lateness, [0.1] * (HABIT * 10 - 4))[-1] == 3
+    assert play(lateness, [0.1] * (WINDOW_INTERVALS * 10 - 4))[-1] == 3
     assert play(lateness, [0.1] * 20)[-1] == 0
-    assert play(lateness, [2.0, *[0.1] * (HABIT * 10 + 4), 2.0])[-1] == 0
+    assert play(lateness, [2.0, *[0.1] * (WINDOW_INTERVALS * 10 + 4), 2.0])[-1] == 0
 
 
 def test_lateness_is_measured_in_intervals():

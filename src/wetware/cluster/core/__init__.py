@@ -1,1 +1,1 @@
-"""The cluster's decisions, without I/O: who is a member, who has failed, who may log in."""
+"""Cluster membership, failure detection and login, without I/O."""

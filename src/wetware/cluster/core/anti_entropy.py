@@ -1,10 +1,10 @@
-"""Anti-entropy: the membership in a form that two nodes can compare, a hash for each part of the key space.
+"""Anti-entropy: a digest of the membership that two nodes can compare, with one hash per bucket of peer ids.
 
-Rules that hold here:
+Invariants:
 
-1. Equal digests mean equal members (peer and boot epoch); sequence numbers are left out, since they differ
-   all the time.
-2. The hash of a part is the exclusive or of its members' hashes: a change costs one hash, whatever the size
+1. Equal digests mean equal members (peer and boot epoch). Sequence numbers are excluded because they change
+   constantly.
+2. A bucket's hash is the XOR of its members' hashes, so an update takes constant time
    (`tests/cluster/test_anti_entropy.py`).
 """
 
@@ -26,21 +26,21 @@ __all__ = ["BUCKETS", "MAX_KNOWN", "Parts", "bucket_of", "is_comparable"]
 
 BUCKETS: Final = 64
 MAX_KNOWN: Final = 512
-"""Members listed in one message."""
+"""The maximum number of members listed in one message."""
 
 
 def bucket_of(peer: PeerId) -> int:
-    """The part of the key space that a peer belongs to."""
+    """Return the bucket that a peer belongs to."""
     return peer.binary[-1] % BUCKETS
 
 
 def is_comparable(buckets: Sequence[int]) -> bool:
-    """Whether all numbers name parts of the key space, each part once."""
+    """Return whether all bucket numbers are valid and distinct."""
     return all(bucket < BUCKETS for bucket in buckets) and len(set(buckets)) == len(buckets)
 
 
 class Parts:
-    """The members of each part of the key space, with the hash of the part."""
+    """The members and hash of each bucket."""
 
     __slots__ = ("_hashes", "_members")
 
@@ -49,7 +49,7 @@ class Parts:
         self._members: list[dict[PeerId, int]] = [{} for _ in range(BUCKETS)]
 
     def put(self, peer: PeerId, epoch: int) -> None:
-        """Add a member, or give it a newer epoch."""
+        """Add a member, or update its epoch."""
         members = self._members[bucket_of(peer)]
         if members.get(peer) != epoch:
             self.discard(peer)
@@ -64,18 +64,15 @@ class Parts:
 
     @property
     def hashes(self) -> tuple[int, ...]:
-        """The hash of each part."""
+        """The hash of each bucket."""
         return tuple(self._hashes)
 
     def differing(self, hashes: tuple[int, ...]) -> list[int]:
-        """The parts whose hashes differ from another node's hashes."""
+        """Return the buckets whose hashes differ from another node's."""
         return [bucket for bucket, own in enumerate(self._hashes) if own != hashes[bucket]]
 
     def compare(self, digest: Digest, random: Random) -> Known | None:
-        """The answer to another node's digest.
-
-        The members of the parts that differ, or None where none does.
-        """
+        """Return the members of the buckets that differ from another node's digest, or None if none does."""
         if len(digest.buckets) != BUCKETS:
             return None
         differing = self.differing(digest.buckets)
@@ -90,14 +87,14 @@ class Parts:
         return Known(tuple(listed), tuple(self.members(listed).items())) if listed else None
 
     def members(self, buckets: Iterable[int]) -> dict[PeerId, int]:
-        """The members of some parts, with their epochs."""
+        """Return the members of the given buckets, with their epochs."""
         found: dict[PeerId, int] = {}
         for bucket in buckets:
             found.update(self._members[bucket])
         return found
 
     def size(self, bucket: int) -> int:
-        """The number of members in a part."""
+        """Return the number of members in a bucket."""
         return len(self._members[bucket])
 
 

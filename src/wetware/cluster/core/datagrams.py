@@ -1,26 +1,25 @@
-"""Sealed datagrams between nodes, protected against replays.
+"""Sealed (encrypted and authenticated) datagrams between nodes, with replay protection.
 
-Content of a sealed datagram: the sender's public key (32), its session (8), a counter (8), the receiver's
-session (8; 0 where the sender does not know it), then a message of the membership, or nothing: a greeting.
+A datagram contains the sender's public key (32), its session (8), a counter (8), the receiver's session (8; 0
+if unknown), and a gossip message. A datagram without a message is a greeting.
 
     A                                        B
-    greeting, to nobody in particular   -->
+    greeting, to any session            -->
                                         <--  greeting, to A's session        A knows B's session now
     message, to B's session             -->                                  B knows A's session now
 
-Rules that hold here:
+Invariants:
 
-1. A message counts only if it names the receiver's present session, a number that each start of a node
-   draws: what was recorded before the start, or said to another node, is not heard
+1. A message is accepted only if it carries the receiver's current session, a random number chosen at each
+   start. Datagrams recorded before a restart, or sent to another node, are ignored
    (test_what_was_said_to_an_earlier_start).
-2. Of one session of a sender each counter counts once, and none that is far behind the highest: what was
-   recorded is heard once (test_replays). No clock is compared.
-3. A greeting to nobody, or a message to a past session, is answered by a greeting and changes nothing: the
-   asker has to come back with what it was told, from where it was told (test_first_contact). Answers are no
-   larger than the greetings that they answer, and are limited by `Budget`s: nobody is flooded through us.
-4. Whatever the bytes, `Datagrams.receive` gives something to do or nothing; it raises nothing
-   (test_any_bytes).
-5. All that others can make grow is bounded.
+2. Within a sender's session, each counter is accepted once, and only inside a sliding window, so replays are
+   dropped (test_replays). This needs no synchronized clocks.
+3. A greeting to any session, or a message to an old session, is answered with a greeting and changes nothing:
+   the sender must retry with the session that it received (test_first_contact). Replies are no larger than
+   the greetings that they answer and are rate-limited by `Budget`s, which prevents amplification attacks.
+4. `Datagrams.receive` never raises, whatever the input (test_any_bytes).
+5. All state that peers can cause to grow is bounded.
 6. No I/O, no clock, no randomness: time and random bytes are passed in.
 
 The named tests are in `tests/cluster/test_datagrams.py`. Source of the window: RFC 4303, appendix A2.
@@ -43,16 +42,16 @@ __all__ = ["HEAD_BYTES", "MAX_DATAGRAM", "SESSION_BYTES", "Budget", "Datagrams",
 
 _HEAD: Final = Struct(">32sQQQ")
 HEAD_BYTES: Final = OVERHEAD + _HEAD.size
-"""Bytes that a datagram has beside its message."""
+"""The per-datagram overhead in bytes."""
 SESSION_BYTES: Final = 8
 MAX_DATAGRAM: Final = 65_000
 _WINDOW: Final = 1024
-"""Counters behind the highest one that are still accepted, since datagrams overtake each other."""
+"""The size of the replay window, which allows for reordered datagrams."""
 _MAX_WINDOWS: Final = 16_384
 
 
 class Budget:
-    """A token bucket: `rate` actions a second, and `burst` at once."""
+    """A token bucket that allows `rate` actions per second, in bursts of up to `burst`."""
 
     __slots__ = ("_left", "_then", "burst", "rate")
 
@@ -63,7 +62,7 @@ class Budget:
         self._then: float | None = None
 
     def take(self, now: float) -> bool:
-        """Take a token; False where there is none at this time."""
+        """Take a token. Return False if none is available."""
         if self._then is not None:
             self._left = min(self.burst, self._left + max(now - self._then, 0.0) * self.rate)
         self._then = now
@@ -83,7 +82,7 @@ class Window:
         self._heard = 0  # bit i: counter highest - i
 
     def take(self, counter: int) -> bool:
-        """Mark a counter as received; False where it was received before, or is too old to tell."""
+        """Mark a counter as received. Return False if it is a duplicate or older than the window."""
         ahead = counter - self._highest
         if ahead > 0:
             self._heard = (self._heard << min(ahead, _WINDOW) | 1) & (1 << _WINDOW) - 1
@@ -97,10 +96,10 @@ class Window:
 
 @dataclass(frozen=True, slots=True)
 class Heard:
-    """A datagram that was opened.
+    """A received and decrypted datagram.
 
     Attributes:
-        sender: the peer id that the datagram names; every holder of the cluster key could have written it.
+        sender: the peer id in the datagram; any holder of the cluster key could have forged it.
         message: the message; empty in a greeting.
         reply: whether to answer with a greeting, since the sender does not know this node's session.
         met: whether this greeting answers a greeting of this node.
@@ -115,17 +114,17 @@ class Heard:
 
 
 class Datagrams:
-    """Seals what one start of a node sends, and opens what it is sent.
+    """Seals outgoing datagrams and opens incoming ones, for one run of a node.
 
     Args:
         me: this node.
         ring: the keys of the cluster.
-        ns: the namespace; others do not open it.
-        session: 8 random bytes, drawn for this start.
+        ns: the namespace; nodes in other namespaces cannot open the datagrams.
+        session: 8 random bytes, chosen at each start.
 
     Attributes:
-        foreign: datagrams that did not open.
-        replayed: datagrams that had been heard before.
+        foreign: the number of datagrams that could not be opened.
+        replayed: the number of replayed datagrams.
     """
 
     __slots__ = (
@@ -156,15 +155,15 @@ class Datagrams:
         return peer in self._sessions
 
     def greeting(self, nonce: bytes) -> bytes:
-        """A greeting to any node at an address; `nonce` has 24 random bytes, as in the other methods."""
+        """Return a greeting for an unknown node. `nonce` is 24 random bytes, as in the other methods."""
         return self._seal(0, b"", nonce)
 
     def reply(self, heard: Heard, nonce: bytes) -> bytes:
-        """The greeting that answers a datagram whose `reply` is set."""
+        """Return the greeting that answers a datagram whose `reply` is set."""
         return self._seal(heard.session, b"", nonce)
 
     def message(self, to: PeerId, message: bytes, nonce: bytes) -> bytes:
-        """A sealed message to a peer whose session is known."""
+        """Seal a message for a peer whose session is known."""
         return self._seal(self._sessions.get(to, 0), message, nonce)
 
     def _seal(self, theirs: int, message: bytes, nonce: bytes) -> bytes:
@@ -173,7 +172,7 @@ class Datagrams:
         return self.ring.seal(self._purpose, head + message, nonce)
 
     def receive(self, datagram: bytes) -> Heard | None:
-        """Open a datagram; None for one that is foreign, repeated or of no use."""
+        """Open a datagram. Return None if it is foreign, replayed or irrelevant."""
         if not HEAD_BYTES <= len(datagram) <= MAX_DATAGRAM:
             self.foreign += 1
             return None
@@ -191,8 +190,7 @@ class Datagrams:
             self.replayed += 1
             return None
         if mine != self._session:
-            # a greeting to any node, a message to an earlier start of this node, or one that was meant for
-            # another node
+            # a greeting to any session, or a message for an earlier run of this node or for another node
             return Heard(sender, reply=True, session=session) if message or not mine else None
         self._sessions[sender] = session
         self._sessions.move_to_end(sender)

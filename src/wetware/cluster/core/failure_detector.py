@@ -1,16 +1,16 @@
-"""The failure detector: silence becomes suspicion, and suspicion death, unless something is heard.
+"""The failure detector: a silent node is first suspected, then declared dead.
 
-    alive -- silent for suspect_after --> suspect -- silent for dead_after --> dead (watched no more)
+    alive -- silent for suspect_after --> suspect -- silent for dead_after --> dead (no longer watched)
       ^------------ heard ------------------'
 
-Rules that hold here:
+Invariants:
 
-1. No clock: time is passed in, and is the time in which this node was able to listen (`local_health.py`).
-2. Suspicion changes nothing for others; it is the time to ask around. Death is said once, and only after
-   suspicion (test_silence).
-3. Hearing of something that was said long ago moves the moment to when it was said, never back
+1. Time is passed in, and counts only while this node was able to receive (`local_health.py`).
+2. Suspicion is local, and only triggers indirect probes. Death is reported once, and only after suspicion
+   (test_silence).
+3. A delayed heartbeat counts from when it was sent, and never moves the last-heard time backwards
    (test_late_news).
-4. A node that says that it runs late is given time in proportion (test_one_that_runs_late).
+4. A node that reports lag gets proportionally longer timeouts (test_one_that_runs_late).
 
 The named tests are in `tests/cluster/test_failure_detector.py`.
 """
@@ -30,11 +30,11 @@ __all__ = ["Detector", "Findings"]
 
 @dataclass(frozen=True, slots=True)
 class Findings:
-    """The nodes whose state has changed by the passing of time.
+    """The nodes whose state changed because a timeout expired.
 
     Attributes:
         suspected: watched nodes that have just fallen silent.
-        dead: suspects that stayed silent; they are watched no more.
+        dead: suspects that stayed silent; they are no longer watched.
     """
 
     suspected: tuple[PeerId, ...] = ()
@@ -42,14 +42,14 @@ class Findings:
 
 
 class Detector:
-    """Watches some nodes for silence.
+    """Watches a set of nodes for missed heartbeats.
 
     Args:
-        suspect_after: seconds of silence that make a suspect of a node that runs in time.
-        dead_after: seconds that make it dead.
+        suspect_after: seconds of silence after which a node without lag is suspected.
+        dead_after: seconds of silence after which it is declared dead.
     """
 
-    __slots__ = ("_heard", "_patience", "_suspects", "dead_after", "suspect_after")
+    __slots__ = ("_heard", "_multipliers", "_suspects", "dead_after", "suspect_after")
 
     def __init__(self, suspect_after: float, dead_after: float) -> None:
         if not 0 < suspect_after < dead_after:
@@ -57,7 +57,7 @@ class Detector:
         self.suspect_after = suspect_after
         self.dead_after = dead_after
         self._heard: dict[PeerId, float] = {}
-        self._patience: dict[PeerId, int] = {}  # for nodes that run late: the factor on the usual silence
+        self._multipliers: dict[PeerId, int] = {}  # the timeout multiplier of each lagging node
         self._suspects: set[PeerId] = set()
 
     @property
@@ -72,40 +72,40 @@ class Detector:
 
     @property
     def patience(self) -> int:
-        """The largest factor on the usual silence that a watched node is given."""
-        return max(self._patience.values(), default=1)
+        """The largest timeout multiplier of any watched node."""
+        return max(self._multipliers.values(), default=1)
 
     def watch(self, peer: PeerId, now: float, lag: int = 0) -> None:
-        """Begin to watch a node, as if it had been heard now. No effect on a node that is watched already."""
+        """Start watching a node, as if it had just been heard. No effect if it is already watched."""
         if peer not in self._heard:
             self._heard[peer] = now
-            self._is_late(peer, lag)
+            self._set_lag(peer, lag)
 
-    def _is_late(self, peer: PeerId, lag: int) -> None:
+    def _set_lag(self, peer: PeerId, lag: int) -> None:
         if lag:
-            self._patience[peer] = 1 + lag
+            self._multipliers[peer] = 1 + lag
         else:
-            self._patience.pop(peer, None)
+            self._multipliers.pop(peer, None)
 
     def unwatch(self, peer: PeerId) -> None:
         """Stop watching a node."""
         self._heard.pop(peer, None)
-        self._patience.pop(peer, None)
+        self._multipliers.pop(peer, None)
         self._suspects.discard(peer)
 
     def heard(self, peer: PeerId, at: float, now: float, lag: int = 0) -> bool:
-        """Note that a node was heard; True where that ends a suspicion.
+        """Record a heartbeat. Return True if it clears a suspicion.
 
         Args:
             peer: the node.
-            at: the time at which the node spoke.
-            now: the time.
+            at: the time at which the heartbeat was sent.
+            now: the current time.
             lag: the lag that the node has published.
         """
         last = self._heard.get(peer)
         if last is None:
             return False
-        self._is_late(peer, lag)
+        self._set_lag(peer, lag)
         if at <= last:
             return False
         self._heard[peer] = at
@@ -115,21 +115,21 @@ class Detector:
         return False
 
     def suspect(self, peer: PeerId, now: float) -> bool:
-        """Suspect a watched node at once, as after a lost connection; False where it is suspected already."""
+        """Suspect a watched node immediately. Return False if it is unwatched or already suspected."""
         last = self._heard.get(peer)
         if last is None or peer in self._suspects:
             return False
-        self._heard[peer] = min(last, now - self.suspect_after * self._patience.get(peer, 1))
+        self._heard[peer] = min(last, now - self.suspect_after * self._multipliers.get(peer, 1))
         self._suspects.add(peer)
         return True
 
     def advance(self, now: float) -> Findings:
-        """Let time pass; the nodes that have become suspects, and the suspects that have died."""
+        """Advance the clock, and return the newly suspected and newly dead nodes."""
         suspected, dead = [], []
         for peer, last in self._heard.items():
             silence = now - last
-            if silence >= self.suspect_after:  # most are heard in time
-                silence /= self._patience.get(peer, 1)
+            if silence >= self.suspect_after:  # skip the lookup in the common case
+                silence /= self._multipliers.get(peer, 1)
             if silence < self.suspect_after:
                 continue
             if peer not in self._suspects:

@@ -1,37 +1,38 @@
-"""The membership core: messages and time in, messages and events out.
+"""The gossip membership protocol: a state machine that takes messages and time, and returns instructions.
 
-How it works: the nodes stand on a ring, in the order of their peer ids. Every `interval` a node sends its
-heartbeat to the `observers` nodes that follow it; those watch it, and when it falls silent they ask it, and
-others about it, and in the end sign an obituary, which spreads. So the cost of watching does not depend on
-the number of nodes. What everybody has to know (who joined, changed or died; one heartbeat of each node per
-third of its time to live) spreads as rumours: each node passes what is new to it on to `fanout` others. What
-rumours miss, anti-entropy finds: now and then two nodes compare hashes of whom they know. In a cluster of
-up to `observers` + 1 nodes, everybody watches everybody.
+The nodes form a ring, ordered by peer id. Every `interval`, a node sends its heartbeat to the next
+`observers` nodes. If it falls silent, they probe it directly and indirectly, and finally sign and spread an
+obituary (a statement that it is dead). The cost of failure detection is therefore independent of the cluster
+size. In a cluster of up to `observers` + 1 nodes, every node watches all others.
 
-The parts: `own_heartbeat` (what this node says of itself), `member_list` (who is a member, and watched),
-`dissemination` (what is passed on), `indirect_probes` (who is asked about whom), `anti_entropy` (what two
-nodes compare), `local_health` (how late this node runs itself).
+Information that all nodes need (joins, changes, deaths, and three heartbeats per node per time to live)
+spreads as rumours: each node forwards new information to `fanout` others. Anti-entropy repairs what the
+rumours miss: two nodes periodically compare hashes of their member lists.
 
-Rules that hold here:
+The parts: `own_heartbeat` (this node's heartbeat), `member_list` (members and watched nodes), `dissemination`
+(rumours), `indirect_probes`, `anti_entropy`, and `local_health` (this node's own lag).
 
-1. No I/O, no clock, and no randomness but the generator passed in. What comes of a call is returned.
-2. The only proof of life is a heartbeat with a higher version, signed by its node; what others say of it can
-   make it a suspect, or dead until it is heard again, and no more.
-3. A dead node comes back with a heartbeat that is newer than its obituary, and either of a newer boot epoch
-   or said a moment ago: what still goes round of it does not revive it (test_late_rumours_revive_nobody).
-4. An observer that hears less than half of those it watches is taken for the one that is cut off: it drops
-   them from its own table, and tells nobody that they are dead; one that hears nothing at all is alone
-   (test_one_way_cut_off).
-5. A node that meets a newer epoch of its own key takes a newer one still (test_clock_behind_at_restart).
-6. All that others can make grow is bounded: the table, the tombstones, what waits to be relayed, and each
+Invariants:
+
+1. There is no I/O or clock, and the random generator is passed in. All effects are returned as instructions.
+2. The only proof of life is a higher-versioned heartbeat signed by the node itself. Other nodes can only make
+   it suspected, or dead until it is heard again.
+3. A dead node rejoins with a heartbeat that is newer than its obituary and is either recent or from a newer
+   boot epoch, so stale rumours cannot revive it (test_late_rumours_revive_nobody).
+4. An observer that hears fewer than half of the nodes that it watches assumes that it is the one that is
+   partitioned: it removes them from its own table, but spreads no obituaries. If it hears no node at all, it
+   removes them all (test_one_way_cut_off).
+5. A node that sees a newer epoch of its own key moves to an even newer one (test_clock_behind_at_restart).
+6. All state that peers can cause to grow is bounded: the table, the tombstones, the relay queues and each
    message.
-7. A node that runs late judges by the time in which it was able to listen, says less often that it lives, and
-   says how late it is, so that others wait for it and nobody is drowned in questions: an overloaded cluster
-   slows down and loses nobody (test_overload_removes_nobody).
-8. Saying that nodes live, oneself and others, goes by the machine's time: it is promised to others. All else
-   goes by this node's own.
+7. A lagging node counts only the time in which it could receive, sends heartbeats less often, and publishes
+   its lag so that others extend their timeouts. An overloaded cluster therefore slows down without losing
+   members (test_overload_removes_nobody).
+8. Sending and forwarding heartbeats follows the machine's clock, because other nodes rely on the timing.
+   Everything else follows this node's own, possibly slower, clock.
 
 The named tests are in `tests/cluster/test_gossip.py` and `test_cluster_simulation.py`.
+
 Sources: Das, Gupta, Motivala: SWIM (2002), for indirect probes and suspicion; Demers et al.: Epidemic
 algorithms for replicated database maintenance (1987), for rumours and anti-entropy.
 """
@@ -43,7 +44,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.cluster.core.anti_entropy import is_comparable
 from wetware.cluster.core.dissemination import Dissemination
 from wetware.cluster.core.indirect_probes import Inquiries
-from wetware.cluster.core.local_health import MOST_LAG, Clock, LocalHealth
+from wetware.cluster.core.local_health import MAX_LAG, Clock, LocalHealth
 from wetware.cluster.core.member_list import MemberList
 from wetware.cluster.core.messages import (
     Digest,
@@ -77,9 +78,9 @@ if TYPE_CHECKING:
 __all__ = ["Gossip"]
 
 MIN_REPLY_GAP: Final = 0.2
-"""The shortest time between two heartbeats that probes make this node send, in seconds."""
+"""The minimum time in seconds between two new heartbeats that are created in reply to probes."""
 MAX_OVERDUE: Final = 8
-"""Nodes that are asked for an overdue heartbeat at one time: more messages would not help many late nodes."""
+"""The maximum number of overdue nodes probed at once. More probes would only add load to a slow cluster."""
 _NO_CHANGE: Final = frozenset({Upserted.RENEWED, Upserted.DUPLICATE, Upserted.STALE})
 
 
@@ -103,7 +104,7 @@ class Gossip:
         contacts: Iterable[PeerId] = (),
         table: Table | None = None,
     ) -> None:
-        """Begin; the first `advance` sends the first heartbeat.
+        """Initialize the protocol. The first `advance` sends the first heartbeat.
 
         Args:
             me: this node.
@@ -111,8 +112,8 @@ class Gossip:
             epoch: the boot epoch, such as the wall clock in nanoseconds at the node's start.
             random: the generator for jitter and for choosing nodes.
             now: the time, in seconds, monotonic.
-            settings: times and numbers.
-            contacts: nodes to call until other nodes are known.
+            settings: the protocol's timing and fan-out.
+            contacts: seed nodes to contact until other nodes are known.
             table: the table to use; by default a new one.
         """
         self.me = me
@@ -136,8 +137,8 @@ class Gossip:
         now = self._clock.read(now)
         self._next_sync = self._next_call = self._next_overdue = now
         self._last_heard = now
-        self._spared = False
-        self._patience = self.settings.interval / 3
+        self._skipped_check = False
+        self._contact_interval = self.settings.interval / 3
         self._out: list[Instruction] = []
 
     # --- what the node asks ----------------------------------------------------------------------------
@@ -154,11 +155,11 @@ class Gossip:
 
     @property
     def lag(self) -> int:
-        """The lag that this node publishes: 0 where it runs in time, at most `MOST_LAG`."""
+        """The lag that this node publishes, from 0 (on time) to `MAX_LAG`."""
         return self._local_health.lag
 
     def is_news(self, beat: Heartbeat, *, spread: bool = False) -> bool:
-        """Whether a heartbeat would change anything. The signature of another one need not be checked."""
+        """Return whether a heartbeat would change anything. If not, its signature need not be verified."""
         if beat.peer == self.me:
             return beat.version > (self.epoch, self._own.seq)
         known = self.member_list.version(beat.peer)
@@ -167,19 +168,19 @@ class Gossip:
         return spread and beat.peer in self.table and not self._dissemination.has_passed_on(beat)
 
     def is_sad_news(self, obituary: Obituary) -> bool:
-        """Whether an obituary would change anything. The signature of another one need not be checked."""
+        """Return whether an obituary would change anything. If not, its signature need not be verified."""
         tombstone = self._tombstones.get(obituary.peer)
         return obituary.peer in self.table or (tombstone is not None and obituary.version > tombstone.version)
 
     def greeting(self, now: float) -> list[Message]:
-        """The messages for a node of which only the address is known."""
+        """Return the messages to send to a node that is known only by its address."""
         now = self._clock.read(now)
         if not self._own.seq:
             self._own.renew(now, self.lag)
         return [News((self._own.current(now),), spread=True), Digest(self._parts.hashes)]
 
     def leave(self, now: float) -> list[Instruction]:
-        """The messages by which this node leaves the cluster. No other method may be called afterwards."""
+        """Return the messages that announce this node's departure. No method may be called afterwards."""
         now = self._clock.read(now)
         obituary = self._voice.obituary(self.me, self.epoch, self._own.seq)
         told = self.members
@@ -188,31 +189,31 @@ class Gossip:
         return [Send(peer, News(obituaries=(obituary,), spread=True)) for peer in told]
 
     def connection_lost(self, peer: PeerId, now: float) -> list[Instruction]:
-        """Suspect and probe a node at once, since a connection to it has broken."""
+        """Suspect and probe a node immediately, because a connection to it was lost."""
         now = self._clock.read(now)
         if self.detector.suspect(peer, now):
             self._suspect(peer, now)
-        return self._taken()
+        return self._take_instructions()
 
     # --- time ------------------------------------------------------------------------------------------
 
     def advance(self, now: float, *, behind: bool = False) -> list[Instruction]:
-        """Let time pass; call it every `settings.tick` seconds, or sooner.
+        """Advance the clock. Call this at least every `settings.tick` seconds.
 
         Args:
-            now: the time.
-            behind: whether received messages wait that were not passed to `receive` yet.
+            now: the current time.
+            behind: whether received messages are still queued for `receive`.
         """
         machine = self._local_health.read(now)
         now = self._clock.read(now)
         settings = self.settings
         before = self.lag
         self._local_health.worked(machine - self._advanced)
-        self._clock.lag = MOST_LAG if behind else self.lag
+        self._clock.lag = MAX_LAG if behind else self.lag
         self._advanced = machine
         if self.lag != before:
-            # the time to live depends on the lag. A longer one is published at once, since other nodes would
-            # expire this one by the shorter one; a shorter one within its own refresh interval
+            # The time to live depends on the lag. Publish a longer one immediately, or other nodes would
+            # expire this one too early. A shorter one can wait for its own refresh interval.
             soon = self._own.ttl(self.lag) / 3 if self.lag < before else 0.0
             self._next_beat, self._next_refresh = machine, min(self._next_refresh, machine + soon)
         if machine >= self._next_beat:
@@ -222,15 +223,15 @@ class Gossip:
             beat = News((self._own.current(now),))
             self._out += [Send(peer, beat) for peer in self._ring.after(settings.observers)]
         if machine >= self._next_refresh:
-            if len(self._ring) > settings.observers + 1:  # else everybody has heard it
+            if len(self._ring) > settings.observers + 1:  # otherwise every node is an observer
                 self._dissemination.renewed(Record(self._own.current(now)[0], now))
             self._next_refresh = machine + self._own.ttl(self.lag) / 3 * self._random.uniform(0.9, 1.0)
-        # after a stall, messages that waited in the socket are heard before nodes are judged by their
-        # silence. A node that stalls at every step judges every second time: it would never find a dead node
-        # otherwise
-        self._spared = self._clock.stalled and not self._spared
-        if not self._spared:
-            self._judge(now)
+        # After a stall, skip one check, so that messages queued in the socket are received before nodes are
+        # judged silent. Never skip twice in a row: a node that stalls at every step would never detect a
+        # failure.
+        self._skipped_check = self._clock.stalled and not self._skipped_check
+        if not self._skipped_check:
+            self._detect_failures(now)
         for peer in self._inquiries.due(self.detector.suspects, now):
             self._probe(peer, now)
         if now >= self._next_overdue:
@@ -241,15 +242,15 @@ class Gossip:
             for peer in self._ring.some(self._random, 1):
                 self._send(peer, Digest(self._parts.hashes))
         if now >= self._next_call:
-            # alone: try soon again, then less and less often
-            self._patience = (
-                settings.sync if len(self._ring) > 1 else min(self._patience * 1.5, settings.sync)
+            # while alone, retry with exponential backoff
+            self._contact_interval = (
+                settings.sync if len(self._ring) > 1 else min(self._contact_interval * 1.5, settings.sync)
             )
-            self._next_call = now + self._patience * self._random.uniform(0.5, 1.0)
+            self._next_call = now + self._contact_interval * self._random.uniform(0.5, 1.0)
             self._call(now)
         if self._dissemination.is_due(machine):
             self._pass_on(now, machine)
-        return self._taken()
+        return self._take_instructions()
 
     def _pass_on(self, now: float, machine: float) -> None:
         targets = self._ring.some(self._random, self.settings.fanout)
@@ -261,8 +262,8 @@ class Gossip:
         ):
             self._out += [Send(peer, message) for peer in targets]
 
-    def _judge(self, now: float) -> None:
-        """See who is gone."""
+    def _detect_failures(self, now: float) -> None:
+        """Remove expired and dead nodes, and probe new suspects."""
         for record in self.table.advance(now):
             self._gone(record.beat.peer, record.beat.version, now, None)
             self._out.append(Left(record.beat.peer, "expired"))
@@ -271,19 +272,19 @@ class Gossip:
             self._suspect(peer, now)
         unheard, patience = now - self._last_heard, self.detector.patience
         if found.dead:
-            # nodes that were just found dead are watched no more, and count here all the same: without them,
-            # a node that is cut off would not notice that most of the nodes it watches are silent
+            # Count the nodes that were just declared dead, although they are no longer watched. Otherwise a
+            # partitioned node would not notice that most of its watched nodes are silent.
             watched = len(self.detector.watched) + len(found.dead)
             silent = len(self.detector.suspects) + len(found.dead)
             isolated = unheard >= self.settings.suspect_after * patience or (
                 watched > 2 and 2 * silent > watched
             )
             for peer in found.dead:
-                self._verdict(peer, now, isolated=isolated)
+                self._declare_dead(peer, now, isolated=isolated)
         if unheard >= self.settings.dead_after * patience:
-            # nothing was heard from any node: this one is alone, whichever nodes it watched
+            # no node was heard at all, so this one is isolated: remove unwatched nodes too
             for peer in self._ring.others():
-                self._verdict(peer, now, isolated=True)
+                self._declare_dead(peer, now, isolated=True)
 
     # --- coming and going ------------------------------------------------------------------------------
 
@@ -295,8 +296,8 @@ class Gossip:
         if obituary is not None:
             self._dissemination.died(peer)
 
-    def _verdict(self, peer: PeerId, now: float, *, isolated: bool) -> None:
-        """Remove a watched node that was silent for too long; tell others, unless this node is `isolated`."""
+    def _declare_dead(self, peer: PeerId, now: float, *, isolated: bool) -> None:
+        """Remove a watched node that timed out. Spread its obituary unless this node is `isolated`."""
         record = self.table.get(peer)
         if record is None:
             return
@@ -318,7 +319,7 @@ class Gossip:
             self._send(asked, probe)
 
     def _ask_overdue(self, now: float) -> None:
-        """Ask nodes for their overdue heartbeats, since rumours do not reach every node."""
+        """Probe nodes whose heartbeats are overdue, since rumours do not reach every node."""
         overdue = [
             record.beat
             for record in self.table
@@ -334,12 +335,12 @@ class Gossip:
         if to != self.me:
             self._out.append(Send(to, message))
 
-    def _taken(self) -> list[Instruction]:
+    def _take_instructions(self) -> list[Instruction]:
         out, self._out = self._out, []
         return out
 
     def _call(self, now: float) -> None:
-        """Call a node that is not in the table, a contact or a dead one. This heals a partition."""
+        """Contact a random seed or dead node that is not in the table. This heals partitions."""
         self._tombstones.forget(now - self.settings.tombstone)
         absent = [peer for peer in (*self.contacts, *self._tombstones) if peer not in self.table]
         if absent:
@@ -350,7 +351,7 @@ class Gossip:
     # --- what comes in ---------------------------------------------------------------------------------
 
     def receive(self, sender: PeerId, message: Message, now: float) -> list[Instruction]:
-        """Handle a message of another node. Invalid content is ignored."""
+        """Handle a message from another node. Invalid content is ignored."""
         now = self._clock.read(now)
         if sender == self.me:
             return []
@@ -360,14 +361,14 @@ class Gossip:
                 for beat, age in message.beats:
                     self._heard(sender, beat, max(age, 0.0), now, spread=message.spread)
                 for obituary in message.obituaries:
-                    self._mourn(sender, obituary, now)
+                    self._handle_obituary(sender, obituary, now)
             case Probe():
                 self._probed_by(sender, message, now)
             case Digest():
                 self._compare(sender, message)
             case Known():
                 self._exchange(sender, message, now)
-        return self._taken()
+        return self._take_instructions()
 
     def _heard(self, sender: PeerId, beat: Heartbeat, age: float, now: float, *, spread: bool) -> None:
         peer = beat.peer
@@ -376,7 +377,7 @@ class Gossip:
             return
         tombstone = self._tombstones.get(peer)
         if tombstone is not None:
-            fresh = beat.epoch > tombstone.version[0] or self.member_list.is_moment(age, beat.lag)
+            fresh = beat.epoch > tombstone.version[0] or self.member_list.is_recent(age, beat.lag)
             if beat.version <= tombstone.version or not fresh:
                 if tombstone.obituary is not None and beat.version <= tombstone.version and sender != peer:
                     self._send(sender, News(obituaries=(tombstone.obituary,)))
@@ -388,18 +389,18 @@ class Gossip:
         if outcome is Upserted.STALE and sender == peer:
             known = self.member_list.beats([peer], now)
             if beat.epoch < known[0][0].epoch:
-                # the node has started with an epoch behind its last one, and would be ignored: tell it the
-                # newer epoch
+                # The node restarted with an older epoch than its last one and would be ignored, so send it
+                # the newer epoch.
                 self._send(sender, News(tuple(known)))
         if spread and outcome in _NO_CHANGE and not self._dissemination.has_passed_on(beat):
-            # this node has a newer heartbeat, since it observes the peer, and passes the older one on
-            # nevertheless: a newer one would be news once more to the nodes that have this one
+            # As an observer, this node already has a newer heartbeat. It still forwards the older one,
+            # because nodes that already have that would spread a newer one again.
             self._dissemination.renewed(Record(beat, now - age))
         if not outcome.is_news:
             return
         if outcome is Upserted.ADDED:
             self._dissemination.lives(peer)
-            # a node that has just met another one has probably more to learn: compare members soon
+            # a new member suggests that there are more to discover, so run anti-entropy soon
             soon = self.settings.interval * self._random.uniform(0.2, 0.5)
             self._next_sync = min(self._next_sync, now + soon)
             self._out.append(Joined(peer))
@@ -413,25 +414,25 @@ class Gossip:
             self._send(origin, News(((beat, age),)))
 
     def _heard_myself(self, beat: Heartbeat, now: float) -> None:
-        """Handle a heartbeat of this node's own key.
+        """Handle a heartbeat signed with this node's own key.
 
-        A newer epoch means that an earlier start's clock was ahead.
+        A newer epoch means that the clock was ahead during an earlier run.
         """
         if self._own.supersede(beat):
-            self._speak_up(now)
+            self._announce(now)
             self._out.append(Superseded(self.epoch, self._own.superseded))
 
-    def _speak_up(self, now: float) -> None:
+    def _announce(self, now: float) -> None:
         """Renew this node's heartbeat, and spread it at once."""
         self._own.renew(now, self.lag)
         self._dissemination.changed(self._own.current(now)[0])
 
-    def _mourn(self, sender: PeerId, obituary: Obituary, now: float) -> None:
+    def _handle_obituary(self, sender: PeerId, obituary: Obituary, now: float) -> None:
         peer = obituary.peer
         if peer == self.me:
             if obituary.epoch == self.epoch:
                 if self._own.outlive(obituary):
-                    self._speak_up(now)
+                    self._announce(now)
                 self._send(sender, News((self._own.current(now),)))
             return
         record = self.table.get(peer)
@@ -442,22 +443,20 @@ class Gossip:
         ):
             self._send(sender, News(tuple(self.member_list.beats([peer], now))))
             return
-        # an obituary counts if an observer of the node has signed it, where the rings of two nodes may differ
-        # a little, or the node itself
+        # Accept an obituary only from the node itself or from one of its observers. The reach is doubled
+        # because two nodes' rings may differ slightly.
         reach = 2 * self.settings.observers
         if obituary.by != peer and not self._ring.within(peer, reach, obituary.by):
             return
         if record is None:
             tombstone = self._tombstones.get(peer)
             if tombstone is not None and obituary.version > tombstone.version:
-                # nodes that know a later heartbeat than the first obituary does have rejected that one:
-                # spread this one
+                # Nodes that know a later heartbeat rejected the first obituary, so spread this newer one.
                 self._tombstones.bury(peer, obituary.version, tombstone.since, obituary)
                 self._dissemination.died(peer)
             return
         if record.beat.version > obituary.version:
-            # the author of the obituary had heard less of the node than this one has: see whether the node
-            # lives
+            # This node has a newer heartbeat than the obituary's author had, so probe before believing it.
             if self.member_list.doubt(peer, now):
                 self._suspect(peer, now)
             return

@@ -5,18 +5,19 @@
     acceptor   -- sealed: the connector's 24, its public key and instance,
                   the connector's public key ---------------------------------------->
 
-Then TLS begins, in which each proves the key that it has named here. The instance is a number that each
-start of a node draws (the `server` of its heartbeats), so that a connection is known to lead to that start.
+TLS follows, in which each side proves that it holds the key that it sent here. The instance is a random
+number that a node chooses at each start (the `server` of its heartbeats), which ties a connection to one run
+of the node.
 
-Rules that hold here:
+Invariants:
 
-1. Who does not hold a key of the ring gets no byte in answer but the first 24
+1. A peer without a cluster key receives only the first 24 random bytes
    (test_an_unauthenticated_peer_learns_nothing).
-2. A hello names the connector's key, an answer both: passed on by somebody in between, it lets in nobody
-   else than who made it (test_a_relayed_hello_lets_nobody_in).
-3. An answer is sealed with the key of the hello: the connector may have no other
+2. A hello contains the connector's key and the reply contains both, so a relayed hello cannot admit the relay
+   (test_a_relayed_hello_lets_nobody_in).
+3. The reply is sealed with the same cluster key as the hello, since the connector may have no other
    (test_the_answer_comes_under_the_same_key).
-4. A hello answers one challenge: recorded, it opens nothing (test_a_recorded_hello).
+4. A hello is bound to one challenge, so it cannot be replayed (test_a_recorded_hello).
 5. No I/O, no randomness: random bytes are passed in.
 
 The named tests are in `tests/cluster/test_handshake.py`.
@@ -55,18 +56,18 @@ ANSWER_BYTES: Final = OVERHEAD + CHALLENGE_BYTES + _END_BYTES + KEY_BYTES
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """One end of a connection to be.
+    """One end of a connection that is being established.
 
     Attributes:
-        peer: whose it is.
-        instance: the number of its start.
+        peer: its peer id.
+        instance: the random id of its current run.
     """
 
     peer: PeerId
     instance: int
 
     def to_bytes(self) -> bytes:
-        """As a hello and its answer hold it."""
+        """Serialize this end for a hello or its reply."""
         return self.peer.public_key + self.instance.to_bytes(_INSTANCE_BYTES, "big")
 
     @classmethod
@@ -76,28 +77,28 @@ class End:
 
 
 class HandshakeError(RemoteError):
-    """The greeting before TLS does not come from a holder of the key."""
+    """The pre-TLS handshake message is invalid, or was not sealed with a cluster key."""
 
 
 def hello(ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: End, nonce: bytes) -> bytes:
-    """The connector's part.
+    """Build the connector's hello.
 
     Args:
         ring: the keys.
-        ns: the namespace; others do not open it.
-        challenge: what the acceptor sent.
+        ns: the namespace; nodes in other namespaces cannot open the hello.
+        challenge: the random bytes that the acceptor sent.
         mine: 24 random bytes, for the acceptor to answer.
-        me: who connects.
+        me: the connecting node.
         nonce: 24 random bytes.
     """
     return ring.seal(f"knock/{ns}", challenge + mine + me.to_bytes(), nonce)
 
 
 def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple[End, bytes]:
-    """The node that greets, and the challenge to answer.
+    """Open a hello, and return the connecting node and its challenge.
 
     Raises:
-        HandshakeError: nobody who holds the key and heard this challenge.
+        HandshakeError: the hello is not sealed with a cluster key, or is for another challenge.
     """
     content = _open(ring, f"knock/{ns}", sealed)
     if len(content) != HELLO_BYTES - OVERHEAD or content[:CHALLENGE_BYTES] != challenge:
@@ -106,15 +107,15 @@ def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple
 
 
 def answer(ring: KeyRing, ns: str, challenge: bytes, me: End, peer: PeerId, nonce: bytes) -> bytes:
-    """The acceptor's answer to the hello of `peer`; `ring` is `KeyRing.like` that hello."""
+    """Build the acceptor's reply to `peer`. `ring` must be `KeyRing.like` that peer's hello."""
     return ring.seal(f"answer/{ns}", challenge + me.to_bytes() + peer.public_key, nonce)
 
 
 def open_answer(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: bytes) -> End:
-    """The node that answers.
+    """Open the acceptor's reply, and return the accepting node.
 
     Raises:
-        HandshakeError: nobody who holds the key and heard this hello.
+        HandshakeError: the reply is not sealed with a cluster key, or is for another hello.
     """
     content = _open(ring, f"answer/{ns}", sealed)
     theirs, asked = content[CHALLENGE_BYTES:-KEY_BYTES], content[-KEY_BYTES:]

@@ -1,17 +1,16 @@
-"""Heartbeats: the signed statements in which each node repeats that it lives.
+"""Heartbeats: the signed, periodic messages that show that a node is alive.
 
-The wire form is `cluster.capnp:Heartbeat`, packed, in an envelope.
+The wire format is `cluster.capnp:Heartbeat`, packed, in a signed envelope.
 
-Rules that hold here:
+Invariants:
 
-1. A heartbeat's version is (boot epoch, sequence number): the epoch grows with each start of a key, the
-   sequence number with each beat. Of two heartbeats of one node the one of the higher version is the newer
-   (test_versions).
-2. What is inside is bounded and printable, or the heartbeat is refused: a host name or a `meta` entry is
-   shown on terminals and kept by every node (test_what_a_heartbeat_may_hold).
-3. A time to live of 0 means the original's default, 10 s; others are held between `MIN_TTL` and `MAX_TTL`,
-   and the lag at or below `MOST_LAG`, so that nobody stays in a table for ever.
-4. Each beat is built anew: nothing grows from beat to beat (test_beats_do_not_grow).
+1. A heartbeat's version is (boot epoch, sequence number). The epoch increases with each start of a node, and
+   the sequence number with each heartbeat. The higher version is the newer (test_versions).
+2. The content must be bounded and printable, because every node stores host names and `meta` entries and
+   shows them on terminals (test_what_a_heartbeat_may_hold).
+3. A time to live of 0 means the Go middleware's default of 10 s. Other values are clamped to between
+   `MIN_TTL` and `MAX_TTL`, and the lag to `MAX_LAG`, so that no node stays in a table forever.
+4. Each heartbeat is built from scratch, so its size does not grow over time (test_beats_do_not_grow).
 
 The named tests are in `tests/cluster/test_heartbeat.py`.
 """
@@ -24,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.packing import pack, unpack
 from wetware.capnp.wire.segments import Limits
-from wetware.cluster.core.local_health import MOST_LAG
+from wetware.cluster.core.local_health import MAX_LAG
 from wetware.cluster.keys.envelope import (
     MAX_PAYLOAD,
     EnvelopeError,
@@ -55,13 +54,13 @@ __all__ = [
 ]
 
 DEFAULT_TTL: Final = 10_000
-"""Milliseconds, as in the original."""
+"""The default time to live in milliseconds, as in the Go middleware."""
 MIN_TTL: Final = 100
 MAX_TTL: Final = 600_000
 MAX_META: Final = 64
-"""Entries of `meta`."""
+"""The maximum number of `meta` entries."""
 MAX_TEXT: Final = 256
-"""Characters of a host name, and of an entry."""
+"""The maximum length of a host name or a `meta` entry."""
 
 HEARTBEAT: Final = Use("ww.heartbeat", b"\xde\xeb")
 _LIMITS: Final = Limits(traversal_words=2048, nesting=4, segments=1, message_bytes=2 * MAX_PAYLOAD)
@@ -69,7 +68,7 @@ _MAX_SEQ: Final = (1 << 64) - 1
 
 
 class HeartbeatError(RemoteError):
-    """The bytes are no heartbeat, or the signature is wrong."""
+    """A heartbeat is malformed or has an invalid signature."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,10 +80,10 @@ class Heartbeat:
         epoch: the boot epoch, which grows with each start of this key.
         seq: the sequence number, which grows with each heartbeat of an epoch.
         ttl: milliseconds after which the node counts as gone.
-        server: the random number that this start of the node has drawn.
+        server: a random id that the node chooses at each start.
         host: the name of its host.
-        meta: entries `key=value`.
-        lag: how late the node runs; others give it 1 + lag times the usual patience.
+        meta: metadata, as `key=value` entries.
+        lag: how overloaded the node is; other nodes multiply their timeouts for it by 1 + lag.
         signed: the envelope with the signature.
     """
 
@@ -104,7 +103,7 @@ class Heartbeat:
         return self.epoch, self.seq
 
     def value(self, key: str) -> str:
-        """The value of a `meta` key; empty where there is none."""
+        """Return the value of a `meta` key, or "" if it is missing."""
         for entry in self.meta:
             found, _, value = entry.partition("=")
             if found == key:
@@ -114,10 +113,10 @@ class Heartbeat:
 
 @dataclass(frozen=True, slots=True)
 class Unverified:
-    """A heartbeat whose signature is still to be checked.
+    """A heartbeat whose signature has not been verified yet.
 
     Attributes:
-        claimed: the unverified content. It may decide whether checking is worth the time, and nothing else.
+        claimed: the unverified content. Use it only to decide whether verification is worthwhile.
     """
 
     claimed: Heartbeat
@@ -176,7 +175,7 @@ def read_heartbeat(signed: bytes) -> Unverified:
     """Read a heartbeat from its envelope.
 
     Raises:
-        HeartbeatError: the bytes are no heartbeat.
+        HeartbeatError: the bytes are not a valid heartbeat.
     """
     signed = bytes(signed)
     try:
@@ -192,7 +191,7 @@ def read_heartbeat(signed: bytes) -> Unverified:
             wire.server,
             wire.host,
             tuple(wire.meta),
-            min(wire.lag, MOST_LAG),
+            min(wire.lag, MAX_LAG),
             signed,
         )
     except HeartbeatError:
@@ -206,13 +205,13 @@ def read_heartbeat(signed: bytes) -> Unverified:
 
 
 def _problem(beat: Heartbeat) -> str:
-    """The reason why a heartbeat is invalid; empty for a valid one."""
+    """Return why a heartbeat is invalid, or "" if it is valid."""
     if not (0 <= beat.epoch <= _MAX_SEQ and 0 <= beat.seq <= _MAX_SEQ and 0 <= beat.server <= _MAX_SEQ):
         return "epoch, sequence number and server must be unsigned 64-bit integers"
     if not MIN_TTL <= beat.ttl <= MAX_TTL:
         return f"the time to live is {beat.ttl} ms, but must be between {MIN_TTL} and {MAX_TTL}"
-    if not 0 <= beat.lag <= MOST_LAG:
-        return f"the lag is {beat.lag}, but must be between 0 and {MOST_LAG}"
+    if not 0 <= beat.lag <= MAX_LAG:
+        return f"the lag is {beat.lag}, but must be between 0 and {MAX_LAG}"
     if len(beat.meta) > MAX_META:
         return f"too many metadata entries: {len(beat.meta)} (maximum {MAX_META})"
     for text in (beat.host, *beat.meta):

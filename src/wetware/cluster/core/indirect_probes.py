@@ -1,12 +1,11 @@
-"""Indirect probes: which suspects are probed next, and which nodes wait for an answer about another node.
+"""Indirect probes: schedules probes of suspects, and tracks probes made on behalf of other nodes.
 
-Rules that hold here:
+Invariants:
 
-1. A suspect is probed again and again, as long as it is one (test_suspects_are_asked_again).
-2. A node that has asked this one about another node is told once, as soon as that node is heard
+1. A suspect is probed repeatedly, for as long as it is suspected (test_suspects_are_asked_again).
+2. A node that requested an indirect probe is notified once, as soon as the subject is heard
    (test_who_waits_is_told_once).
-3. The nodes that wait are bounded, in all and for each subject, and wait for a limited time
-   (test_what_waits_is_bounded).
+3. Pending requests are bounded, in total and per subject, and they expire (test_what_waits_is_bounded).
 
 The named tests are in `tests/cluster/test_indirect_probes.py`. Source: Das, Gupta, Motivala: SWIM (2002).
 """
@@ -23,22 +22,22 @@ if TYPE_CHECKING:
 __all__ = ["MAX_ASKED_FOR", "Inquiries"]
 
 MAX_ASKED_FOR: Final = 256
-"""Nodes that this one asks about on behalf of others at one time."""
+"""The maximum number of nodes that are probed on behalf of others at one time."""
 
 
 class Inquiries:
     """The indirect probes of one node.
 
     Args:
-        most_waiting: the most nodes that may wait for news of one subject.
+        max_waiting: the maximum number of nodes that may wait for news of one subject.
     """
 
-    __slots__ = ("_due", "_waiting", "most_waiting")
+    __slots__ = ("_due", "_waiting", "max_waiting")
 
-    def __init__(self, most_waiting: int) -> None:
-        self.most_waiting = most_waiting
+    def __init__(self, max_waiting: int) -> None:
+        self.max_waiting = max_waiting
         self._due: dict[PeerId, float] = {}
-        self._waiting: dict[PeerId, dict[PeerId, float]] = {}  # subject -> who waits, until when
+        self._waiting: dict[PeerId, dict[PeerId, float]] = {}  # subject -> requester -> expiry time
 
     def __len__(self) -> int:
         return sum(map(len, self._waiting.values()))
@@ -48,26 +47,26 @@ class Inquiries:
         self._due[suspect] = again
 
     def due(self, suspects: Collection[PeerId], now: float) -> list[PeerId]:
-        """The suspects that are to be probed now."""
+        """Return the suspects that are due to be probed."""
         if not self._due:
             return []
         self._due = {peer: due for peer, due in self._due.items() if peer in suspects}
         return [peer for peer, due in self._due.items() if now >= due]
 
     def wait(self, subject: PeerId, origin: PeerId, until: float) -> bool:
-        """Let the node `origin` wait for news of `subject`; False where there is no room."""
+        """Register `origin` as waiting for news of `subject`. Return False if a limit is reached."""
         waiting = self._waiting.get(subject)
         if waiting is None:
             if len(self._waiting) >= MAX_ASKED_FOR:
                 return False
             waiting = self._waiting[subject] = {}
-        if origin not in waiting and len(waiting) >= self.most_waiting:
+        if origin not in waiting and len(waiting) >= self.max_waiting:
             return False
         waiting[origin] = until
         return True
 
     def answered(self, subject: PeerId, now: float) -> list[PeerId]:
-        """The nodes that have waited for news of `subject`, which has come."""
+        """Remove and return the nodes that were waiting for news of `subject`."""
         waiting = self._waiting.pop(subject, None)
         return [] if waiting is None else [origin for origin, until in waiting.items() if until > now]
 
@@ -77,7 +76,7 @@ class Inquiries:
         self._waiting.pop(peer, None)
 
     def expire(self, now: float) -> None:
-        """Forget the nodes that have waited for too long."""
+        """Drop expired requests."""
         for subject, waiting in list(self._waiting.items()):
             left = {origin: until for origin, until in waiting.items() if until > now}
             if left:

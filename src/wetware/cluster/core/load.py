@@ -1,4 +1,4 @@
-"""The load that a node publishes in its heartbeats, in steps, and the number of its processors."""
+"""The load and CPU count that a node publishes in its heartbeats."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ LOAD_KEY: Final = "ww.load"
 PROCESSORS_KEY: Final = "ww.processors"
 """The metadata key under which a node publishes the number of its processors."""
 STEP: Final = 0.25
-"""The smallest published change: smaller ones are not worth a message to a thousand nodes."""
+"""The smallest change in load that is published. Each change is gossiped to the whole cluster."""
 MAX_LOAD: Final = 99.0
 
 
 def coarse_load(load: float, told: float | None) -> float:
-    """The load to publish: the last published one until the real one differs by a whole step.
+    """Return the load to publish, which changes only when the real load differs by a whole step.
 
     Args:
         load: runnable processes per processor.

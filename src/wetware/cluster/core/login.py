@@ -1,24 +1,24 @@
-"""Login: how an account proves to a node that it stands at the other end of their channel.
+"""Challenge-response login: an account proves to a node that it is at the other end of their channel.
 
     node     Login(channel, nonce)          -- challenge -->
     account                                     AccountSigner(key, channel).sign(challenge)
     node     login.finish(signed)           <-- envelope --
 
 The challenge names both peers, and the SHA-256 of the public key that each end of the channel has proved in
-the TLS handshake: the standard library offers no channel binding for TLS 1.3, and the two keys bind as well,
-since a channel with other ends has another pair of keys.
+the TLS handshake: the standard library has no channel binding for TLS 1.3, and this pair of keys identifies
+the channel equally well.
 
-Rules that hold here:
+Invariants:
 
 1. An account signs only a challenge that names the channel as the account itself sees it. So a node that
-   passes another node's challenge on gets no signature (test_a_relayed_challenge_is_not_signed).
-2. A node accepts only the signed form of the very bytes that it sent, on the channel it sent them on, made
-   by the peer at its other end (test_attacks).
-3. A challenge is good for one answer, right or wrong, and for a few seconds (test_single_use, test_expiry);
-   its nonce has 16 bytes exactly (test_nonce_sizes).
-4. A signer signs once, as the original's does.
-5. No clock and no randomness: both are passed in. One attempt is one object: nothing is kept that attempts
-   could fill.
+   relays another node's challenge gets no signature (test_a_relayed_challenge_is_not_signed).
+2. A node accepts only a signature over exactly the challenge that it sent, on the same channel, by the peer
+   at its other end (test_attacks).
+3. A challenge can be answered once, correctly or not, and expires after a few seconds (test_single_use,
+   test_expiry); its nonce is exactly 16 bytes long (test_nonce_sizes).
+4. A signer signs once, as in the Go middleware.
+5. No clock and no randomness: both are passed in. Each attempt is a separate object, so there is no shared
+   state that attempts could exhaust.
 
 The named tests are in `tests/cluster/test_login.py`.
 """
@@ -41,16 +41,16 @@ __all__ = ["LOGIN_TIMEOUT", "NONCE_BYTES", "AccountSigner", "Channel", "Login", 
 
 NONCE_BYTES: Final = 16
 LOGIN_TIMEOUT: Final = 5.0
-"""Seconds that an account has for its answer."""
+"""The time in seconds that an account has to answer a challenge."""
 
 _KEY_HASH_BYTES: Final = 32
-# the original's domain, and a payload type that only these bound challenges have
+# The Go middleware's signature domain, with a payload type that is unique to channel-bound challenges.
 LOGIN: Final = Use("ww.auth", b"\xde\xea\x01")
 _LIMITS: Final = Limits(traversal_words=1024, nesting=4, segments=1, message_bytes=MAX_PAYLOAD)
 
 
 class LoginError(RemoteError):
-    """The other side's challenge or answer is not one of this login."""
+    """The other side's challenge or response is not valid for this login."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,11 +85,11 @@ class Login:
     __slots__ = ("_deadline", "_used", "challenge", "channel")
 
     def __init__(self, channel: Channel, nonce: bytes, now: float, timeout: float = LOGIN_TIMEOUT) -> None:
-        """Begin a login.
+        """Start a login.
 
         Args:
             channel: the channel to the account.
-            nonce: 16 random bytes, drawn for this login.
+            nonce: 16 random bytes, fresh for this login.
             now: monotonic time in seconds.
             timeout: seconds that the account has for its answer.
         """
@@ -111,14 +111,14 @@ class Login:
         self._used = False
 
     def finish(self, signed: bytes, now: float) -> PeerId:
-        """Check the account's answer, once.
+        """Verify the account's response. Can be called only once.
 
         Returns:
             The account.
 
         Raises:
             LoginError: the answer is late, or not this challenge signed by the peer at the other end.
-            ClosedError: there was an answer already.
+            ClosedError: the challenge has already been answered.
         """
         if self._used:
             raise ClosedError("this login challenge has already been answered: start a new login")
@@ -142,7 +142,7 @@ class Login:
 
 
 class AccountSigner:
-    """The signer of an account at its own end of one channel. It signs one challenge.
+    """Signs one login challenge for an account, on one channel.
 
     Attributes:
         channel: the channel that the account logs in on, as the account sees it.
@@ -160,7 +160,7 @@ class AccountSigner:
         """Sign a node's challenge.
 
         Raises:
-            LoginError: the bytes are no challenge, or one for another channel: nothing was signed.
+            LoginError: the challenge is malformed or is for another channel; nothing was signed.
             ClosedError: this signer has signed already.
         """
         key = self._key

@@ -1,13 +1,13 @@
-"""The member list: the members, the watched nodes and the dead ones, in structures that have to agree.
+"""The member list: keeps the data structures for members, watched nodes and dead nodes consistent.
 
-The table has the heartbeats, the ring the order, the parts their hashes, the tombstones the nodes that are
-gone, the detector the nodes that this one watches.
+The table holds the heartbeats, the ring the order, `parts` the anti-entropy hashes, the tombstones the
+removed nodes, and the detector the nodes that this one watches.
 
-Rules that hold here:
+Invariants:
 
-1. A member is in the table, the ring and the parts; one that is gone is in none of them, and is watched no
-   more. Both change here alone (`tests/cluster/test_member_list.py`).
-2. Watched are the nodes that this one follows on the ring, and the doubted ones until they are heard.
+1. A member is in the table, the ring and `parts`. A removed node is in none of them, and is not watched. Only
+   this module adds or removes members (`tests/cluster/test_member_list.py`).
+2. This node watches its predecessors on the ring, and any doubted node until it is heard again.
 """
 
 from __future__ import annotations
@@ -58,10 +58,10 @@ class MemberList:
 
     # --- coming and going ---
     def take(self, beat: Heartbeat, now: float, heard: float) -> Upserted:
-        """Put a heartbeat into the table; the change that it made.
+        """Insert a heartbeat into the table, and return its effect.
 
         Raises:
-            TableFullError: there is no room for a new node.
+            TableFullError: the node is new and the table is full.
         """
         outcome = self.table.upsert(beat, now, heard)
         if outcome is Upserted.ADDED:
@@ -91,7 +91,7 @@ class MemberList:
             self.detector.watch(peer, now, self._lag(peer))
 
     def heard(self, beat: Heartbeat, at: float, now: float) -> bool:
-        """Note that a member was heard; True where that ends a suspicion."""
+        """Record a member's heartbeat. Return True if it clears a suspicion."""
         if not self.detector.heard(beat.peer, at, now, beat.lag):
             return False
         if beat.peer in self._doubted:
@@ -100,7 +100,7 @@ class MemberList:
         return True
 
     def doubt(self, peer: PeerId, now: float) -> bool:
-        """Watch a member that another node has declared dead; False where it is suspected already."""
+        """Suspect a member that another node declared dead. Return False if it is already suspected."""
         self._doubted.add(peer)
         self.detector.watch(peer, now, self._lag(peer))
         return self.detector.suspect(peer, now)
@@ -111,27 +111,24 @@ class MemberList:
 
     # --- what is known ---
     def version(self, peer: PeerId) -> tuple[int, int] | None:
-        """The version of the newest heartbeat known of a node, which may be gone."""
+        """Return the version of a node's newest known heartbeat, even if the node was removed."""
         record, tombstone = self.table.get(peer), self.tombstones.get(peer)
         return record.beat.version if record else tombstone.version if tombstone else None
 
-    def is_moment(self, age: float, lag: int) -> bool:
-        """Whether an age in seconds is recent, for a node that runs late by `lag`."""
+    def is_recent(self, age: float, lag: int) -> bool:
+        """Return whether an age in seconds counts as recent for a node with this lag."""
         return age < self._settings.suspect_after * (1 + lag)
 
     def is_fresh(self, record: Record, now: float) -> bool:
         """Whether a member was heard recently."""
-        return self.is_moment(now - record.heard, record.beat.lag)
+        return self.is_recent(now - record.heard, record.beat.lag)
 
     def beats(self, peers: Iterable[PeerId], now: float) -> list[tuple[Heartbeat, float]]:
-        """The newest heartbeats of the given nodes that are members, and their ages."""
+        """Return the newest heartbeat and its age for each of the given nodes that is a member."""
         records = [self.table.get(peer) for peer in peers]
         return [(record.beat, max(now - record.heard, 0.0)) for record in records if record is not None]
 
     def obituaries(self, members: Mapping[PeerId, int]) -> list[Obituary]:
-        """The obituaries of the given nodes (peer and epoch) that are gone.
-
-        Another node takes them for members.
-        """
+        """Return the obituaries of any removed nodes in another node's member list (peer and epoch)."""
         found = [self.tombstones.obituary(peer) for peer in members if peer not in self.table]
         return [death for death in found if death is not None and death.epoch >= members[death.peer]]

@@ -33,18 +33,18 @@ __all__ = [
 ]
 
 MAX_BEATS: Final = 48
-"""Heartbeats or obituaries in one message."""
+"""The maximum number of heartbeats or obituaries in one message."""
 
 
 @dataclass(frozen=True, slots=True)
 class Obituary:
-    """An observer's signed statement that a node is silent since a certain heartbeat.
+    """An observer's signed statement that a node has been silent since a certain heartbeat.
 
     Attributes:
         peer: the silent node.
         epoch: the boot epoch of the last heartbeat that the observer knows.
         seq: the sequence number of that heartbeat.
-        by: the observer; the node itself, where it leaves the cluster.
+        by: the observer, or the node itself if it is leaving the cluster.
         signed: the envelope with the signature.
     """
 
@@ -66,7 +66,7 @@ class News:
     """Heartbeats, each with its age in seconds, and obituaries.
 
     Attributes:
-        spread: whether the receiver passes on what is new to it.
+        spread: whether the receiver should forward any new entries.
     """
 
     beats: tuple[tuple[Heartbeat, float], ...] = ()
@@ -85,14 +85,14 @@ class Probe:
 
 @dataclass(frozen=True, slots=True)
 class Digest:
-    """A hash of the members of each part of the key space."""
+    """The hash of each bucket of members, for anti-entropy."""
 
     buckets: tuple[int, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """The members (peer and epoch) of parts in which two digests differ.
+    """The members (peer and epoch) of the buckets in which two digests differ.
 
     `reply` marks the answer to a `Known`.
     """
@@ -148,7 +148,8 @@ class Left:
     """A node was removed from the table.
 
     Attributes:
-        why: `dead` (silent), `left` (the node said so itself) or `expired` (its time to live was over).
+        why: `dead` (silent), `left` (the node announced its departure) or `expired` (its time to live ran
+            out).
     """
 
     peer: PeerId
@@ -157,13 +158,13 @@ class Left:
 
 @dataclass(frozen=True, slots=True)
 class Superseded:
-    """This node met a newer epoch of its own key and took a newer one still.
+    """This node saw a newer epoch of its own key, and moved to an even newer one.
 
-    Once after a start: the clock was behind an earlier start's. Again and again: two nodes use one key.
+    If this happens once, the clock was ahead during an earlier run. If it repeats, two nodes share a key.
 
     Attributes:
-        epoch: the epoch taken.
-        times: the number of newer epochs that this start of the node has met.
+        epoch: the new epoch.
+        times: how often this has happened since the node started.
     """
 
     epoch: int
@@ -176,7 +177,7 @@ Instruction = Send | Joined | Updated | Suspected | Recovered | Left | Supersede
 def in_messages(
     beats: Sequence[tuple[Heartbeat, float]], deaths: Sequence[Obituary], *, spread: bool
 ) -> list[News]:
-    """Heartbeats and obituaries, split into messages of bounded size."""
+    """Split heartbeats and obituaries into messages of bounded size."""
     lives = [tuple(beats[at : at + MAX_BEATS]) for at in range(0, len(beats), MAX_BEATS)]
     ends = [tuple(deaths[at : at + MAX_BEATS]) for at in range(0, len(deaths), MAX_BEATS)]
     return [News(some, (), spread) for some in lives] + [News((), some, spread) for some in ends]

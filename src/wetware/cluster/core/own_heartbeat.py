@@ -1,10 +1,11 @@
 """The heartbeat of this node: its version, and its time to live.
 
-Rules that hold here:
+Invariants:
 
-1. No version is used twice: the sequence number only grows, and passes that of any obituary of this node.
-2. A newer epoch of the same key was an earlier start's, whose clock was ahead: this one takes a newer one
-   still (test_clock_behind_at_restart).
+1. No version is used twice: the sequence number only increases, and skips past that of any obituary of this
+   node.
+2. A newer epoch of the same key comes from an earlier run whose clock was ahead, so this run moves to an even
+   newer one (test_clock_behind_at_restart).
 
 The named test is in `tests/cluster/test_cluster_simulation.py`.
 """
@@ -31,7 +32,7 @@ class OwnHeartbeat:
         epoch: the boot epoch.
         seq: the number of heartbeats made in this epoch.
         said: the time of the last heartbeat.
-        superseded: the number of newer epochs of this key that were met.
+        superseded: the number of newer epochs of this key seen so far.
     """
 
     __slots__ = ("_members", "_settings", "_voice", "epoch", "said", "seq", "superseded")
@@ -46,11 +47,11 @@ class OwnHeartbeat:
         self.superseded = 0
 
     def renew(self, now: float, lag: int) -> None:
-        """Make a new heartbeat, for a node that runs late by `lag`."""
+        """Create a new heartbeat with the given lag."""
         self.seq += 1
         self.said = now
         beat = self._voice.beat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
-        # never refused as one node too many: this node's own record was the first in the table
+        # cannot fail on a full table: this node's own record was inserted first
         self._members.table.upsert(beat, now)
         self._members.parts.put(self._members.me, self.epoch)
 
@@ -61,13 +62,13 @@ class OwnHeartbeat:
         return record.beat, max(now - record.heard, 0.0)
 
     def ttl(self, lag: int) -> float:
-        """The time to live of a heartbeat, in seconds, where this node runs late by `lag`."""
+        """Return a heartbeat's time to live in seconds, for the given lag."""
         settings = self._settings
         usual = max(settings.ttl, settings.ttl_per_node * len(self._members.ring))
         return min(usual * (1 + lag), MAX_TTL)
 
     def supersede(self, beat: Heartbeat) -> bool:
-        """Pass a newer epoch of this node's own key; False where the heartbeat has none."""
+        """Move past a newer epoch of this node's own key. Return False if the epoch is not newer."""
         if beat.epoch <= self.epoch or beat.epoch + 1 >= 1 << 64:
             return False
         self.superseded += 1
@@ -75,10 +76,7 @@ class OwnHeartbeat:
         return True
 
     def outlive(self, obituary: Obituary) -> bool:
-        """Pass the version that an obituary of this node names.
-
-        True where the new heartbeat has to be spread.
-        """
+        """Skip past the version in this node's own obituary. Return True if a new heartbeat must spread."""
         if obituary.by == self._members.me or obituary.seq < self.seq - 1:
             return False
         self.seq = max(self.seq, min(obituary.seq, self.seq + 1000))

@@ -1,19 +1,19 @@
-"""Queries on a snapshot of the routing table: selectors, constraints, order.
+"""Queries on a snapshot of the routing table: selectors, constraints and ordering.
 
-Rules that hold here:
+Invariants:
 
-1. A query has an order: that of its selector's index (`all`: the peer id), nodes with equal keys by peer id;
-   reversed, exactly the other way round, and reversed twice the same again (test_reverse).
-2. `match` gives the nodes with the key, or with a key of that prefix; `from` the nodes whose key is not below
-   the value (reversed: not above it, keys of that prefix included); `to` ends after the last node that
-   matches it or would stand before one. Both ends are inclusive, with all nodes of equal keys (test_ranges).
-3. `to` is about the order that the selector has: one of another index is an error (test_to_of_another_index).
-4. `limit` counts nodes, starts anew in each query, and 0 is an error; of several constraints all hold
-   (test_limits).
-5. A node is given once, however many of its `meta` entries match (test_a_node_is_given_once).
-6. A query finds its start by bisection and then walks: `limit` bounds the work.
+1. Results are ordered by the selector's index (the peer id for `all`), with ties broken by peer id. Reversing
+   gives exactly the opposite order (test_reverse).
+2. `match` selects the nodes with a key or key prefix. `from` starts at the first key that is not below the
+   value (if reversed: not above it, including keys with that prefix). `to` ends after the last key that
+   matches or precedes it. Both ends are inclusive, and include all nodes with equal keys (test_ranges).
+3. `to` must use the same index as the selector (test_to_of_another_index).
+4. `limit` counts nodes per query and must be positive. All constraints apply together (test_limits).
+5. A node is returned once, even if several of its `meta` entries match (test_a_node_is_given_once).
+6. A query finds its start by binary search and then scans, so `limit` bounds the work.
 
-The named tests are in `tests/cluster/test_query.py`; `test_cluster_models.py` holds all of it to a naive one.
+The named tests are in `tests/cluster/test_query.py`. `test_cluster_models.py` compares queries with a naive
+reference model.
 """
 
 from __future__ import annotations
@@ -37,13 +37,13 @@ _KINDS: Final = ("id", "server", "host", "meta")
 
 @dataclass(frozen=True, slots=True)
 class Index:
-    """A key, or the beginning of one.
+    """A key or key prefix in one of the table's indices.
 
     Attributes:
-        kind: `id` (the peer id as text), `server` (its number as 8 bytes, big-endian), `host`, or `meta`
-            (an entry `key=value`).
+        kind: `id` (the peer id as text), `server` (its number as 8 bytes, big-endian), `host`, or `meta` (an
+            entry `key=value`).
         value: the key; bytes for `server`, else text.
-        prefix: whether the index also means longer keys that begin with `value`.
+        prefix: whether to also match longer keys that start with `value`.
     """
 
     kind: IndexKind
@@ -65,25 +65,25 @@ class Index:
                 )
 
     def matches(self, key: str | bytes) -> bool:
-        """Whether the index means a key of its kind."""
+        """Return whether a key of this kind matches."""
         return key.startswith(self.value) if self.prefix else key == self.value  # type: ignore[arg-type]  # both are text, or both bytes
 
 
 @dataclass(frozen=True, slots=True)
 class All:
-    """Every node, by peer id."""
+    """Selects every node, ordered by peer id."""
 
 
 @dataclass(frozen=True, slots=True)
 class Match:
-    """The nodes that an index means."""
+    """Selects the nodes that match a key or prefix."""
 
     index: Index
 
 
 @dataclass(frozen=True, slots=True)
 class From:
-    """The nodes from an index on."""
+    """Selects the nodes starting at a key."""
 
     index: Index
 
@@ -97,7 +97,7 @@ class Limit:
 
 @dataclass(frozen=True, slots=True)
 class To:
-    """The nodes up to an index, inclusive."""
+    """Ends the range at a key, inclusive."""
 
     index: Index
 
@@ -109,11 +109,11 @@ Constraint = Limit | To
 def query(
     snapshot: Snapshot, selector: Selector, constraints: Sequence[Constraint] = (), *, reverse: bool = False
 ) -> Iterator[Record]:
-    """The records that a query selects, in its order.
+    """Return an iterator over the records that a query selects, in order.
 
     Raises:
-        LocalError: a limit is not above 0, or a `to` is of another index than the selector; at once, not
-            when the first record is asked for.
+        LocalError: a limit is not positive, or a `to` uses a different index than the selector. This is
+            raised by the call itself, not during iteration.
     """
     kind = "id" if isinstance(selector, All) else selector.index.kind
     limit = None
@@ -136,7 +136,7 @@ def query(
 def first(
     snapshot: Snapshot, selector: Selector, constraints: Sequence[Constraint] = (), *, reverse: bool = False
 ) -> Record | None:
-    """The first record that a query selects, or None."""
+    """Return the first record that a query selects, or None."""
     return next(query(snapshot, selector, constraints, reverse=reverse), None)
 
 
@@ -173,16 +173,16 @@ def _walk(
 
 
 def _past(key: str | bytes, end: Index, *, reverse: bool) -> bool:
-    """Whether a walk that has come to this key is past the given end."""
+    """Return whether this key is beyond the end of the range."""
     if reverse:
         return key < end.value  # type: ignore[operator]  # both are text, or both bytes
     return key > end.value and not end.matches(key)  # type: ignore[operator]  # as above
 
 
 def _after(entries: Sequence[tuple[str | bytes, object]], index: Index) -> int:
-    """The position behind the last key that an index means."""
+    """Return the position after the last matching key."""
     low, high = bisect_left(entries, index.value, key=_key), len(entries)
-    while low < high:  # from `low` on, the keys that are meant come first
+    while low < high:  # from `low` on, the matching keys come first
         middle = (low + high) // 2
         if index.matches(entries[middle][0]):
             low = middle + 1

@@ -1,9 +1,9 @@
 """The ring: the nodes in the order of their peer ids, the last followed by the first.
 
-Rules that hold here:
+Invariants:
 
-1. Who follows whom depends on the members alone, so nodes that know the same members agree on who watches
-   whom (`tests/cluster/test_ring.py`).
+1. The order depends only on the members, so nodes that know the same members agree on who watches whom
+   (`tests/cluster/test_ring.py`).
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ class Ring:
         return len(self.peers)
 
     def add(self, peer: PeerId) -> None:
-        """Add a node that is no member yet."""
+        """Add a node that is not yet a member."""
         insort(self.peers, peer)
 
     def discard(self, peer: PeerId) -> None:
-        """Remove a member; no effect on another node."""
+        """Remove a node if it is a member."""
         at = bisect_left(self.peers, peer)
         if at < len(self.peers) and self.peers[at] == peer:
             del self.peers[at]

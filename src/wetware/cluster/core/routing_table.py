@@ -1,22 +1,20 @@
-"""The routing table: the newest heartbeat of each node, until its time to live is over.
+"""The routing table: the newest heartbeat of each node, until its time to live expires.
 
-Rules that hold here:
+Invariants:
 
-1. No I/O, no clock: time is passed in (seconds, monotonic). Time that runs backwards stands still
-   (test_time_does_not_run_backwards).
-2. Of one node's heartbeats the one of the higher version wins: newer boot epoch first, then sequence number.
-   So a restart under the same key takes over at once, and what comes late or twice changes nothing
-   (test_upsert_rules).
-3. A record ends when no newer heartbeat has come for its time to live, counted from when its last one was
-   heard; a record that is refreshed in time never ends (test_refreshed_in_time).
-4. The table holds `max_records` nodes and no more: a new one is refused with a `TableFullError`, one that it
-   knows is always taken (test_bounded).
-5. A snapshot never changes and costs nothing to take; the first change after it copies the table. Indices are
-   built when a query asks, and stay while no node joins, leaves or changes what it says of itself: a beat
-   alone does not touch them (test_snapshots_do_not_change, test_indices_survive_beats).
+1. There is no I/O or clock: monotonic time in seconds is passed in. If it goes backwards, the table's time
+   stands still (test_time_does_not_run_backwards).
+2. The heartbeat with the higher version wins: boot epoch first, then sequence number. A restart with the same
+   key takes effect immediately, and late or duplicate heartbeats are ignored (test_upsert_rules).
+3. A record expires if no newer heartbeat arrives within its time to live, counted from when the last one was
+   heard (test_refreshed_in_time).
+4. The table holds at most `max_records` nodes. When it is full, a new node raises `TableFullError`, but known
+   nodes are still updated (test_bounded).
+5. Snapshots are immutable and copy-on-write. Indices are built on demand, and are kept until a node joins,
+   leaves or changes its metadata (test_snapshots_do_not_change, test_indices_survive_beats).
 
-The named tests are in `tests/cluster/test_routing_table.py`; `test_cluster_models.py` holds it to a
-naive table.
+The named tests are in `tests/cluster/test_routing_table.py`. `test_cluster_models.py` compares the table with
+a naive reference model.
 """
 
 from __future__ import annotations
@@ -42,7 +40,7 @@ IndexKind = Literal["id", "server", "host", "meta"]
 
 
 class TableFullError(LimitError):
-    """The routing table holds as many nodes as it may."""
+    """The routing table is full."""
 
 
 class Upserted(Enum):
@@ -54,7 +52,7 @@ class Upserted(Enum):
     RESTARTED = "restarted"  # a newer boot epoch
     DUPLICATE = "duplicate"
     STALE = "stale"
-    EXPIRED = "expired"  # the time to live was over before the heartbeat came
+    EXPIRED = "expired"  # the time to live ran out before the heartbeat arrived
 
     @property
     def is_news(self) -> bool:
@@ -84,7 +82,7 @@ class Record:
 
 
 class Indices:
-    """Sorted keys of one set of records, each list built when it is first asked for.
+    """The sorted indices of one set of records, each built on first use.
 
     An entry is (key, peer): several nodes may have one key, and a node has several keys of `meta`.
     """
@@ -152,8 +150,8 @@ class Table:
         self._records: dict[PeerId, Record] = {}
         self._indices = Indices()
         self._shared = False
-        # (a deadline of the record, now or earlier, and its peer): without an entry, a record would never
-        # expire
+        # A heap of (deadline, peer). Every record needs an entry at or before its deadline, or it would never
+        # expire.
         self._due: list[tuple[float, bytes, PeerId]] = []
         self._now = float("-inf")
 
@@ -181,11 +179,11 @@ class Table:
         return Snapshot(self._records, self._indices, self._now)
 
     def upsert(self, beat: Heartbeat, now: float, heard: float | None = None) -> Upserted:
-        """Put a heartbeat with a valid signature into the table; the effect.
+        """Insert or update a node from a verified heartbeat, and return the effect.
 
         Args:
             beat: the heartbeat.
-            now: the time.
+            now: the current time.
             heard: the time at which another node heard the heartbeat; by default `now`.
 
         Raises:
@@ -209,35 +207,35 @@ class Table:
                 used=len(self._records) + 1,
                 allowed=self.max_records,
             )
-        self._own()
+        self._unshare()
         self._records[beat.peer] = record
         if old is None:
             outcome = Upserted.ADDED
         elif beat.epoch != old.beat.epoch:
             outcome = Upserted.RESTARTED
-        elif _said(beat) != _said(old.beat):
+        elif _metadata(beat) != _metadata(old.beat):
             outcome = Upserted.CHANGED
         else:
             outcome = Upserted.RENEWED
-        if outcome is not Upserted.RENEWED and (old is None or _said(beat) != _said(old.beat)):
+        if outcome is not Upserted.RENEWED and (old is None or _metadata(beat) != _metadata(old.beat)):
             self._indices = Indices()
         if old is None or record.deadline < old.deadline:
-            # an earlier deadline than the one that stands in the heap: it needs an entry of its own
+            # the deadline is earlier than any in the heap, so it needs its own entry
             heapq.heappush(self._due, (record.deadline, beat.peer.binary, beat.peer))
             self._compact()
         return outcome
 
     def remove(self, peer: PeerId) -> Record | None:
-        """Remove a node; its record, or None where there is none."""
+        """Remove a node and return its record, or None if it is unknown."""
         if peer not in self._records:
             return None
-        self._own()
+        self._unshare()
         record = self._records.pop(peer)
         self._indices = Indices()
         return record
 
     def advance(self, now: float) -> list[Record]:
-        """Let time pass; the expired records, which are removed."""
+        """Advance the clock, and remove and return the expired records."""
         now = self._tick(now)
         ended = []
         while self._due and self._due[0][0] < now:
@@ -256,22 +254,19 @@ class Table:
         self._now = max(self._now, now)
         return self._now
 
-    def _own(self) -> None:
-        """Copy the records before a change, if a snapshot shares them: it must not change."""
+    def _unshare(self) -> None:
+        """Copy the records before modifying them if a snapshot shares them."""
         if self._shared:
             self._records = dict(self._records)
             self._shared = False
 
     def _compact(self) -> None:
-        """Rebuild the heap once it is much larger than the table.
-
-        Nodes that come and go leave entries behind.
-        """
+        """Rebuild the heap once stale entries from departed nodes make it much larger than the table."""
         if len(self._due) > 2 * len(self._records) + 64:
             self._due = [(r.deadline, peer.binary, peer) for peer, r in self._records.items()]
             heapq.heapify(self._due)
 
 
-def _said(beat: Heartbeat) -> tuple[object, ...]:
+def _metadata(beat: Heartbeat) -> tuple[object, ...]:
     """The metadata of a heartbeat that the indices contain."""
     return beat.server, beat.host, beat.meta

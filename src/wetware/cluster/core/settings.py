@@ -15,12 +15,12 @@ if TYPE_CHECKING:
 __all__ = ["MAX_TTL", "Settings", "Voice"]
 
 MAX_TTL: Final = 600.0
-"""Seconds; the longest time to live of a heartbeat."""
+"""The maximum time to live of a heartbeat, in seconds."""
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """Times in seconds, and how many nodes are told.
+    """The timing (in seconds) and fan-out of the membership protocol.
 
     Attributes:
         tick: the longest time between two calls of `Gossip.advance`.
@@ -28,12 +28,13 @@ class Settings:
         suspect_after: the silence after which a node is suspected.
         dead_after: the silence after which a suspect is dead; the obituary then takes some ticks to spread.
         observers: the number of nodes that watch a node.
-        fanout: the number of nodes that a rumour is passed on to.
-        helpers: the number of nodes that are asked about a suspect.
-        sync: the time between two comparisons of members with another node.
+        fanout: the number of nodes that a rumour is forwarded to.
+        helpers: the number of nodes that probe a suspect indirectly.
+        sync: the time between two anti-entropy rounds.
         ttl: the time to live of a heartbeat in a small cluster.
-        ttl_per_node: the time to live for each node of a large cluster: the cost per node stays the same.
-        tombstone: the time for which a dead node is remembered, and called now and then.
+        ttl_per_node: in a large cluster, the time to live per member, which keeps each node's traffic
+            constant.
+        tombstone: the time for which a dead node is remembered, and periodically contacted.
     """
 
     tick: float = 0.2
@@ -66,7 +67,7 @@ class Voice(Protocol):
     """Signs the heartbeats and obituaries of this node."""
 
     def beat(self, epoch: int, seq: int, ttl: int, lag: int) -> Heartbeat:
-        """A heartbeat of this node, which runs late by `lag`; `ttl` is in milliseconds."""
+        """Sign a heartbeat with the given lag. `ttl` is in milliseconds."""
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:
-        """An obituary of another node, or of this one where it leaves."""
+        """Sign an obituary of another node, or of this one if it is leaving."""

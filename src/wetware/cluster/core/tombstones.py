@@ -1,8 +1,8 @@
-"""Tombstones: the nodes that are gone, so that old rumours do not revive them, and to be called now and then.
+"""Tombstones of removed nodes, which stop old rumours from reviving them and allow reconnection attempts.
 
-Rules that hold here:
+Invariants:
 
-1. At most `most` are remembered; the one that was buried first is forgotten first
+1. Their number is bounded; the oldest is evicted first
    (`tests/cluster/test_gossip.py::test_bounded_table_and_tombs`).
 """
 
@@ -26,8 +26,8 @@ class Tombstone:
 
     Attributes:
         version: the version of the node's last known heartbeat.
-        since: the time at which the node was found gone.
-        obituary: the obituary, for other nodes; None where none was signed.
+        since: the time at which the node was removed.
+        obituary: the obituary, for other nodes; None if none was signed.
     """
 
     version: tuple[int, int]
@@ -38,10 +38,10 @@ class Tombstone:
 class Tombstones:
     """The tombstones of a node, the oldest first."""
 
-    __slots__ = ("_tombstones", "most")
+    __slots__ = ("_tombstones", "max_entries")
 
-    def __init__(self, most: int) -> None:
-        self.most = most
+    def __init__(self, max_entries: int) -> None:
+        self.max_entries = max_entries
         self._tombstones: dict[PeerId, Tombstone] = {}
 
     def __len__(self) -> int:
@@ -55,15 +55,15 @@ class Tombstones:
         return self._tombstones.get(peer)
 
     def obituary(self, peer: PeerId) -> Obituary | None:
-        """A node's obituary, where it has one."""
+        """Return a node's obituary, if it has one."""
         tombstone = self._tombstones.get(peer)
         return None if tombstone is None else tombstone.obituary
 
     def bury(self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None) -> None:
-        """Put a tombstone in the place of an older one."""
+        """Add a tombstone, replacing any older one for the same node."""
         self._tombstones.pop(peer, None)
         self._tombstones[peer] = Tombstone(version, now, obituary)
-        while len(self._tombstones) > self.most:
+        while len(self._tombstones) > self.max_entries:
             del self._tombstones[next(iter(self._tombstones))]
 
     def discard(self, peer: PeerId) -> None:
