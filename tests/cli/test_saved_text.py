@@ -9,7 +9,7 @@ import pytest
 from wetware.base.text import NotTextError, SavedStream, decoded, lines_of, pem, without_mark
 from wetware.cli.command_error import CommandError
 from wetware.cli.options import environment_file
-from wetware.cli.start import _policy
+from wetware.cli.policy_file import PolicyFile
 from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import load_key, load_or_create_key
@@ -87,7 +87,7 @@ def test_a_stream_without_a_mark_is_left_alone():
 def test_policies(save, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_bytes(save('[login]\npolicy = "allow"\ngrant = ["view"]\nlimits = { memory = "64MiB" }\n'))
-    grant = _policy(path).decide(NodeKey(bytes(32)).peer)
+    grant = PolicyFile(path).load().decide(NodeKey(bytes(32)).peer)
     assert grant.names == {"view"}
     assert grant.limits.memory == 64 << 20
 
@@ -103,7 +103,7 @@ def test_policies(save, tmp_path):
 def test_what_a_program_for_letters_has_typed(text, cause, tmp_path):
     (tmp_path / "policy.toml").write_text(text)
     with pytest.raises(CommandError, match=re.escape(cause)):
-        _policy(tmp_path / "policy.toml")
+        PolicyFile(tmp_path / "policy.toml").load()
 
 
 @saved
