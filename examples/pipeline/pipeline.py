@@ -48,7 +48,7 @@ async def main() -> None:
     total: Counter[str] = Counter()
     async with queue(cluster=options.cluster) as jobs:
         if texts:
-            await jobs.use(words, tries=4)
+            await jobs.use(words, max_attempts=4)
             await jobs.add({f"text {number}": text for number, text in enumerate(texts)})
         if options.leave:
             return

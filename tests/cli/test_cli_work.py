@@ -16,7 +16,7 @@ import asyncio, wetware
 async def main():
     async with wetware.connect() as client:
         jobs = await client.jobs("sums")
-        await jobs.use({source!r}, tries={tries})
+        await jobs.use({source!r}, max_attempts={tries})
         await jobs.add({items})
 asyncio.run(main())
 """

@@ -190,12 +190,14 @@ def spread(function, parameters):
 
 
 def signature_text(function, *, bound=False):
-    """A signature in one line; None where Python cannot tell."""
+    """Return a signature in one line, or None if it is unknown. A renamed keyword is `former>current`."""
     try:
         parameters = list(inspect.signature(function).parameters.values())
     except (TypeError, ValueError):
         return None
     words, before = [], None
+    renamed = getattr(function.__init__ if inspect.isclass(function) else function, "former_keywords", {})
+    former = {new: f"{old}>" for old, new in renamed.items()}
     for parameter in spread(function, parameters[1:] if bound else parameters):
         kind = parameter.kind
         if before is parameter.POSITIONAL_ONLY and kind is not before:
@@ -203,7 +205,8 @@ def signature_text(function, *, bound=False):
         if kind is parameter.KEYWORD_ONLY and before not in (kind, parameter.VAR_POSITIONAL):
             words.append("*")
         stars = {parameter.VAR_POSITIONAL: "*", parameter.VAR_KEYWORD: "**"}.get(kind, "")
-        words.append(stars + parameter.name + ("" if parameter.default is parameter.empty else "="))
+        name = stars + former.get(parameter.name, "") + parameter.name
+        words.append(name + ("" if parameter.default is parameter.empty else "="))
         before = kind
     if before is inspect.Parameter.POSITIONAL_ONLY:
         words.append("/")

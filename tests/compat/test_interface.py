@@ -7,6 +7,7 @@ nobody's loss.
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -20,8 +21,6 @@ HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
 FILES = {version: HERE / f"interface_v{version}.json" for version in FORMATS}
 BEFORE = {version: json.loads(path.read_text(encoding="utf-8")) for version, path in FILES.items()}
-RENAMED = {"wetware.raft.node.Options: it takes no 'spares'"}
-"""What signatures do not show, and `test_a_renamed_setting_is_taken` tries."""
 POSITIONAL, NAMED, REST = "positional", "named", "rest"
 
 
@@ -60,7 +59,9 @@ def lost_arguments(before, after):
     """What calls of a signature would no longer find in another one, in words."""
     if before is None or after is None:
         return []
-    old, new = parameters(before), parameters(after)
+    # a renamed keyword is compared under the name that the earlier version had
+    old = parameters(re.sub(r"\w+>", "", before))
+    new = parameters(re.sub(r"(\w+)>(\w+)", lambda names: names[1] if names[1] in old else names[2], after))
     lost = []
     for name, (how, optional) in old.items():
         if name not in new:
@@ -79,6 +80,9 @@ def lost_arguments(before, after):
 def test_what_counts_as_a_lost_argument():
     assert lost_arguments("a, b=, *, c, d=", "a, b=, new=, *, d=, c, e=") == []
     assert lost_arguments("a, *, c=", "a, c=") == []
+    assert lost_arguments("a, *, c=", "a>x, *, c>y=") == []
+    assert lost_arguments("a>x", "a>x") == []
+    assert lost_arguments("*, c=", "*, b>y=") == ["it takes no 'c'"]
     assert lost_arguments("a, b", "a, *, b") == ["'b' is no longer positional"]
     assert lost_arguments("a, b=", "a, b") == ["'b' has to be given"]
     assert lost_arguments("a, b", "b, a") == ["its arguments have another order: b, a"]
@@ -175,7 +179,6 @@ def test_documented_names_are_what_they_were(today, version, module):
         for name, was in BEFORE[version]["names"][module].items()
         for one in lost_of_name(was, today["names"][module][name])
     ]
-    lost = [one for one in lost if one not in RENAMED]
     assert not lost, "\n".join(lost)
 
 

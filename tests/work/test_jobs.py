@@ -59,7 +59,7 @@ async def test_results_go_on(jobs):
 
 async def test_what_fails_is_tried_again_and_kept(jobs, monkeypatch):
     monkeypatch.setattr("wetware.work.node.job_runner.AGAIN", 0.01)
-    await jobs.use("print('tried')\n1 / item", tries=3)
+    await jobs.use("print('tried')\n1 / item", max_attempts=3)
     await jobs.add({"bad": 0, "good": 1})
     found = await all_of(jobs.results())
     assert (found["good"].begun, found["good"].ok) == (1, True)
@@ -84,7 +84,7 @@ async def test_a_program(jobs, tmp_path):
 
 
 async def test_large_items_and_values_are_blobs(jobs):
-    await jobs.use("item * 2", tries=2)
+    await jobs.use("item * 2", max_attempts=2)
     await jobs.add({"large": "ab" * 200_000, "small": "ab"})
     found = await all_of(jobs.results())
     assert (found["small"].value, found["large"].value) == ("abab", "ab" * 400_000)
@@ -115,7 +115,7 @@ async def test_bounds_and_priorities(jobs):
     """One job at a time, the most important one first."""
     await jobs.add({"low": 1, "late": 2}, priority=-1)
     await jobs.add({"high": 3}, priority=1)
-    await jobs.use("item", at_once=1, rate="100/s")
+    await jobs.use("item", concurrency=1, rate="100/s")
     assert next(iter(await all_of(jobs.results()))) == "high"
     with pytest.raises(LocalError, match="rate"):
         await jobs.use("item", rate="fast")
@@ -131,3 +131,11 @@ async def test_what_jobs_are_not_given(jobs, tmp_path):
         await jobs.add({"a": object()})
     with pytest.raises(LimitError, match="blob"):
         await jobs.add({"a": "x" * 20_000_000})
+
+
+async def test_a_job_has_its_own_files_and_returns_large_ones(jobs):
+    await jobs.use(
+        "open('out', 'w').write(open('shared').read() + open('own').read() * item)", files={"shared": "s"}
+    )
+    await jobs.add({"a": 400_000}, files={"a": {"own": "x"}})
+    assert (await all_of(jobs.results()))["a"].files["out"] == b"s" + b"x" * 400_000

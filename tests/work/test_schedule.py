@@ -56,7 +56,48 @@ def test_turns():
 
 def test_nodes_choose_differently():
     jobs = [job(str(number)) for number in range(10)]
-    assert keys(schedule(*jobs).next(0, 2, lambda count: count - 1)) == ["9", "8"]
+    alone, with_rival, exclusive = schedule(*jobs), schedule(*jobs), schedule(*jobs, at_once=1)
+    with_rival.lives(8)
+    exclusive.lives(8)
+    chosen = [keys(each.next(0, 2, lambda count: count - 1)) for each in (alone, with_rival, exclusive)]
+    assert chosen == [["0", "1"], ["9", "8"], ["0"]]
+
+
+def test_order_survives_a_restart():
+    """A node that starts lists the jobs by key, and one of them has been written again."""
+    jobs = Schedule()
+    jobs.use(job("").queue, Bounds())
+    for key, created, due, version in (
+        ("a", 7, 0.0, 7),
+        ("b", 5, 2e-6, 5),
+        ("c", 5, 1e-6, 5),
+        ("d", 3, 0.0, 9),
+    ):
+        jobs.created(job(key), created)
+        jobs.put(job(key), Job(due=due), version)
+    assert keys(jobs.next(1, 9, first)) == ["d", "c", "b", "a"]
+
+
+def test_paused_work_is_skipped():
+    jobs = schedule(job("a"), job("b"), job("c", "other"))
+    jobs.pause(job("a"))
+    jobs.pause(job("", "other"))
+    assert keys(jobs.next(0, 9, first)) == ["b"]
+    jobs.resume(job("a"), 0)
+    jobs.resume(job("", "other"), 0)
+    assert sorted(keys(jobs.next(0, 9, first))) == ["a", "c"]
+
+
+def test_an_account_with_spare_room_starts_on_a_full_node():
+    jobs = schedule(job("bob's", account="bob"), job("a"), job("b"))
+    assert keys(jobs.next(0, 0, first, {"ada": 1, "bob": 0}.get)) == ["a"]
+
+
+def test_a_raised_rate_applies_at_once():
+    jobs = schedule(job("a"), rate=100.0)
+    jobs.turn(job("").queue, 3600.0, 1)
+    assert jobs.next(0, 9, first) == []
+    assert keys(jobs.next(0.02, 9, first)) == ["a"]
 
 
 def test_chosen_once():
@@ -102,9 +143,9 @@ def test_at_once():
         jobs.give_back(choice)
     jobs.put(job("d"), Job(holder=7), 8)
     (choice,) = jobs.next(0, 9, first)
-    assert (choice.place.key, choice.turn.version) == ("e", 8)
+    assert (choice.place.key, choice.turn.version) == ("b", 8)
     jobs.turn(job("").queue, 0.0, 9)
-    jobs.put(job("e"), Job(holder=7), 9)
+    jobs.put(job("b"), Job(holder=7), 9)
     assert jobs.next(0, 9, first) == []
     jobs.lost(7)
     assert len(jobs.next(0, 9, first)) == 3

@@ -5,7 +5,7 @@ import datetime as dt
 import pytest
 
 from wetware.errors import LocalError
-from wetware.work.core.timetable import Times, begin
+from wetware.work.core.timetable import Times, begin, standard_cron
 
 
 def at(text):
@@ -38,9 +38,10 @@ def test_missed_times(times):
     assert (told, times.due) == ("2026-03-01T12:00:00Z", at("2026-03-01T12:01Z"))
 
 
-def test_clock_changes():
+@pytest.mark.parametrize("line", ["30 2 * * *", "0 30 2 * * *"])
+def test_clock_changes(line):
     """In Berlin, 2026-03-29 has no 2:30, and 2026-10-25 has it twice."""
-    times = Times(cron="30 2 * * *", zone="Europe/Berlin")
+    times = Times(cron=line, zone="Europe/Berlin")
     spring = taken(begin(times, at("2026-03-28T00:00Z")), "2026-03-30T12:00Z")
     assert [told for told, _ in spring] == [
         "2026-03-28T01:30:00Z",
@@ -49,6 +50,13 @@ def test_clock_changes():
     ]
     autumn = taken(begin(times, at("2026-10-24T12:00Z")), "2026-10-26T12:00Z")
     assert len(autumn) == 2
+    in_the_repeated_hour = begin(times, at("2026-10-25T01:10Z"))
+    assert in_the_repeated_hour.due == at("2026-10-26T01:30Z")
+
+
+def test_aliases_and_weekend_ranges_become_standard_lines():
+    lines = [standard_cron(each) for each in ("@Daily", "0 9 * * sat-sun", "0 9 * * sun-sun")]
+    assert lines == ["0 0 * * *", "0 9 * * sat-7", "0 9 * * sun-sun"]
 
 
 @pytest.mark.parametrize(

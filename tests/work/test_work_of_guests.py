@@ -108,11 +108,11 @@ async def test_a_job_waits_until_its_object_is_offered(node):
         return await price(item)  # noqa: F821 - it is given
 
     jobs = await node.jobs("q")
-    await jobs.use(order, capabilities={"price": "cluster/price"}, patience=0)
+    await jobs.use(order, capabilities={"price": "cluster/price"}, call_timeout=0)
     await jobs.add(["milk"])
     (impatient,) = [done async for done in jobs.results()]
     assert "nobody offers 'cluster/price'" in impatient.stderr
-    await jobs.use(order, capabilities={"price": "cluster/price"}, patience=None)
+    await jobs.use(order, capabilities={"price": "cluster/price"}, call_timeout=None)
     await jobs.add(["tea"])
     while not node.ps():  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.01)

@@ -54,7 +54,7 @@ class TestAnAccount:
             with pytest.raises(LimitError, match="the limit 'jobs'"):
                 await jobs.add({"large": "x" * 9000})
             await jobs.add(["a", "b"])
-            await jobs.use("item * 9000", at_once=1)
+            await jobs.use("item * 9000", concurrency=1)
             first, second = [done async for done in jobs.results()]
             assert (first.ok, second.reason.which) == (True, "results")
             await jobs.remove(first.key)

@@ -70,7 +70,7 @@ async def history(seed, monkeypatch):
     trouble = asyncio.create_task(disturb())
     service.home = "ada/1"
     jobs = Jobs(NodeAccess(service, None), "sums")
-    await _until_done(jobs.use, "item", tries=TRIES)
+    await _until_done(jobs.use, "item", max_attempts=TRIES)
     keys = [str(number) for number in range(JOBS)]
     for first in range(0, JOBS, 7):
         await _until_done(jobs.add, keys[first : first + 7])

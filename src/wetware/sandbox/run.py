@@ -190,6 +190,9 @@ async def _start_snippet(
 ) -> Running:
     """Start an interpreter, with the snippet and its stdin as its standard input."""
     output, allowed = limits.output or 0, _with_reply(limits)
+    # Without this, the space for the reply alone would make a node refuse the run under a policy.
+    if (ceiling := getattr(node, "max_output", None)) is not None and ceiling < (allowed.output or 0):
+        allowed = replace(allowed, output=ceiling)
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
     if any(map(options.get, _TOLD)):

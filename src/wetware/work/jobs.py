@@ -1,7 +1,7 @@
 """Jobs: work that a cluster keeps until some node has done it, whatever becomes of whoever has asked.
 
     jobs = await client.jobs("summaries")                 # node.jobs(…) for an embedder
-    await jobs.use(summarise, tries=2)                    # a function, source, or a program's file
+    await jobs.use(summarise, max_attempts=2)                   # a function, source, or a program's file
     await jobs.add({"ada": ["/data", "ada"], …})          # a key twice is one job
     async for done in jobs.results(after=last): ...       # from any machine, at any time
 
@@ -19,44 +19,68 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import inspect
-import math
+import logging
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, NamedTuple, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, Unpack
 
 from wetware.base import plain_data
-from wetware.base.units import parse_duration
-from wetware.errors import LimitError, LocalError
-from wetware.kv.client import Store
-from wetware.kv.core.transaction import MAX_KEYS, CompactedError
-from wetware.sandbox.function_source import ITEM, call_of
-from wetware.sandbox.result import Result
+from wetware.base.renamed import renamed_keywords
+from wetware.errors import LocalError
+from wetware.kv.client import Store, item_of
+from wetware.kv.core.transaction import MAX_KEYS, CompactedError, Item
+from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
 from wetware.work.core.copies import SERVICE
-from wetware.work.core.records import DONE, JOB, OLD, PROGRAM, USE, Job, Use, has_later_names
+from wetware.work.core.records import (
+    DONE,
+    JOB,
+    OLD,
+    PROGRAM,
+    RUNS,
+    TURN,
+    USE,
+    Job,
+    Runs,
+    Task,
+    Use,
+    has_later_names,
+)
 from wetware.work.core.records import ITEM as ITEM_BLOB
-from wetware.work.core.timetable import EVERY, Times, begin
+from wetware.work.core.timetable import EVERY, Times, begin, standard_cron
+from wetware.work.core.waiting import WAITING, Waiting
 from wetware.work.guest_objects import QueueObject
-from wetware.work.kept_spec import NamedSpec, blobs_in, kept_spec, seconds_of
+from wetware.work.job_checks import (
+    check_integer,
+    check_key,
+    check_size,
+    check_types,
+    distinct_keys,
+    files_of,
+    items_of,
+    rate_of,
+    source_of,
+)
+from wetware.work.job_records import read_attempts, read_keep, read_result, read_runs, read_state
+from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
+from wetware.work.kept_spec import blobs_in, kept_spec, seconds_of
 from wetware.work.node.names import content_of
-from wetware.work.results import unpack
+from wetware.work.results import pack, unpack
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Sequence
+    import datetime as dt
+    from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
+    from zoneinfo import ZoneInfo
 
     from wetware.capnp.runtime import Server
-    from wetware.kv.core.transaction import Item
-    from wetware.process.reasons import ExitReason
-    from wetware.wasm.limits import Limits
     from wetware.work.access import Access
 
-__all__ = ["JobResult", "JobSpec", "JobState", "Jobs"]
+__all__ = ["Attempt", "JobResult", "JobSpec", "JobState", "Jobs"]
 
 T = TypeVar("T")
 
@@ -74,61 +98,12 @@ _AT_ONCE: Final = MAX_KEYS // 4
 """Jobs of one transaction, which names two keys of each to compare and writes one, or deletes four."""
 
 
-class JobSpec(NamedSpec, total=False):
-    """The inputs, rights and limits of each job: those of `RunSpec` for which nobody has to be there.
+_ORDER_STEP: Final = 1e-6
+"""Seconds between the due times of jobs that are added together, which stores their order."""
+_TIME_IN_KEY: Final = len(" 2026-12-23T03:00:00Z")
+_KINDS_OF_A_JOB: Final = (JOB, DONE, OLD, ITEM_BLOB, RUNS)
 
-    Attributes:
-        stdin: the content of standard input.
-        values: variables of source, by name.
-        files: files in the memory of source, by name.
-        packages: the packages that source may import.
-        imports: modules that are imported already.
-        limits: the limits of each job.
-        env: all environment variables.
-        secrets: further environment variables, each with the name of the secret that has its value.
-        isolation: "process" for an operating-system process of its own.
-    """
-
-    stdin: str | bytes
-    values: Mapping[str, object]
-    files: Mapping[str, bytes | str]
-    packages: Sequence[str]
-    imports: Sequence[str]
-    limits: Limits | Mapping[str, Any]
-    env: Mapping[str, str]
-    secrets: Mapping[str, str]
-    isolation: Literal["shared", "process"]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class JobResult(Result):
-    """The result of a job: that of its last try.
-
-    Attributes:
-        key: the key of the job.
-        version: the number of the result: later ones are larger.
-        begun: how often the job was begun.
-    """
-
-    key: str
-    version: int
-    begun: int
-
-
-class JobState(NamedTuple):
-    """The state of a job.
-
-    Attributes:
-        key: the key of the job.
-        state: `waiting`, `running`, `done` or `failed`.
-        begun: how often it was begun.
-        reason: how its last try has ended; None for a job without a result.
-    """
-
-    key: str
-    state: Literal["waiting", "running", "done", "failed"]
-    begun: int
-    reason: ExitReason | None = None
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 class Jobs:
@@ -144,10 +119,14 @@ class Jobs:
     """The beginnings of the keys of what is to be done, and of results; `functions.py` has others."""
 
     def __init__(self, access: Access, name: str) -> None:
+        check_types(str, name=name)
         if not name or "/" in name:
-            raise LocalError(f"{name!r} is no name of a queue: it has characters, and no slash")
+            raise LocalError(f"invalid queue name {name!r}: use a non-empty string without a slash")
+        check_key("", name, reserve=1)
         self.name = name
         self._access = access
+        self._warned: set[str] = set()
+        self._used = False
 
     @property
     def capability(self) -> Server:
@@ -163,25 +142,25 @@ class Jobs:
 
         return await self._ask(listed)
 
+    @renamed_keywords(tries="max_attempts", at_once="concurrency")
     async def use(
         self,
         program: str | Path | Callable[[Any], Any],
         *,
-        tries: int = 1,
-        at_once: int | None = None,
+        max_attempts: int = 1,
+        concurrency: int | None = None,
         rate: float | str | None = None,
-        keep: float | str | None = None,
+        keep: float | str | dt.timedelta | None = None,
         **spec: Unpack[JobSpec],
     ) -> None:
-        """Say what is run for each job that begins from now on.
+        """Set the program and the settings of the queue. They apply to waiting jobs and stored results, too.
 
         Args:
             program: Python source, which finds the job's item as `item`; a plain function, which is called
                 with the item; or the file of a program, whose arguments are the item: a text, or a list of
                 texts.
-            tries: how often a job may be begun: again, where it has failed, or its node was lost. What it has
-                done until then stays done.
-            at_once: the most jobs that run at a time in the whole cluster.
+            max_attempts: how often a job may start: it is retried if it fails or its node is lost.
+            concurrency: the maximum number of jobs that run at a time in the whole cluster.
             rate: the most jobs that are begun in a second; or a text such as "10/m".
             keep: the time for which results are kept, such as "7 days"; by default until they are removed.
             **spec: what each job is given: see `JobSpec`.
@@ -191,77 +170,146 @@ class Jobs:
             LimitError: the program is too large.
         """
         kept = kept_spec(spec, JobSpec, "use")
-        if tries < 1:
-            raise LocalError(f"a job is begun at least once, not {tries} times")
-        if at_once is not None and at_once < 1:
-            raise LocalError(f"a queue does at least one job at a time, not {at_once}")
-        suffix, source = "", program if isinstance(program, str) else b""
-        if inspect.isfunction(program):
-            source = call_of(program, ITEM, [*(spec.get("values") or ()), *(spec.get("capabilities") or ())])
-        elif isinstance(program, Path) or _names_file(program):
-            path = Path(str(program))
-            suffix, source = path.suffix, await asyncio.to_thread(_read, path)
-        elif not isinstance(program, str):
-            raise LocalError("jobs run a function, Python source, or the file of a program")
+        check_integer("max_attempts", max_attempts, 1)
+        if concurrency is not None:
+            check_integer("concurrency", concurrency, 1)
+        files_of(kept.get("files") or {})
+        source, suffix = await source_of(program, kept)
         use = Use(
             source,
             suffix,
             kept,
-            tries,
-            at_once or 0,
+            max_attempts,
+            concurrency or 0,
             0.0 if rate is None else rate_of(rate),
             0.0 if keep is None else seconds_of(keep),
             named=has_later_names(kept, "capabilities"),
             grants="grants" in kept,
         )
         content = use.content()
-        _check_size("the program of a queue", content, MOST_PROGRAM)
+        check_size("the program of a queue", content, MOST_PROGRAM)
+        before = await self._get(USE, PROGRAM)
+        self._used = True
+        if [item.value for item in before.values()] == [content]:
+            return
         other = PROGRAM if use.kind == USE else USE
+        # The results go first: if this call is interrupted, repeating it finds the old setting and goes on.
+        if use.keep != next((read_keep(item) for item in before.values()), None):
+            await self._set_expiry(use.keep)
         change = partial(
             Store.commit, expect={SERVICE: 0}, put={use.kind: content}, delete=[other], blobs=blobs_in(kept)
         )
         if not await self._ask(change):
             raise LocalError(f"{self.name!r} is the name of a service: give the queue another one")
 
+    async def _set_expiry(self, keep: float) -> None:
+        """Make the stored results expire `keep` seconds after their end; with 0, never."""
+        if not keep:
+            await self._delete([item.key for item in await self._items(OLD)])
+            return
+        runs, done = await self._by_key(RUNS), list((await self._by_key(DONE)).items())
+        for first in range(0, len(done), _AT_ONCE):
+            some = dict(done[first : first + _AT_ONCE])
+            while some:
+                put = {}
+                for key, item in some.items():
+                    ends = [attempt.ended for attempt in read_attempts(runs.get(key), item.version)]
+                    put[f"{OLD}{key}"] = Task(due=((ends and ends[-1]) or time.time()) + keep).content()
+                expect = {item.key: item.version for item in some.values()}
+                if outcome := await self._ask(partial(Store.commit, expect=expect, put=put)):
+                    break
+                some = {item.key.removeprefix(DONE): item for item in outcome.found}
+
     async def add(
-        self, jobs: Mapping[str, Any] | Iterable[str], *, priority: int = 0, delay: float | str = 0.0
+        self,
+        jobs: Mapping[str, Any] | Iterable[str],
+        *,
+        priority: int = 0,
+        delay: float | str | dt.timedelta = 0.0,
+        files: Mapping[str, Mapping[str, bytes | str]] | None = None,
     ) -> int:
-        """Add jobs; returns how many of them are new.
+        """Add jobs, which start in this order. Return how many of them are new.
 
         Args:
-            jobs: what each job is given, by its key; or keys alone, each of which is what its job is given. A
-                key that has a job or a result already is left as it is.
-            priority: jobs with a larger one are begun first.
-            delay: the time before which they are not begun: seconds, or a text such as "5m".
+            jobs: the item of each job, by key; or keys alone, each of which is its job's item. A key that
+                already has a job or a result is ignored.
+            priority: jobs with a higher priority start first.
+            delay: how long the jobs wait before they may start.
+            files: the files of single jobs, by key and file name, in addition to those of the queue.
 
         Raises:
-            LocalError: an item is no plain data.
+            LocalError: an argument is invalid; no job was added.
             LimitError: an item is too large, or the store is full.
         """
-        items = jobs if isinstance(jobs, Mapping) else {key: key for key in jobs}
+        items = items_of(self.name, jobs)
+        check_integer("priority", priority)
         due = time.time() + seconds if (seconds := seconds_of(delay)) else 0.0
-        contents = {key: Job(item=item, priority=priority, due=due).content() for key, item in items.items()}
+        check_types(Mapping, files=files or {})
+        if (files or {}).keys() - items.keys():
+            raise LocalError("invalid files: use files={KEY: {NAME: CONTENT}} with the keys of these jobs")
+        own = {key: files_of(each) for key, each in (files or {}).items()}
+        records = {
+            key: Job(item=item, priority=priority, due=due + position * _ORDER_STEP)
+            for position, (key, item) in enumerate(items.items())
+        }
+        contents = {key: job.content() for key, job in records.items()}
         for key, content in contents.items():
-            _check_size(f"the item of {key!r}", content, MOST)
+            check_size(f"the item of {key!r}", content, MOST)
         added, some, size = 0, dict[str, bytes](), 0
         for key, content in contents.items():
-            if len(content) > INLINE:
-                added += await self._add_large(key, items[key], Job(priority=priority, due=due))
-                continue
-            if some and (len(some) == _AT_ONCE or size + len(content) > MOST_PROGRAM):
+            alone = len(content) > INLINE or bool(own.get(key))
+            if some and (alone or len(some) == _AT_ONCE or size + len(content) > MOST_PROGRAM):
                 added += await self._add(some)
                 some, size = {}, 0
-            some[key] = content
-            size += len(content) + 3 * len(key)
-        return added + (await self._add(some) if some else 0)
+            if alone:
+                added += await self._add_with_blobs(
+                    key, records[key], own.get(key), large=len(content) > INLINE
+                )
+            else:
+                some[key] = content
+                size += len(content) + 3 * len(key)
+        added += await self._add(some) if some else 0
+        if self._used:  # only once after `use`, since it costs a read
+            self._used = False
+            self._warn(await self.waiting())
+        return added
 
-    async def _add_large(self, key: str, item: Any, job: Job) -> int:
-        """Add a job whose item is a blob; returns how many are new."""
-        content = plain_data.encode(item, large_numbers=True)
-        cid = str(await self._access.blobs(partial(Blobs.put, content=content, pin=False, name=key)))
-        put = {f"{JOB}{key}": replace(job, large=cid).content(), f"{ITEM_BLOB}{key}": cid.encode()}
-        expect = {f"{JOB}{key}": 0, f"{DONE}{key}": 0}
-        return int(bool(await self._ask(partial(Store.commit, expect=expect, put=put, blobs=[cid]))))
+    async def _add_with_blobs(
+        self, key: str, job: Job, files: Mapping[str, bytes] | None, *, large: bool
+    ) -> int:
+        """Add a job whose item or files are blobs. Return 1 if it is new."""
+
+        async def stored(data: object) -> str:
+            content = plain_data.encode(data, large_numbers=True)
+            return str(await self._access.blobs(partial(Blobs.put, content=content, pin=False, name=key)))
+
+        if large:
+            job = replace(job, item=None, large=await stored(job.item))
+        if files:
+            job = replace(job, files=await stored(files))
+        return int(await self._put_job(key, job, {f"{JOB}{key}": 0, f"{DONE}{key}": 0}, []))
+
+    async def _put_job(self, key: str, job: Job, expect: dict[str, int], delete: list[str]) -> bool:
+        put, blobs = {f"{JOB}{key}": job.content()}, [cid for cid in (job.large, job.files) if cid]
+        if blobs:  # the job's own record is rewritten at each claim, which would release its blobs
+            put[f"{ITEM_BLOB}{key}"] = blobs[0].encode()
+        return bool(
+            await self._ask(partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs))
+        )
+
+    async def waiting(self) -> list[Waiting]:
+        """Return the nodes that do not start jobs or schedules of this queue, with why and since when."""
+        found = []
+        for item in await self._items(WAITING):
+            with contextlib.suppress(LocalError):
+                found.append(Waiting.read(item.value))
+        return found
+
+    def _warn(self, reasons: Iterable[Waiting]) -> None:
+        for each in reasons:
+            if str(each) not in self._warned:
+                self._warned.add(str(each))
+                _log.warning("work of %r has to wait or run elsewhere: %s", self.name, each)
 
     async def _add(self, contents: dict[str, bytes]) -> int:
         while contents:
@@ -288,18 +336,25 @@ class Jobs:
             # earlier one is, which would be lost to whoever goes on from there.
             since = await self._ask(Store.revision)
             listed = [item for item in await self._items(self._results) if after < item.version <= since]
+            runs = await self._by_key(RUNS) if listed else {}
             for item in sorted(listed, key=lambda item: item.version):
                 after = item.version
-                yield await self._whole(item.key, item.version, item.value)
+                yield await self._with_attempts(item, runs.get(item.key.partition("/")[2]))
+            if jobs:
+                self._warn(await self.waiting())
             if not jobs and not follow:
                 return
             with contextlib.suppress(CompactedError):
                 while jobs or follow:  # the last job's result may come with its end: look again
                     events, begin = await self._ask(partial(Store.changes, prefix="", since=begin))
                     for key, value, version in events:
-                        if key.startswith(self._results) and value is not None and version > since:
-                            after = version
-                            yield await self._whole(key, version, value)
+                        if key.startswith(RUNS) and value is not None:  # it comes right before the result
+                            runs = {key.removeprefix(RUNS): Item(key, value, version, 0)}
+                        elif key.startswith(WAITING) and value is not None:
+                            self._warn(await self.waiting())
+                        elif key.startswith(self._results) and value is not None and version > since:
+                            after, its_runs = version, runs.get(key.partition("/")[2])
+                            yield await self._with_attempts(Item(key, value, version, 0), its_runs)
                         elif key.startswith(self._tasks):
                             (jobs.discard if value is None else jobs.add)(key)
                     if len(jobs) > _MANY and len(events) < _MANY:
@@ -307,56 +362,112 @@ class Jobs:
 
     async def _whole(self, key: str, version: int, content: bytes) -> JobResult:
         """A result, with its value and what it has shown."""
-        result = _result(key, version, content)
-        if cid := unpack(content).get("large"):
+        result = read_result(key, version, content)
+        if result.begun and (cid := unpack(content).get("large")):
             found = plain_data.decode(await self._access.blobs(partial(content_of, cid)))
-            return replace(result, value=found["value"], display=found["display"])
+            return replace(
+                result, value=found["value"], display=found["display"], files=found.get("files", {})
+            )
         return result
 
+    async def _with_attempts(self, done: Item, runs: Item | None) -> JobResult:
+        result = await self._whole(done.key, done.version, done.value)
+        attempts = read_attempts(runs, done.version)
+        return replace(result, attempts=attempts) if attempts else result
+
+    async def _get(self, *keys: str) -> dict[str, Item]:
+        """Return the records of those keys that exist, all from one revision."""
+
+        async def get(store: Store) -> dict[str, Item]:
+            return {each.key: item_of(each) for each in (await store.capability.get(keys=keys)).items}
+
+        return await self._ask(get)
+
+    async def _by_key(self, kind: str) -> dict[str, Item]:
+        return {item.key.removeprefix(kind): item for item in await self._items(kind)}
+
     async def states(self) -> AsyncIterator[JobState]:
-        """The jobs and their states, by key: first those without a result."""
-        for item in await self._items(JOB):
-            job = Job.read(item.value)
-            yield JobState(item.key.removeprefix(JOB), "running" if job.holder else "waiting", job.begun)
-        for item in await self._items(DONE):
-            done = _result(item.key, item.version, item.value)
-            yield JobState(done.key, "done" if done.ok else "failed", done.begun, done.reason)
+        """Yield each job's state once, by key: first the jobs without a result."""
+        # Jobs are listed before results, so that one that ends meanwhile is in both lists, not in neither.
+        jobs, results, runs = await self._by_key(JOB), await self._by_key(DONE), await self._by_key(RUNS)
+        reasons = await self._reasons() if jobs else []
+        for key, item in (*(each for each in jobs.items() if each[0] not in results), *results.items()):
+            yield read_state(item, runs.get(key), reasons)
+
+    async def state(self, key: str) -> JobState | None:
+        """Return the state of a job; None if there is no such job."""
+        found = await self._get(f"{JOB}{key}", f"{DONE}{key}", f"{RUNS}{key}")
+        item = found.get(f"{DONE}{key}") or found.get(f"{JOB}{key}")
+        return None if item is None else read_state(item, found.get(f"{RUNS}{key}"), await self._reasons())
+
+    async def _reasons(self) -> list[Waiting]:
+        if await self._get(USE, PROGRAM):
+            return await self.waiting()
+        return [Waiting(JOB, "", "the queue has no program: set one with `use`")]
 
     async def result(self, key: str) -> JobResult | None:
-        """The result of a job; None where there is none."""
-        item = await self._ask(lambda store: store.get(f"{self._results}{key}"))
-        return None if item is None else await self._whole(item.key, item.version, item.value)
+        """Return the result of a job; None if there is none (`state` says why)."""
+        found = await self._get(f"{self._results}{key}", f"{RUNS}{key}")
+        done = found.get(f"{self._results}{key}")
+        return None if done is None else await self._with_attempts(done, found.get(f"{RUNS}{key}"))
 
     async def retry(self, *keys: str) -> int:
-        """Have jobs that have failed done again, as if they were new; returns their number.
+        """Add failed jobs again, with their priority and files. Return their number.
 
         Args:
-            *keys: their keys; by default, all that have failed.
+            *keys: their keys; by default, all failed jobs.
         """
-        wanted, again = set(keys), 0
-        for item in await self._items(DONE):
-            done = _result(item.key, item.version, item.value)
-            if not done.ok and (not wanted or done.key in wanted):
-                job, blobs = {f"{JOB}{done.key}": Job(item=done.item)}, list[str]()
+        wanted, again, runs = set(distinct_keys(keys)), 0, await self._by_key(RUNS)
+        for key, item in (await self._by_key(DONE)).items():
+            if (not wanted or key in wanted) and not (
+                done := read_result(item.key, item.version, item.value)
+            ).ok:
+                before = read_runs(runs.get(key), item.version)
+                job = Job(item=done.item, priority=before.priority, files=before.files)
                 if isinstance(done.item, BlobCid):
-                    blobs = [str(done.item)]
-                    job = {f"{JOB}{done.key}": Job(large=blobs[0])}
-                put = {key: each.content() for key, each in job.items()}
-                put |= {f"{ITEM_BLOB}{done.key}": cid.encode() for cid in blobs}
-                expect = {item.key: item.version}
-                change = partial(Store.commit, expect=expect, put=put, delete=[item.key], blobs=blobs)
-                again += bool(await self._ask(change))
+                    job = replace(job, item=None, large=str(done.item))
+                gone = [f"{kind}{key}" for kind in (DONE, OLD, RUNS)]
+                again += await self._put_job(key, job, {item.key: item.version}, gone)
         return again
+
+    async def cancel(self, *keys: str) -> int:
+        """Cancel waiting or running jobs: each fails with the reason `Killed`. Return their number."""
+        return sum([await self._cancel(key) for key in distinct_keys(keys)])
+
+    async def _cancel(self, key: str) -> bool:
+        while item := (found := await self._get(f"{JOB}{key}", f"{RUNS}{key}", USE, PROGRAM)).get(
+            f"{JOB}{key}"
+        ):
+            job = Job.read(item.value)
+            attempts = [
+                [*each[:3], each.ended or time.time(), each.error or "cancelled"]
+                for each in read_attempts(found.get(f"{RUNS}{key}"))[: job.begun]
+            ]
+            put = {
+                f"{RUNS}{key}": Runs(attempts, job.priority, job.files).content(),
+                f"{DONE}{key}": pack(
+                    Killed(), BlobCid.parse(job.large) if job.large else job.item, begun=job.begun
+                ),
+            }
+            if keep := read_keep(found.get(USE) or found.get(PROGRAM)):
+                put[f"{OLD}{key}"] = Task(due=time.time() + keep).content()
+            blobs, gone = [cid for cid in (job.large, job.files) if cid], [item.key, f"{ITEM_BLOB}{key}"]
+            if await self._ask(
+                partial(Store.commit, expect={item.key: item.version}, put=put, delete=gone, blobs=blobs)
+            ):
+                return True
+        return False
 
     async def schedule(
         self,
         key: str,
         item: Any = None,
         *,
-        every: float | str | None = None,
+        every: float | str | dt.timedelta | None = None,
         cron: str = "",
-        zone: str = "UTC",
+        zone: str | ZoneInfo = "UTC",
         priority: int = 0,
+        skip_if_running: bool = False,
     ) -> None:
         """Have a job added at each time: once in the whole cluster, whichever nodes are there.
 
@@ -364,89 +475,66 @@ class Jobs:
         that have passed while no node was there, the last one alone gets a job.
 
         Args:
-            key: the key of the schedule; one that is there is replaced.
+            key: the key of the schedule; an existing one is replaced; with the same times, it stays due.
             item: what each job is given.
             every: the time between two jobs, such as "5m"; the first is added after that time.
-            cron: the times as a line of cron, such as "0 3 * * mon-fri", in place of `every`.
+            cron: the times as a line of cron, such as "0 3 * * mon-fri" or "@daily", in place of `every`.
             zone: the time zone of that line.
             priority: as for `add`.
+            skip_if_running: add no job while the schedule's previous one is waiting or running.
 
         Raises:
             LocalError: the line, the zone or the item is none.
         """
+        check_key(self.name, key, reserve=_TIME_IN_KEY)
+        check_integer("priority", priority)
+        zone_name: Any = getattr(zone, "key", zone)
+        check_types(str, cron=cron, zone=zone_name)
         seconds = 0.0 if every is None else seconds_of(every)
-        times = begin(Times(every=seconds, cron=cron, zone=zone, item=item, priority=priority), time.time())
-        content = times.content()
-        _check_size(f"the item of {key!r}", content, INLINE)
-        await self._ask(lambda store: store.put(f"{EVERY}{key}", content))
+        wanted = Times(every=seconds, cron=standard_cron(cron), zone=zone_name, item=item, priority=priority)
+        times = begin(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
+        check_size(f"the item of {key!r}", times.content(), INLINE)
+        at = f"{EVERY}{key}"
+        while True:
+            found = (await self._get(at)).get(at)
+            content = times.content()
+            with contextlib.suppress(LocalError):  # a record that cannot be read is replaced
+                content = times.continuing(Times.read(found.value)).content() if found else content
+            if found and found.value == content:
+                return
+            expect = {at: found.version if found else 0}
+            if await self._ask(partial(Store.commit, expect=expect, put={at: content})):
+                return
 
     async def schedules(self) -> dict[str, Times]:
-        """The schedules, by key; `due` is the next time of each, in seconds from the epoch."""
-        return {item.key.removeprefix(EVERY): Times.read(item.value) for item in await self._items(EVERY)}
+        """Return the schedules, by key; `due` is the next time of each, in seconds since the epoch."""
+        found = {}
+        for key, item in (await self._by_key(EVERY)).items():
+            try:
+                found[key] = Times.read(item.value)
+            except LocalError as error:
+                _log.warning("cannot read the schedule %r of %r: %s", key, self.name, error)
+        return found
 
     async def unschedule(self, *keys: str) -> None:
         """Remove schedules. The jobs that they have added stay."""
-        await self._delete([f"{EVERY}{key}" for key in keys])
+        await self._delete([f"{EVERY}{key}" for key in distinct_keys(keys)])
 
     async def remove(self, *keys: str) -> None:
-        """Remove jobs and their results; a job that runs goes on, and its result is dropped."""
-        await self._delete([f"{kind}{key}" for key in keys for kind in (JOB, DONE, OLD, ITEM_BLOB)])
+        """Remove jobs and their results. A running job is stopped."""
+        await self._delete([f"{kind}{key}" for key in distinct_keys(keys) for kind in _KINDS_OF_A_JOB])
 
     async def clear(self) -> None:
-        """Remove all jobs, all results, and what is run for them."""
-        await self._ask(lambda store: store.delete(USE, PROGRAM))
-        await self._delete([item.key for item in await self._items("")])
+        """Remove the queue: its program, schedules, jobs and results. A service of the same name stays."""
+        await self._ask(lambda store: store.delete(USE, PROGRAM, TURN))
+        for kind in (EVERY, *_KINDS_OF_A_JOB):
+            await self._delete([item.key for item in await self._items(kind)])
 
     async def _delete(self, keys: list[str]) -> None:
-        for first in range(0, len(keys), _AT_ONCE):
-            await self._ask(partial(_delete, keys[first : first + _AT_ONCE]))
-
-
-def rate_of(given: float | str) -> float:
-    """A rate in a second. Raises `LocalError`."""
-    count, slash, unit = str(given).partition("/")
-    try:
-        rate = float(count) / (parse_duration(f"1{unit}") if slash else 1)
-    except ValueError:
-        rate = 0.0
-    if not 0 < rate < math.inf:
-        raise LocalError(f"{given!r} is no rate: give a number in a second, or a text such as '10/m'")
-    return rate
+        step = _AT_ONCE * 3 // len(_KINDS_OF_A_JOB) * len(_KINDS_OF_A_JOB)  # a job's records go together
+        for first in range(0, len(keys), step):
+            await self._ask(partial(_delete, keys[first : first + step]))
 
 
 async def _delete(keys: list[str], store: Store) -> None:
     await store.delete(*keys)
-
-
-def _result(key: str, version: int, content: bytes) -> JobResult:
-    """A result; a value that is a blob is left out."""
-    fields = unpack(content)
-    fields.pop("large", "")
-    return JobResult(key=key.partition("/")[2], version=version, **fields)
-
-
-def _names_file(program: object) -> bool:
-    """Whether text is the name of a program's file, and no source."""
-    return (
-        isinstance(program, str)
-        and program.endswith((".py", ".wasm", ".wat"))
-        and "\n" not in program
-        and Path(program).is_file()
-    )
-
-
-def _read(path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except OSError as error:
-        raise LocalError(f"{path} cannot be read: {error.strerror or error}") from None
-
-
-def _check_size(what: str, content: bytes, most: int) -> None:
-    if len(content) > most:
-        raise LimitError(
-            f"{what} has {len(content)} bytes, and {most} are kept: send a blob, and give its CID in `dirs`",
-            limit="work-bytes",
-            used=len(content),
-            allowed=most,
-        )

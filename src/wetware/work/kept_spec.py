@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import math
 from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any, TypedDict
 
 from wetware.base.keyword_arguments import check_names
+from wetware.base.renamed import with_current_names
 from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -26,7 +28,8 @@ class NamedSpec(TypedDict, total=False):
         network: whether it may send requests and connect where its node grants that to this account.
         capabilities: the functions and objects that it may call: for each variable, a name in the capability
             store of the cluster, such as `cluster/shop`; or a queue, service, `functions` or store prefix.
-        patience: the time for which a call waits where nobody offers its object; None: until somebody does.
+        call_timeout: how long a call waits for its object to be offered; None for no limit.
+        patience: the former name of `call_timeout`.
         secret_headers: headers of its requests that it never sees: for each host, the names of headers and
             those of their secrets.
     """
@@ -34,6 +37,7 @@ class NamedSpec(TypedDict, total=False):
     dirs: Mapping[str, str | BlobCid]
     network: bool
     capabilities: Mapping[str, object]
+    call_timeout: float | str | None
     patience: float | str | None
     secret_headers: Mapping[str, Mapping[str, str]]
 
@@ -56,8 +60,10 @@ def kept_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[st
                 f"work that the cluster keeps cannot be given `{name}`: it may run when this program has "
                 "ended. `network=True` gives it what its node grants to this account"
             )
+    spec = with_current_names(spec, {"patience": "call_timeout"})
     check_names(spec, declared, function)
-    kept: dict[str, Any] = {**spec}
+    _check_types(spec)
+    kept = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
     split_grants(kept)
     _check_objects(kept.get("capabilities") or {})
     _check_secrets(kept)
@@ -65,6 +71,8 @@ def kept_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[st
         kept["patience"] = math.inf if kept["patience"] is None else seconds_of(kept["patience"])
     if kept.get("limits") is not None:
         limits = asdict(Limits.of(kept["limits"]))
+        if zero := [name for name, value in limits.items() if value == 0]:
+            raise LocalError(f"invalid limit of 0 on {zero[0]}: nodes cannot be asked for that; use more")
         kept["limits"] = {name: value for name, value in limits.items() if value is not None}
     if dirs := kept.get("dirs"):
         kept["dirs"] = {path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()}
@@ -76,15 +84,41 @@ def kept_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[st
     return kept
 
 
-def seconds_of(given: float | str) -> float:
-    """A time as people write it, in seconds. Raises `LocalError`."""
+def seconds_of(given: float | str | dt.timedelta) -> float:
+    """Return a duration in seconds. Raises `LocalError`."""
     try:
-        seconds = parse_duration(given) if isinstance(given, str) else float(given)
+        if isinstance(given, dt.timedelta):
+            seconds = given.total_seconds()
+        else:
+            seconds = parse_duration(given) if isinstance(given, str) else float(given)
+    except (TypeError, OverflowError):
+        seconds = math.nan
     except ValueError as error:
         raise LocalError(str(error)) from None
     if not 0 <= seconds < math.inf:
-        raise LocalError(f"{given!r} is no time to wait for: give seconds, or a text such as '5m'")
+        raise LocalError(f"invalid duration {given!r}: use seconds, a timedelta, or text such as '5m'")
     return seconds
+
+
+def _check_types(spec: Mapping[str, Any]) -> None:
+    """Reject arguments that would fail only later, on a node."""
+    for name in ("values", "files", "env", "dirs", "capabilities"):
+        given = spec.get(name) or {}
+        if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):
+            raise LocalError(f"invalid {name} {given!r:.60}: use a mapping whose keys are strings")
+    for name, value in (spec.get("env") or {}).items():
+        if not isinstance(value, str):
+            raise LocalError(f"the environment variable {name} is a {type(value).__name__}: use a string")
+    for name in ("packages", "imports", "args"):
+        given = spec.get(name) or ()
+        if not isinstance(given, list | tuple) or not all(isinstance(each, str) for each in given):
+            raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
+    if spec.get("isolation", "shared") not in ("shared", "process"):
+        raise LocalError(f"invalid isolation {spec['isolation']!r}: use 'shared' or 'process'")
+    if not isinstance(spec.get("limits"), Limits | Mapping | None):
+        raise LocalError(f"invalid limits {spec['limits']!r:.60}: use `Limits` or a mapping")
+    if not isinstance(spec.get("stdin", ""), str | bytes):
+        raise LocalError(f"stdin is a {type(spec['stdin']).__name__}: use text or bytes")
 
 
 def _check_objects(objects: Mapping[str, object]) -> None:

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from wetware.base.renamed import renamed_settings
 from wetware.errors import LocalError
 from wetware.raft.core import Config, ReadMode
-from wetware.raft.renamed import renamed_settings
 
 __all__ = ["Options"]
 

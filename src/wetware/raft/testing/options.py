@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from wetware.base.renamed import renamed_settings
 from wetware.raft.core import Config, ReadMode
-from wetware.raft.renamed import renamed_settings
 
 if TYPE_CHECKING:
     import random

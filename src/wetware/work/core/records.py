@@ -6,6 +6,7 @@
     work/ACCOUNT/NAME/job/KEY       a job that has no result yet
     work/ACCOUNT/NAME/item/KEY      the CID of its item, where that is a blob: it has nodes keep the blob
     work/ACCOUNT/NAME/done/KEY      the result of a job (`results.py`)
+    work/ACCOUNT/NAME/runs/KEY      the attempts of a job, written with each start and each end
     work/ACCOUNT/NAME/old/KEY       a task that is due when this result is to be removed
     holder/NUMBER                   the node that holds the lease of this number
 
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 
 __all__ = ["DONE", "FORM", "HOLDERS", "ITEM", "JOB", "JOBS", "OLD", "PROGRAM", "TURN", "USE", "WORK"]
 __all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "has_later_names"]
+__all__ += ["RUNS", "DamagedRecordError", "Runs"]
 
 JOBS: Final = "jobs"
 """The name of an account's part of these records in sessions and policies."""
@@ -51,8 +53,13 @@ JOB: Final = "job/"
 DONE: Final = "done/"
 OLD: Final = "old/"
 ITEM: Final = "item/"
+RUNS: Final = "runs/"
 
 _MAY_BE: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
+
+
+class DamagedRecordError(LocalError):
+    """No version can read the record, unlike one of a later form."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,13 +78,15 @@ class Record:
         try:
             found = plain_data.decode(content)
         except (ValueError, RecursionError) as error:
-            raise LocalError(f"a record of work is damaged: {error}") from None
+            raise DamagedRecordError(f"a record of work is damaged: {error}") from None
         allowed = _types(cls)  # type: ignore[arg-type]  # as above
         if not isinstance(found, dict) or found.pop("form", None) != FORM or found.keys() - allowed.keys():
             raise LocalError("a record of work is of a form that this version does not know")
         for name, value in found.items():
             if not isinstance(value, allowed[name]):
-                raise LocalError(f"a record of work is damaged: its {name} is a {type(value).__name__}")
+                raise DamagedRecordError(
+                    f"a record of work is damaged: its {name} is a {type(value).__name__}"
+                )
         return cls(**found)
 
 
@@ -135,10 +144,27 @@ class Job(Task):
     Attributes:
         item: what the program is given.
         large: the CID of the blob that has the item, where that is large; else empty.
+        files: the CID of the blob that has the job's own files; else empty. Nodes that do not know this field
+            leave the job to others (rule 1).
     """
 
     item: Any = None
     large: str = ""
+    files: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Runs(Record):
+    """What readers of earlier versions would reject in a job or its result.
+
+    Attributes:
+        attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
+        priority, files: those of the job, for `retry`.
+    """
+
+    attempts: list[Any] = field(default_factory=list)
+    priority: int = 0
+    files: str = ""
 
 
 @dataclass(frozen=True, slots=True)

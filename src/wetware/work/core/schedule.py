@@ -19,14 +19,16 @@ Rules that hold here:
    say so (test_the_last_try).
 3. Accounts take turns, and so do the queues of an account (test_turns). In a queue, the largest priority goes
    first (test_priorities).
-4. Nodes choose at random among the first `WINDOW` tasks of a queue. In order, all would choose the same ones,
-   and one of them would get all (test_nodes_choose_differently).
+4. Tasks of equal priority go in the order in which they were added (test_order_survives_a_restart). If other
+   nodes may claim at the same time, a node chooses at random among the first few, or all would choose the
+   same tasks (test_nodes_choose_differently).
 5. A choice is not made again until the store tells of that task, or `give_back` is called
    (test_chosen_once).
 6. Where a queue has a bound, each claim also writes the queue's turn, on condition that it is as it was when
    the node counted what runs. So no two nodes count the same room (test_at_once, test_a_rate).
 7. With `patience`, a node that has tasks of a queue leaves further ones to others first, and the longer the
    more it has ahead of them (test_patience).
+8. A paused task or queue is not chosen (test_paused_work_is_skipped).
 
 The named tests are in `tests/work/test_schedule.py`; `test_work_simulation.py` has whole clusters.
 """
@@ -36,8 +38,9 @@ from __future__ import annotations
 import math
 from collections import Counter, defaultdict
 from heapq import heappop, heappush
-from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple
+
+from sortedcontainers import SortedSet  # type: ignore[import-untyped]
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,7 +49,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Bounds", "Choice", "Schedule", "TurnTaken"]
 
-WINDOW: Final = 256
+WINDOW: Final = 16
+"""The number of tasks among which a node chooses, for each other node."""
 BURST: Final = 0.1
 """Seconds of a rate that may be used up ahead: a node that looked for each task alone would do nothing
 else."""
@@ -108,6 +112,7 @@ class _Known(NamedTuple):
     holder: int
     due: float
     priority: int
+    order: tuple[int, float]
 
 
 class _Turn(NamedTuple):
@@ -128,7 +133,11 @@ class Schedule:
         self._bounds: dict[str, Bounds] = {}  # of each queue that is open
         self._taken: dict[str, _Turn] = {}
         self._taking: set[str] = set()  # queues whose turn this node is writing
-        self._ready: dict[str, dict[int, dict[Place, None]]] = {}  # by queue and priority
+        self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], Place]]]] = {}  # by priority
+        self._paused: set[Place] = set()
+        self._paused_queues: set[str] = set()
+        self._sizes = Counter[str]()  # the number of tasks, by queue
+        self._created: dict[Place, int] = {}
         self._crowded: dict[str, float] = {}  # since when this node leaves the tasks of a queue to others
         self._later: list[tuple[float, Place, int]] = []
         self._looks_at = math.inf  # when a bound lets a queue go on
@@ -168,10 +177,41 @@ class Schedule:
         self._taken[queue] = _Turn(version, until)
         self._taking.discard(queue)
 
+    def created(self, place: Place, version: int) -> None:
+        """Note the version at which a task was added, before `put`, if its record has changed since."""
+        self._created[place] = version
+
+    def has(self, target: Place) -> bool:
+        """Return whether a task exists; for a place without a key, whether its queue has any."""
+        return target in self._tasks if target.key else target.queue in self._sizes
+
+    def pause(self, target: Place) -> None:
+        """Stop choosing a task; for a place without a key, all tasks of its queue."""
+        if not target.key:
+            self._paused_queues.add(target.queue)
+        elif target not in self._paused:
+            self._paused.add(target)
+            if target in self._tasks:
+                self._forget_ready(target)
+
+    def resume(self, target: Place, now: float) -> None:
+        """Undo `pause`."""
+        if not target.key:
+            self._paused_queues.discard(target.queue)
+        elif target in self._paused:
+            self._paused.discard(target)
+            known = self._tasks.get(target)
+            if known and known.holder not in self._holders and known.due <= now:
+                self._make_ready(target)
+
     def put(self, place: Place, task: Task, version: int) -> None:
         """A task is new, or its record has changed."""
+        before, created = self._tasks.get(place), self._created.pop(place, version)
+        # Tasks that were added in one transaction differ in `due` by a microsecond each.
+        order = (created, task.due) if before is None else before.order
         self.remove(place)
-        self._tasks[place] = _Known(version, task.begun, task.holder, task.due, task.priority)
+        self._tasks[place] = _Known(version, task.begun, task.holder, task.due, task.priority, order)
+        self._sizes[place.queue] += 1
         if task.holder in self._holders:
             self._held[task.holder].add(place)
         elif not task.due:
@@ -191,15 +231,23 @@ class Schedule:
                 del self._held[known.holder]
         self._forget_ready(place)
         del self._tasks[place]
+        self._sizes[place.queue] -= 1
+        if not self._sizes[place.queue]:
+            del self._sizes[place.queue]
 
     def _make_ready(self, place: Place) -> None:
-        levels = self._ready.setdefault(place.queue, {})
-        levels.setdefault(self._tasks[place].priority, {})[place] = None
+        if place in self._paused:
+            return
+        known, levels = self._tasks[place], self._ready.setdefault(place.queue, {})
+        if known.priority not in levels:
+            levels[known.priority] = SortedSet()
+        levels[known.priority].add((known.order, place))
 
     def _forget_ready(self, place: Place) -> None:
-        levels, priority = self._ready.get(place.queue, {}), self._tasks[place].priority
-        if place in levels.get(priority, ()):
-            del levels[priority][place]
+        known = self._tasks[place]
+        levels, priority = self._ready.get(place.queue, {}), known.priority
+        if (known.order, place) in levels.get(priority, ()):
+            levels[priority].remove((known.order, place))
             if not levels[priority]:
                 del levels[priority]
             if not levels:
@@ -207,23 +255,34 @@ class Schedule:
                 self._crowded.pop(place.queue, None)
 
     # --- what to do
-    def next(self, now: float, room: int, pick: Callable[[int], int]) -> list[Choice]:
+    def next(
+        self, now: float, room: int, pick: Callable[[int], int], spare: Callable[[str], int] = lambda _: 0
+    ) -> list[Choice]:
         """The tasks to claim.
 
         Args:
             now: the time, in seconds from the epoch.
             room: the most tasks that this node can begin.
             pick: draws a number from 0 to below the given one.
+            spare: gives the number of tasks that an account may start even if there is no room.
         """
         self._wake(now)
         self._looks_at = math.inf
         chosen: list[Choice] = []
         counts = Counter[str]()
-        while len(chosen) < room and (queue := self._next_queue(now, counts)) is not None:
-            levels = self._ready[queue]
+        by_account = Counter[str]()
+
+        def may_start(account: str) -> bool:
+            return len(chosen) < room or by_account[account] < spare(account)
+
+        while (queue := self._next_queue(now, counts, may_start)) is not None:
+            levels, bounds = self._ready[queue], self._bounds[queue]
             ready = levels[max(levels)]
-            place = next(islice(ready, pick(min(len(ready), WINDOW)), None))
-            known, bounds = self._tasks[place], self._bounds[queue]
+            # With a bound, the queue's turn lets only one node claim at a time.
+            rivals = 0 if bounds.at_once or bounds.rate else len(self._holders) - (self.me in self._holders)
+            _, place = ready[pick(min(len(ready), WINDOW * rivals)) if rivals else 0]
+            known = self._tasks[place]
+            by_account[place.account] += 1
             self._forget_ready(place)
             self._chosen.add(place)
             last = known.begun >= bounds.tries
@@ -240,14 +299,14 @@ class Schedule:
             if known is not None and known.version == version:
                 self._make_ready(place)
 
-    def _next_queue(self, now: float, chosen: Counter[str]) -> str | None:
+    def _next_queue(self, now: float, chosen: Counter[str], may_start: Callable[[str], bool]) -> str | None:
         """The queue whose turn it is; None where no task may be begun."""
         for account in list(self._turns):
             queues = self._queues[account]
             for queue in list(queues):
                 if queue not in self._bounds:  # it is open no more
                     del queues[queue]
-                elif queue in self._ready and self._allows(queue, now, chosen[queue]):
+                elif queue in self._ready and may_start(account) and self._allows(queue, now, chosen[queue]):
                     queues[queue] = queues.pop(queue)
                     self._turns[account] = self._turns.pop(account)
                     return queue
@@ -257,6 +316,8 @@ class Schedule:
 
     def _allows(self, queue: str, now: float, chosen: int) -> bool:
         """Whether the bounds of a queue allow one task more than this node has chosen just now."""
+        if queue in self._paused_queues:
+            return False
         bounds = self._bounds[queue]
         if bounds.patience and (waits := self._lead(queue)):
             until = self._crowded.setdefault(queue, now) + waits * bounds.patience
@@ -293,7 +354,12 @@ class Schedule:
     def _used_until(self, queue: str, now: float, count: int) -> float:
         """The time up to which the rate of a queue is used up when so many more tasks are begun now."""
         rate = self._bounds[queue].rate
-        return max(now, self._taken.get(queue, _Turn()).until) + count / rate if rate else 0.0
+        if not rate:
+            return 0.0
+        turn, latest = self._taken.get(queue, _Turn()), now + BURST + 1 / rate
+        if turn.until > latest:  # it was taken under a lower rate, which must not delay tasks any more
+            turn = self._taken[queue] = turn._replace(until=latest)
+        return max(now, turn.until) + count / rate
 
     def give_back(self, choice: Choice, *, changed: bool = False) -> None:
         """A task was not claimed; its record is as it was, or has changed, of which the store tells."""
@@ -302,6 +368,11 @@ class Schedule:
         known = self._tasks.get(choice.place)
         if not changed and known is not None and known.version == choice.version:
             self._make_ready(choice.place)
+
+    @property
+    def has_ready(self) -> bool:
+        """Whether any task is due and free."""
+        return bool(self._ready)
 
     @property
     def wakes_at(self) -> float | None:

@@ -17,7 +17,7 @@ from wetware.work.node.secret_store import SECRETS
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.cluster.core.policy import Policy
+    from wetware.cluster.core.policy import Grant, Policy
     from wetware.host.account_sessions import AccountSessions
     from wetware.kv.cluster_store import ClusterStore
     from wetware.kv.server import StoreHandle
@@ -69,6 +69,10 @@ class WorkAccounts:
         return self._store().service.own(
             f"{WORK}{account}/", account, partial(self.quota.admit, str(account))
         )
+
+    def grant(self, account: str) -> Grant:
+        """Return what the policy grants to an account."""
+        return self._policy.decide(PeerId.parse(account))
 
     def session(self, account: str) -> Session_Builder:
         """The session that an account would be given here now."""

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import logging
 import time
+from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from wetware.errors import LimitError
-from wetware.work.core.records import DONE, JOB, OLD, Task
+from wetware.work.core.records import DONE, JOB, OLD, RUNS, Task
 from wetware.work.core.schedule import Bounds
 from wetware.work.core.timetable import EVERY, Times
-from wetware.work.node.task_runner import TaskRunner
+from wetware.work.node.task_runner import Claim, TaskRunner
 
 if TYPE_CHECKING:
     from wetware.work.core.records import Place
@@ -48,6 +49,14 @@ class ScheduleRunner(_ChoreRunner[Times]):
     kind: ClassVar[str] = EVERY
     record: ClassVar[type[Times]] = Times
 
+    async def prepare_claim(self, place: Place, task: Times) -> Claim:
+        if task.skip_if_running and task.last:
+            previous = place._replace(kind=JOB, key=f"{place.key} {task.last}")
+            if await self.worker.read(str(previous)) is not None:
+                _log.info("the schedule %s skips a run: its previous job has not ended", place.key)
+                return Claim({str(place): replace(task, due=task.after(time.time())).content()}, [])
+        return await super().prepare_claim(place, task)
+
     def claim(self, place: Place, task: Times) -> tuple[dict[str, bytes], list[str]]:
         told, job, then = task.take(time.time())
         added = place._replace(kind=JOB, key=f"{place.key} {told}")
@@ -66,5 +75,8 @@ class ExpiryRunner(_ChoreRunner[Task]):
     kind: ClassVar[str] = OLD
     record: ClassVar[type[Task]] = Task
 
+    def check_queue(self, queue: str) -> None:
+        """Results expire for every account, also for a denied one."""
+
     def claim(self, place: Place, task: Task) -> tuple[dict[str, bytes], list[str]]:
-        return {}, [str(place), str(place._replace(kind=DONE))]
+        return {}, [str(place), *(str(place._replace(kind=kind)) for kind in (DONE, RUNS))]

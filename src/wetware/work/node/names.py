@@ -23,6 +23,7 @@ from wetware.work.node.named_objects import PATIENCE, NamedObject
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from wetware.cluster.core.policy import Grant
     from wetware.schema.core_capnp import Session_Builder
     from wetware.services.blobs.client import Blobs
     from wetware.work.core.quota import WorkQuota
@@ -39,6 +40,9 @@ class Accounts(Protocol):
     def policy_revision(self) -> int:
         """A number that changes when the policy is reloaded."""
 
+    def grant(self, account: str) -> Grant:
+        """Return what the policy grants to an account."""
+
     def session(self, account: str) -> Session_Builder:
         """The session that an account would be given now."""
 
@@ -51,6 +55,9 @@ class Accounts(Protocol):
 
 class AccountSession(RemoteNode):
     """The session of an account on the node that does its work, with what no client is given: its secrets."""
+
+    max_output: int | None = None
+    """The policy's limit on the output of a process, which `run` stays within."""
 
     def __init__(self, accounts: Accounts, account: str) -> None:
         super().__init__(accounts.session(account))

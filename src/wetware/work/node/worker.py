@@ -13,6 +13,7 @@ Rules that hold here:
 4. Which tasks are begun is decided in `work/core/schedule.py`; what is done with those of one kind,
    by its `TaskRunner`.
 5. A node whose clock has jumped too far begins nothing (test_a_clock_that_jumps_by_a_year).
+6. A task that cannot be claimed is held alone (`task_runner.py`); all other work continues.
 
 The named tests are in `tests/cli/test_cli_work.py` and `tests/work/`.
 """
@@ -26,21 +27,26 @@ import random
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import BrokenError, ClosedError, WetwareError
-from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError
+from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
+from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError, Transaction
+from wetware.kv.server import RESERVED
 from wetware.work.answers import remove_all
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import HOLDERS, TURN, WORK, Place, Turn
+from wetware.work.core.waiting import waiting_key
 from wetware.work.node.clock_watch import ClockWatch
+from wetware.work.node.cpu_load import SAMPLE_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
+    from wetware.kv.client import HeldLease
     from wetware.kv.core.transaction import Committed, Item
     from wetware.kv.own_records import OwnRecords
-    from wetware.work.core.records import Task
     from wetware.work.core.schedule import Choice
-    from wetware.work.node.task_runner import TaskRunner
+    from wetware.work.core.waiting import Waiting
+    from wetware.work.node.admission import Admission
+    from wetware.work.node.task_runner import Claim, TaskRunner
 
 __all__ = ["Worker"]
 
@@ -50,8 +56,8 @@ PAUSE: Final = 0.5
 """Seconds before the store is asked again when it has failed."""
 LOOK: Final = 1.0
 """Seconds between two questions whether this node still has its lease."""
-AT_ONCE: Final = MAX_KEYS // 4
-"""The most tasks that are claimed together: each names its key twice, the lease that has ended and a turn."""
+AT_ONCE: Final = MAX_KEYS // 8
+"""The maximum number of tasks in one claim, which names up to eight keys for each."""
 
 _log = logging.getLogger("wetware.jobs")
 
@@ -68,9 +74,10 @@ class Worker:
         name: the name of this node.
         kinds: what is done with each kind of task.
         quota: counts the records of accounts; by default, none has a limit.
+        admission: checks work against the node's policy; by default, all is accepted.
 
     Attributes:
-        quota: the same.
+        name, quota, admission: the same.
         mine: the number of this node's lease; 0 before there is one.
         cut_off: set while others may have the tasks of this node, since it does not reach the store.
     """
@@ -81,14 +88,21 @@ class Worker:
         name: str,
         kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
         quota: WorkQuota | None = None,
+        admission: Admission | None = None,
     ) -> None:
+        self.admission = admission
         self.quota = quota or WorkQuota()
         self.mine = 0
         self.cut_off = asyncio.Event()
         self._store = store
         self._clock = ClockWatch()
         self._paused = False  # whether tasks were left alone, since the clock is wrong
-        self._name = name
+        self.name = name
+        self._draining = False
+        self._lease: HeldLease | None = None
+        self._notes: dict[str, bytes] = {}
+        self._unwritten: set[str] = set()
+        self._notes_changed = asyncio.Event()
         self._held = contextlib.AsyncExitStack()
         self._leasing = asyncio.Lock()
         self._runners = [make(self) for make in kinds]
@@ -107,7 +121,53 @@ class Worker:
                     told = str(error)
             except _LostError as error:
                 _log.warning("%s: others have its work", error)
+            except Exception:  # noqa: BLE001 - or the node would do no work from here on, and not say so
+                _log.exception("the job worker failed and restarts; please report this")
             await asyncio.sleep(PAUSE)
+
+    async def drain(self, seconds: float) -> None:
+        """Claim no more tasks, and wait for at most `seconds` until the running jobs have their results."""
+        self._draining = True
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                while True:
+                    if runs := [run for runner in self._runners for run in runner.finishing]:
+                        await asyncio.wait(runs)
+                    elif self.mine and any(runner.claiming for runner in self._runners):
+                        await asyncio.sleep(PAUSE / 10)
+                    else:
+                        return
+
+    def note(self, target: Place, waiting: Waiting | None) -> None:
+        """Store why this node does not start a task or a queue; None deletes the record."""
+        key = waiting_key(target, self.name)
+        if waiting is None:
+            self._notes.pop(key, None)
+        else:
+            self._notes[key] = waiting.content()
+        self._unwritten.add(key)
+        self._notes_changed.set()
+
+    async def _write_notes(self) -> None:
+        """Write what `note` was given, under this node's lease, so that the records end with the node."""
+        self._unwritten = set(self._notes)
+        while True:
+            self._notes_changed.clear()
+            while self._unwritten:
+                key = self._unwritten.pop()
+                try:
+                    if key in self._notes:
+                        await self._take_lease()
+                    if key in self._notes:
+                        await self._store.put(key, self._notes[key], lease=self._lease)
+                    else:
+                        await self._store.delete(key)
+                except (BrokenError, ClosedError):
+                    self._unwritten.add(key)
+                    await asyncio.sleep(PAUSE)
+                except WetwareError as error:  # the store is full; the log has the reason
+                    _log.debug("cannot store why work waits: %s", error)
+            await self._notes_changed.wait()
 
     async def _follow_and_work(self) -> None:
         """Work for as long as the lease lasts."""
@@ -116,6 +176,7 @@ class Worker:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._follow())
                 tasks.create_task(self._keep_contact())
+                tasks.create_task(self._write_notes())
                 for runner in self._runners:
                     tasks.create_task(self._work(runner))
         except BaseExceptionGroup as group:
@@ -127,8 +188,8 @@ class Worker:
         async with self._leasing:  # one for all kinds
             if not self.mine:
                 lease = await self._held.enter_async_context(self._store.lease(SECONDS))
-                await self._store.put(f"{HOLDERS}{lease.number}", self._name, lease=lease)
-                self.mine = lease.number
+                await self._store.put(f"{HOLDERS}{lease.number}", self.name, lease=lease)
+                self.mine, self._lease = lease.number, lease
 
     async def _keep_contact(self) -> None:
         """Ask the store now and then whether this node still has its lease (rule 3)."""
@@ -136,6 +197,8 @@ class Worker:
         reached = loop.time()
         while True:
             asked = loop.time()
+            for runner in self._runners:
+                runner.review_holds()
             if self._clock.is_right() and self._paused:
                 self._paused = False
                 self._wake()
@@ -166,7 +229,7 @@ class Worker:
                         # A turn that is newer than the tasks read so far would let a bound be broken: the
                         # watch tells of it, after the tasks that it was taken for.
                         if item.version <= since or not item.key.endswith(f"/{TURN}"):
-                            self._take(item.key, item.value, item.version)
+                            self._take(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
                     runner.told_all()
                 self._wake()
@@ -181,7 +244,7 @@ class Worker:
         for runner in self._runners:
             runner.news.set()
 
-    def _take(self, key: str, value: bytes | None, version: int) -> None:
+    def _take(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
         if key.startswith(HOLDERS):
             number = int(key.removeprefix(HOLDERS))
             for runner in self._runners:
@@ -191,6 +254,8 @@ class Worker:
         if (place := Place.of(key)) is not None:
             self.quota.take(place, value)
             for runner in self._runners:
+                if created and place.kind == runner.kind:
+                    runner.schedule.created(place, created)
                 if place.kind == runner.kind or place.kind in runner.follows:
                     runner.take(place, value, version)
                     runner.news.set()
@@ -200,57 +265,84 @@ class Worker:
         """Claim tasks of one kind while there is room for them."""
         while True:
             runner.news.clear()
-            room = min(runner.room_left, AT_ONCE)
-            if not self._clock.is_right():
-                room, self._paused = 0, True
+            self._paused = self._paused or not self._clock.is_right()
+            stopped, room = self._paused or self._draining, min(runner.room_left, AT_ONCE)
             runner.schedule.me = self.mine
-            if room > 0 and (choices := runner.schedule.next(time.time(), room, self._random.randrange)):
-                runner.claiming.update(choice.place for choice in choices)
-                claimed = 0
-                try:
-                    if not self.mine:
-                        await self._take_lease()
-                    claimed = await self._claim(runner, choices)
-                except (BrokenError, ClosedError):
-                    await asyncio.sleep(PAUSE)
-                if claimed < len(choices):
-                    free = await self._left(choices)
-                    for choice in choices:
-                        if choice in free:
-                            runner.claiming.discard(choice.place)
-                        runner.schedule.give_back(choice, changed=choice not in free)
+            if not stopped and (
+                choices := runner.schedule.next(
+                    time.time(), room, self._random.randrange, runner.spare_room()
+                )
+            ):
+                for choice in choices[AT_ONCE:]:
+                    runner.schedule.give_back(choice)
+                await self._claim_or_give_back(runner, choices[:AT_ONCE])
                 continue
-            due = runner.schedule.wakes_at if room > 0 else None
-            if due is None:
-                await runner.news.wait()
-                continue
+            due = None if stopped else runner.schedule.wakes_at
+            wait = None if due is None else due - time.time()
+            if not stopped and room <= 0 and runner.schedule.has_ready:  # the CPU may become idle
+                wait = SAMPLE_SECONDS
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(due - time.time()):
+                async with asyncio.timeout(wait):
                     await runner.news.wait()
+
+    async def _claim_or_give_back(self, runner: TaskRunner[Any], choices: list[Choice]) -> None:
+        queues = {choice.place._replace(key="") for choice in choices}
+        refused = {queue.queue for queue in queues if not runner.admits(queue)}
+        for choice in choices:
+            if choice.place.queue in refused:
+                runner.schedule.give_back(choice)
+        if not (choices := [choice for choice in choices if choice.place.queue not in refused]):
+            return
+        runner.claiming.update(choice.place for choice in choices)
+        claimed = 0
+        try:
+            if not self.mine:
+                await self._take_lease()
+            claimed = await self._claim(runner, choices)
+        except (BrokenError, ClosedError):
+            await asyncio.sleep(PAUSE)
+        except LimitError as error:  # the store is full: giving up the lease would end the running tasks
+            for queue in queues:
+                runner.hold(queue, error)
+        if claimed < len(choices):
+            free = await self._left(choices)
+            for choice in choices:
+                if choice in free:
+                    runner.claiming.discard(choice.place)
+                runner.schedule.give_back(choice, changed=choice not in free)
 
     async def _claim(self, runner: TaskRunner[Any], choices: list[Choice]) -> int:
         """Write this node into the records of tasks, as far as nobody was faster; `_take` begins them.
 
         Returns the number of tasks that this node has got.
         """
-        wanted: dict[str, tuple[Choice, Task]] = {}
+        wanted: dict[str, tuple[Choice, Claim]] = {}
         size = 0
         for item in await self._items(choices):
             choice = next(each for each in choices if str(each.place) == item.key)
-            size += len(item.value) + 4 * len(item.key)
-            if item.version == choice.version and (not wanted or size < MAX_TRANSACTION // 2):
-                wanted[item.key] = choice, runner.record.read(item.value)
-        for key in [key for key, (choice, _) in wanted.items() if choice.last]:
-            choice, task = wanted.pop(key)
-            await runner.give_up(choice, task)
+            if item.version != choice.version or size > MAX_TRANSACTION // 2:
+                continue
+            try:
+                task = runner.read(item.value)
+                if choice.last:
+                    await runner.give_up(choice, task)
+                    continue
+                await runner.check_task(choice.place, task)
+                claim = await runner.prepare_claim(choice.place, task)
+                Transaction({}, {RESERVED + key: value for key, value in claim.put.items()}).check()
+            except (BrokenError, ClosedError):
+                raise
+            except Exception as error:  # noqa: BLE001 - rule 6
+                runner.hold(choice.place, error)
+                continue
+            size += sum(len(value) + 4 * len(key) for key, value in claim.put.items())
+            if not wanted or size <= MAX_TRANSACTION // 2:
+                wanted[item.key] = choice, claim
         while wanted:
             expect = {key: choice.version for key, (choice, _) in wanted.items()}
             expect |= {f"{HOLDERS}{choice.holder}": 0 for choice, _ in wanted.values() if choice.holder}
-            puts, deletes = dict[str, bytes](), list[str]()
-            for choice, task in wanted.values():
-                put, delete = runner.claim(choice.place, task)
-                puts |= put
-                deletes += delete
+            puts = {key: value for _, claim in wanted.values() for key, value in claim.put.items()}
+            deletes = [key for _, claim in wanted.values() for key in claim.delete]
             turns = {
                 f"{choice.place.queue}{TURN}": choice.turn for choice, _ in wanted.values() if choice.turn
             }
@@ -261,8 +353,8 @@ class Worker:
                 return len(wanted)
             versions = {item.key: item.version for item in outcome.found}
             wanted = {
-                key: (choice, task)
-                for key, (choice, task) in wanted.items()
+                key: (choice, claim)
+                for key, (choice, claim) in wanted.items()
                 if versions.get(key) == choice.version
                 and f"{HOLDERS}{choice.holder}" not in versions
                 and (not choice.turn or versions.get(f"{choice.place.queue}{TURN}", 0) == choice.turn.version)

@@ -1,0 +1,79 @@
+"""Why work waits, and the one classification of the errors that keep it from starting. No I/O.
+
+    work/ACCOUNT/NAME/waiting/NODE/DIGEST    why one node does not start a task, or any task of a queue
+
+A node writes such a record once, under its lease, and deletes it when the obstacle is gone.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from hashlib import blake2b
+from typing import Final
+
+from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
+from wetware.work.core.records import Place, Record
+
+__all__ = ["WAITING", "RefusedError", "StartError", "Waiting", "classify", "waiting_key"]
+
+WAITING: Final = "waiting/"
+
+
+class RefusedError(RemoteError):
+    """This node's policy or installation does not allow the work. Another node may."""
+
+
+class StartError(Enum):
+    """The kinds of errors that occur before a task has started. None of them counts as an attempt."""
+
+    BUSY = auto()
+    """The node has no capacity now. The task waits."""
+    REFUSED = auto()
+    """The node will not start it as it is configured. The task waits for another node or another policy."""
+    INVALID = auto()
+    """No node can start it. The task fails."""
+
+
+def classify(error: BaseException) -> StartError:
+    """Classify an error that was raised before the program started."""
+    from wetware.services.blobs.store import NoBlobError  # clients read these records, and need no blob store
+
+    if isinstance(error, RefusedError):
+        return StartError.REFUSED
+    if isinstance(error, LimitError):
+        # `run` checks the size of the files itself, and does so in the same way on every node.
+        return StartError.INVALID if error.limit == "files" else StartError.BUSY
+    if isinstance(error, BrokenError | ClosedError | NoBlobError):
+        return StartError.BUSY
+    return StartError.INVALID
+
+
+@dataclass(frozen=True, slots=True)
+class Waiting(Record):
+    """The reason why a node does not start work.
+
+    Attributes:
+        task: the kind and key of the task, such as `function/april`; the kind alone for a whole queue.
+        node: the node's peer id.
+        reason: the error message.
+        since: when the node first met the obstacle, in seconds since the epoch.
+    """
+
+    task: str = ""
+    node: str = ""
+    reason: str = ""
+    since: float = 0.0
+
+    def covers(self, kind: str, key: str) -> bool:
+        """Return whether this record is about the task of that kind and key."""
+        return self.task in (kind, f"{kind}{key}")
+
+    def __str__(self) -> str:
+        return f"node {self.node}: {self.reason}" if self.node else self.reason
+
+
+def waiting_key(target: Place, node: str) -> str:
+    """Return the key of a node's record about a task. A digest keeps it short, however long the task's is."""
+    digest = blake2b(f"{target.kind}{target.key}".encode(errors="replace"), digest_size=8).hexdigest()
+    return f"{target.queue}{WAITING}{node}/{digest}"

@@ -1,0 +1,151 @@
+"""Checks of the arguments of a queue's methods: a node can run whatever passes them."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import math
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.base.units import parse_duration
+from wetware.errors import LimitError, LocalError
+from wetware.sandbox.function_source import ITEM, call_of
+from wetware.sandbox.run import as_bytes
+from wetware.sandbox.source_text import reject_file_name
+from wetware.wasm.python.bundle import BundleError, check_name
+
+__all__ = ["MAX_KEY_BYTES", "check_integer", "check_key", "check_size", "files_of", "items_of", "rate_of"]
+__all__ += ["check_types", "distinct_keys", "source_of"]
+
+MAX_KEY_BYTES: Final = 940
+"""The maximum size of a queue's name and a job's key together; the store's keys also hold the account."""
+_MAX_INTEGER: Final = 2**53
+
+
+def check_key(queue: str, key: object, *, reserve: int = 0) -> None:
+    """Check the key of a job or a schedule; `reserve` bytes are appended to it later."""
+    if not isinstance(key, str) or not key:
+        raise LocalError(f"invalid job key {key!r}: use a non-empty string")
+    try:
+        size = len(key.encode())
+    except UnicodeEncodeError:
+        raise LocalError(f"invalid job key {key!a}: it is not valid Unicode") from None
+    if "\0" in key:
+        raise LocalError(f"invalid job key {key!a}: it contains a zero byte")
+    if size > (maximum := MAX_KEY_BYTES - len(queue.encode()) - reserve):
+        raise LocalError(
+            f"the key {key[:40]!r}… is too long: {size} bytes (maximum {maximum}); put long data in the item"
+        )
+
+
+def check_integer(name: str, value: object, minimum: int = -_MAX_INTEGER) -> None:
+    """Check that an argument is an integer of at least `minimum`."""
+    if not isinstance(value, int) or not minimum <= value <= _MAX_INTEGER:
+        least = "" if minimum == -_MAX_INTEGER else f" of at least {minimum}"
+        raise LocalError(f"invalid {name} {value!r}: use an integer{least}")
+
+
+def check_size(what: str, content: bytes, maximum: int) -> None:
+    """Raise `LimitError` if content is too large."""
+    if len(content) > maximum:
+        raise LimitError(
+            f"{what} is too large: {len(content)} bytes (maximum {maximum}); send a blob, and give its CID "
+            "in `dirs`",
+            limit="work-bytes",
+            used=len(content),
+            allowed=maximum,
+        )
+
+
+def items_of(queue: str, jobs: object) -> dict[str, Any]:
+    """Return the items by key, from a mapping or from keys alone."""
+    if isinstance(jobs, str | bytes) or not isinstance(jobs, Iterable):
+        raise LocalError(f"`add` takes a list of keys or a mapping of keys to items: use add([{jobs!r:.60}])")
+    pairs = list(jobs.items()) if isinstance(jobs, Mapping) else [(key, key) for key in jobs]
+    for key, _ in pairs:
+        check_key(queue, key)
+    return dict(pairs)
+
+
+def files_of(files: object) -> dict[str, bytes]:
+    """Return the files of a job as bytes by name."""
+    if not isinstance(files, Mapping) or not all(isinstance(name, str) for name in files):
+        raise LocalError("invalid files: use a mapping of file names to text or bytes")
+    for name, content in files.items():
+        try:
+            check_name(name)
+        except BundleError as error:
+            raise LocalError(f"invalid file name {name!r}: {error}") from None
+        if not isinstance(content, str | bytes | bytearray | memoryview):
+            raise LocalError(f"the file {name!r} is a {type(content).__name__}: use text or bytes")
+    found = {name: as_bytes(content) for name, content in files.items()}
+    check_size("the content of the files", b"".join(found.values()), MAX_FILE_BYTES)
+    return found
+
+
+def rate_of(given: float | str) -> float:
+    """Return a rate per second. Raises `LocalError`."""
+    count, slash, unit = str(given).partition("/")
+    try:
+        rate = float(count) / (parse_duration(unit if unit[:1].isdigit() else f"1{unit}") if slash else 1)
+    except (ValueError, ZeroDivisionError):
+        rate = 0.0
+    if not 0 < rate < math.inf:
+        raise LocalError(f"invalid rate {given!r}: use a number per second, or text such as '10/m'")
+    return rate
+
+
+def distinct_keys(keys: tuple[str, ...]) -> list[str]:
+    """Return keys without duplicates, which a transaction would reject."""
+    for key in keys:
+        if not isinstance(key, str):
+            raise LocalError(f"invalid job key {key!r:.60}: pass each key as a string of its own")
+    return list(dict.fromkeys(keys))
+
+
+def check_types(kind: type, **arguments: object) -> None:
+    """Check that all arguments are of one type."""
+    for name, value in arguments.items():
+        if not isinstance(value, kind):
+            raise LocalError(f"invalid {name} {value!r:.60}: use a {kind.__name__}")
+
+
+async def source_of(program: object, kept: Mapping[str, Any]) -> tuple[str | bytes, str]:
+    """Return the source of a queue's program, or the content and the suffix of its file."""
+    suffix, source = "", program if isinstance(program, str) else b""
+    if inspect.isfunction(program):
+        source = call_of(
+            program,
+            ITEM,
+            [*(kept.get("values") or ()), *(kept.get("capabilities") or ()), *(kept.get("grants") or ())],
+        )
+    elif isinstance(program, Path) or _names_file(program):
+        path = Path(str(program))
+        suffix, source = path.suffix, await asyncio.to_thread(_read, path)
+    elif not isinstance(program, str):
+        raise LocalError("jobs run a function, Python source, or the file of a program")
+    else:
+        reject_file_name(program)
+    if isinstance(source, bytes) and any(map(kept.get, ("values", "files", "packages", "imports"))):
+        raise LocalError("a program file takes no values, files, packages or imports: pass Python source")
+    return source.removeprefix("\ufeff") if isinstance(source, str) else source, suffix
+
+
+def _names_file(program: object) -> bool:
+    """Whether text is the name of a program's file, and no source."""
+    return (
+        isinstance(program, str)
+        and program.endswith((".py", ".wasm", ".wat"))
+        and "\n" not in program
+        and Path(program).is_file()
+    )
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise LocalError(f"{path} cannot be read: {error.strerror or error}") from None

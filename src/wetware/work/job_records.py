@@ -1,0 +1,73 @@
+"""Turns the stored records of jobs into results and states. One unreadable record fails no listing."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING
+
+from wetware.errors import LocalError, WetwareError
+from wetware.process.reasons import Trapped
+from wetware.work.core.records import DONE, JOB, Job, Runs, Use
+from wetware.work.core.waiting import Waiting
+from wetware.work.job_types import Attempt, JobResult, JobState
+from wetware.work.results import unpack
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from wetware.kv.core.transaction import Item
+
+__all__ = ["read_attempts", "read_keep", "read_result", "read_runs", "read_state"]
+
+
+def read_keep(use: Item | None) -> float | None:
+    """Return the `keep` setting of a queue; None if it has no readable program."""
+    with contextlib.suppress(LocalError):
+        return Use.read(use.value).keep if use else None
+    return None
+
+
+def read_runs(item: Item | None, version: int | None = None) -> Runs:
+    """Read the attempts of a job. Earlier versions write a result without them, and leave stale ones."""
+    with contextlib.suppress(LocalError):
+        if item is not None and version in (None, item.version):
+            return Runs.read(item.value)
+    return Runs()
+
+
+def read_attempts(item: Item | None, version: int | None = None) -> tuple[Attempt, ...]:
+    """Return the attempts of a job; with `version`, only if they belong to that result."""
+    found = [each for each in read_runs(item, version).attempts if isinstance(each, list) and len(each) == 5]
+    return tuple(
+        Attempt(number, node, start, end or None, error) for number, node, start, end, error in found
+    )
+
+
+def read_state(item: Item, runs: Item | None, reasons: Iterable[Waiting]) -> JobState:
+    """Return the state of a job from its record or its result. An unreadable record raises no error."""
+    key = item.key.partition("/")[2]
+    if item.key.startswith(DONE):
+        done = read_result(item.key, item.version, item.value)
+        state = JobState(key, "done" if done.ok else "failed", done.begun, done.reason)
+        state.attempts = read_attempts(runs, item.version)
+        return state
+    try:
+        job = Job.read(item.value)
+    except LocalError as error:
+        job, reasons = Job(), [Waiting(JOB, "", str(error))]
+    state = JobState(key, "running" if job.holder else "waiting", job.begun)
+    state.attempts = read_attempts(runs)[: job.begun]
+    state.waiting = () if job.holder else tuple(each for each in reasons if each.covers(JOB, key))
+    return state
+
+
+def read_result(key: str, version: int, content: bytes) -> JobResult:
+    """A result; a value that is a blob is left out."""
+    key = key.partition("/")[2]
+    try:
+        fields = unpack(content)
+        fields.pop("large", "")
+        return JobResult(key=key, version=version, **fields)
+    except (WetwareError, ValueError, TypeError, LookupError, AttributeError) as error:
+        reason = Trapped(f"the result cannot be read: {error}")  # one record must not fail a whole listing
+        return JobResult(key=key, version=version, begun=0, stdout_bytes=b"", stderr_bytes=b"", reason=reason)

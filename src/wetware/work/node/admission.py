@@ -1,0 +1,103 @@
+"""Checks work against this node's policy before the node claims it, so that a refusal causes no writes."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import WetwareError
+from wetware.host.spawn_limits import most_of
+from wetware.process.reasons import amount
+from wetware.sandbox.run import with_default_limits
+from wetware.wasm.limits import DEFAULT, Limits
+from wetware.work.core.waiting import RefusedError
+from wetware.work.node.names import AccountSession
+from wetware.work.node.secret_store import SECRETS
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.work.node.names import Accounts
+
+__all__ = ["Admission", "fitted_limits"]
+
+SESSION_REUSE_SECONDS: Final = 1.0
+"""How long the jobs of an account share a session: creating one takes as long as a small job."""
+
+_BOUNDED_BY_POLICY: Final = ("memory", "children", "descriptors", "deadline", "cpu", "output")
+
+
+def fitted_limits(asked: Limits, allowed: Limits) -> Limits:
+    """Return the limits of a run, with the defaults lowered to what the policy allows.
+
+    Raises:
+        RefusedError: a limit that was set explicitly is above the allowed one.
+    """
+    limits = with_default_limits(asked)
+    for name in _BOUNDED_BY_POLICY:
+        wanted, maximum = getattr(limits, name), getattr(allowed, name)
+        if wanted is None or maximum is None or wanted <= maximum:
+            continue
+        if getattr(asked, name) != getattr(DEFAULT, name):
+            raise RefusedError(
+                f"the {name} limit of {amount(name, wanted)} is above the {amount(name, maximum)} that this "
+                f"node allows: ask for less, or raise `limits = {{ {name} = … }}` in the node's policy"
+            )
+        limits = replace(limits, **{name: maximum})
+    return limits
+
+
+class Admission:
+    """The accounts and arguments that this node accepts. All methods raise `RefusedError`.
+
+    Args:
+        accounts: the rights of accounts on this node.
+    """
+
+    def __init__(self, accounts: Accounts) -> None:
+        self._accounts = accounts
+        self._revoked: dict[tuple[str, int], str] = {}
+        self._recent: dict[str, AccountSession] = {}
+
+    def revoke(self, account: PeerId, why: str) -> None:
+        """Refuse the work of an account until the policy is reloaded."""
+        self._revoked[str(account), self._accounts.policy_revision] = why
+        self._recent.pop(str(account), None)
+
+    def session(self, account: str) -> AccountSession:
+        """Return a new session of an account."""
+        if why := self._revoked.get((account, self._accounts.policy_revision)):
+            raise RefusedError(why)
+        try:
+            session = AccountSession(self._accounts, account)
+            session.max_output = self._accounts.grant(account).limits.output
+        except WetwareError as error:
+            raise RefusedError(str(error)) from None
+        return session
+
+    def recent_session(self, account: str) -> AccountSession:
+        """Return a session of an account that may be shared with other jobs."""
+        if account not in self._recent:
+            self._recent[account] = self.session(account)
+            asyncio.get_running_loop().call_later(SESSION_REUSE_SECONDS, self._recent.pop, account, None)
+        return self._recent[account]
+
+    def check(self, account: str, spec: Mapping[str, Any]) -> Limits:
+        """Check that this node grants all that the stored arguments need. Return the limits for a run."""
+        session = self.recent_session(account)
+        try:
+            grant = self._accounts.grant(account)
+            session.executor  # noqa: B018 - raises if it is not granted
+            if spec.get("network"):
+                session.network  # noqa: B018 - as above
+            for directory in (spec.get("dirs") or {}).values():
+                if isinstance(directory, str):
+                    session.volume(directory)
+            asked = Limits.of(spec.get("limits"))
+        except WetwareError as error:
+            raise RefusedError(str(error)) from None
+        if (spec.get("secrets") or spec.get("secret_headers")) and SECRETS not in grant:
+            raise RefusedError(f"this node does not grant {SECRETS!r} to this account: add it to the policy")
+        return fitted_limits(asked, most_of(grant.limits))

@@ -1,0 +1,29 @@
+"""Measures whether this node has idle CPU."""
+
+from __future__ import annotations
+
+import os
+import time
+from typing import Final
+
+__all__ = ["SAMPLE_SECONDS", "CpuLoad"]
+
+SAMPLE_SECONDS: Final = 0.25
+BUSY_SHARE: Final = 0.75
+"""The share of all CPUs from which the node counts as busy."""
+
+
+class CpuLoad:
+    """The CPU use of this process, whose threads run the guests, between two samples."""
+
+    def __init__(self) -> None:
+        self._at, self._used, self._idle = time.monotonic(), time.process_time(), False
+
+    def is_idle(self) -> bool:
+        """Return whether CPU time was left over in the latest sample."""
+        now = time.monotonic()
+        if now - self._at >= SAMPLE_SECONDS:
+            used = time.process_time()
+            self._idle = used - self._used < BUSY_SHARE * (now - self._at) * (os.cpu_count() or 1)
+            self._at, self._used = now, used
+        return self._idle

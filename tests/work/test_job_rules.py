@@ -1,0 +1,297 @@
+"""Jobs on a simulated store: validation, refusals, order, attempts, cancelling and fairness."""
+
+import asyncio
+import contextlib
+import datetime as dt
+import random
+from functools import partial, wraps
+from types import SimpleNamespace
+
+import pytest
+import virtual_time
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from simulated_store import SimulatedStore
+
+import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
+from wetware.errors import LimitError, LocalError
+from wetware.kv.own_records import OwnRecords
+from wetware.kv.server import StoreService
+from wetware.process.reasons import Exited, Killed
+from wetware.sandbox.result import Result
+from wetware.wasm.limits import Limits
+from wetware.work import jobs as jobs_module
+from wetware.work.access import NodeAccess
+from wetware.work.core.records import Job
+from wetware.work.core.timetable import Times
+from wetware.work.core.waiting import RefusedError
+from wetware.work.jobs import Jobs
+from wetware.work.node import chore_runner, job_runner, task_runner, worker
+from wetware.work.node.admission import fitted_limits
+from wetware.work.node.chore_runner import ExpiryRunner, ScheduleRunner
+from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.worker import Worker
+
+
+class Policy:
+    """Stands for `Admission`."""
+
+    def __init__(self):
+        self.denied = set()
+
+    def recent_session(self, account):
+        if account in self.denied:
+            raise RefusedError("denied")
+
+    def check(self, account, spec):
+        self.recent_session(account)
+        return fitted_limits(Limits.of(spec.get("limits")), Limits())
+
+
+class World:
+    """Nodes whose jobs sleep for as many seconds as their item says, and fail if it is negative."""
+
+    def __init__(self):
+        self.store = SimulatedStore(random.Random(0), trouble=0)
+        self.service = StoreService(lambda: self.store)
+        self.records = OwnRecords(self.service)
+        self.tasks, self.running, self.full = [], 0, False
+
+    def queue(self, name="q", account="ada"):
+        self.service.home = f"{account}/1"
+        return Jobs(NodeAccess(self.service, None), name)
+
+    def node(self):
+        kinds = [partial(JobRunner, session=lambda _: None, room=2), ScheduleRunner, ExpiryRunner]
+        node = Worker(self.records, f"node{len(self.tasks)}", kinds, admission=Policy())
+        self.tasks.append(asyncio.create_task(node.run()))
+        return node
+
+    async def run(self, _node, _use, item):
+        if self.full:
+            raise LimitError("too many processes")
+        self.running += 1
+        try:
+            await asyncio.sleep(abs(item))
+        finally:
+            self.running -= 1
+        return Result(
+            stdout_bytes=b"", stderr_bytes=b"oops\n", reason=Exited(int(item < 0)), files={"f": b"x"}
+        )
+
+
+def simulate(scenario):
+    async def main():
+        world, loop = World(), asyncio.get_running_loop()
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(job_runner, "_run", world.run)
+            for module in (job_runner, chore_runner, task_runner, worker, jobs_module):
+                patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
+            try:
+                async with asyncio.timeout(3600):
+                    await scenario(world)
+            finally:
+                for task in world.tasks:
+                    task.cancel()
+                await asyncio.gather(*world.tasks, return_exceptions=True)
+
+    virtual_time.run(main())
+
+
+def simulated(scenario):
+    test = wraps(scenario)(lambda: simulate(scenario))
+    del test.__wrapped__  # or pytest would look for a fixture `world`
+    return test
+
+
+async def states(jobs):
+    return {state.key: state.state async for state in jobs.states()}
+
+
+def test_default_limits_shrink_to_the_policy_and_explicit_ones_are_refused():
+    allowed = Limits(memory="128MiB", deadline=20, output=1000)
+    assert fitted_limits(Limits(), allowed) == allowed
+    with pytest.raises(RefusedError, match="deadline"):
+        fitted_limits(Limits(deadline=30), allowed)
+
+
+@simulated
+async def test_refused_job_waits_with_a_reason_and_causes_no_writes(world):
+    jobs = world.queue()
+    world.node()
+    await jobs.use("1", limits={"memory": "512MiB"})
+    await jobs.add({"a": 0})
+    await asyncio.sleep(2)
+    writes = len(world.store.written)
+    await asyncio.sleep(100)
+    [reason] = (await jobs.state("a")).waiting
+    assert (len(world.store.written), reason.node, "memory" in reason.reason) == (writes, "node0", True)
+    await jobs.use("1")
+    assert [done.begun async for done in jobs.results()] == [1]
+    assert await jobs.waiting() == []
+
+
+@simulated
+async def test_lack_of_capacity_is_no_attempt(world):
+    jobs, world.full = world.queue(), True
+    world.node()
+    await jobs.use("1")
+    await jobs.add({"a": 0})
+    await asyncio.sleep(20)
+    assert [each.reason for each in await jobs.waiting()] == ["too many processes"]
+    world.full = False
+    assert [(done.ok, len(done.attempts)) async for done in jobs.results()] == [(True, 1)]
+
+
+@simulated
+async def test_denied_account_is_left_to_other_nodes(world):
+    jobs = world.queue()
+    world.node().admission.denied.add("ada")
+    await jobs.use("1")
+    await jobs.add({"a": 0})
+    await jobs.schedule("tick", 0, every=1)
+    await asyncio.sleep(10)
+    assert await states(jobs) == {"a": "waiting"}
+    await jobs.unschedule("tick")
+    world.node()
+    assert [done.attempts[0].node async for done in jobs.results()] == ["node1"]
+
+
+@simulated
+async def test_bad_records_fail_alone(world):
+    jobs = world.queue()
+    await jobs.use("1")
+    await jobs.add({"slow": 5})
+    world.node()
+    await world.records.put("work/ada/q/job/bad", Job(priority=1.5).content())
+    await world.records.put("work/ada/q/every/zone", Times(cron="* * * * *", zone="No/Where").content())
+    await world.records.put("work/ada/q/every/" + "x" * 1000, Times(every=1.0).content())
+    assert {done.key: done.ok async for done in jobs.results()} == {"slow": True, "bad": False}
+    assert len(await jobs.waiting()) == 2
+
+
+@simulated
+async def test_order_is_exact_with_concurrency_one(world):
+    jobs, keys = world.queue(), list("zebrafinch")
+    await jobs.add(dict.fromkeys(keys[:6], 0.1))
+    await jobs.add(dict.fromkeys(keys[6:], 0.1))
+    await jobs.use("1", at_once=1)
+    for _ in range(3):
+        world.node()
+    assert [done.key async for done in jobs.results()] == keys
+
+
+@simulated
+async def test_result_has_files_and_attempts_and_retry_keeps_the_priority(world):
+    jobs = world.queue()
+    node = world.node()
+    await jobs.use("1", max_attempts=2)
+    await jobs.add({"a": -1}, priority=9)
+    [done] = [done async for done in jobs.results()]
+    assert (done, done.files) == (await jobs.result("a"), {"f": b"x"})
+    assert [(each.number, each.error) for each in done.attempts] == [
+        (n, "exited with code 1: oops") for n in (1, 2)
+    ]
+    await node.drain(0)
+    await jobs.retry()
+    assert Job.read((await world.records.get("work/ada/q/job/a")).value).priority == 9
+
+
+@simulated
+async def test_cancel_stops_a_job_and_drain_lets_one_finish(world):
+    jobs = world.queue()
+    node = world.node()
+    await jobs.use("1")
+    await jobs.add({"long": 100, "short": 5})
+    await asyncio.sleep(1)
+    assert await jobs.cancel("long", "unknown") == 1
+    await asyncio.sleep(1)
+    assert (world.running, (await jobs.result("long")).reason) == (1, Killed())
+    await asyncio.gather(node.drain(60), jobs.add({"new": 0}))
+    assert await states(jobs) == {"long": "failed", "short": "done", "new": "waiting"}
+
+
+@simulated
+async def test_sleeping_jobs_do_not_block_another_account(world):
+    his, hers = world.queue(account="bob"), world.queue()
+    world.node()
+    for jobs, items in ((his, dict.fromkeys("abcd", 3000)), (hers, {"a": 0})):
+        await jobs.use("1")
+        await jobs.add(items)
+        await asyncio.sleep(1)
+    assert (await states(hers), world.running) == ({"a": "done"}, 2)
+
+
+@simulated
+async def test_declarations_are_idempotent_and_apply_to_what_exists(world):
+    jobs = world.queue()
+    world.node()
+    for _ in range(10):
+        await jobs.use("1")
+        await jobs.schedule("tick", 6, every=dt.timedelta(seconds=5), skip_if_running=True)
+        await asyncio.sleep(2.2)
+    await jobs.unschedule("tick")
+    assert len([done async for done in jobs.results()]) == 2  # at 5 s and 15 s
+    assert world.store.written.count("\0work/ada/q/use") == 1
+    await jobs.use("1", keep=1)
+    await world.records.put("work/ada/q/version/1", b"of a service")
+    await asyncio.sleep(2)
+    assert await states(jobs) == {}
+    await jobs.clear()
+    assert [item.key async for item in world.records.items("work/")] == ["work/ada/q/version/1"]
+
+
+KEYS = st.sampled_from(["a", "b", "a/b", "ü", "x" * 930, "x" * 2000, "", "\ud800", 3, None])
+ODD = st.sampled_from([0, 0, 0, 1, -1, 1.5, None, "x", float("nan"), 10**400])
+CALLS = st.tuples(st.sampled_from(["add", "add", "cancel", "remove", "retry", "schedule", "use"]), KEYS, ODD)
+
+
+@settings(max_examples=15, deadline=None)
+@given(st.lists(CALLS, max_size=15))
+def test_odd_calls_match_a_model_and_stop_no_other_work(calls):
+    async def scenario(world):
+        jobs, other, model = world.queue(), world.queue(account="bob"), {}
+        world.node()
+        await jobs.use("1")
+        await other.use("1")
+        await other.add({"slow": 5})
+        for name, key, odd in calls:
+            with contextlib.suppress(LocalError):
+                if name == "add":
+                    assert await jobs.add({key: 0}, priority=odd, delay="1d") == (key not in model)
+                    model.setdefault(key, "waiting")
+                elif name == "schedule":
+                    await jobs.schedule(key, 0, every="1d", priority=odd)
+                elif name == "use":
+                    await jobs.use("1", max_attempts=odd, concurrency=odd)
+                elif name == "cancel":
+                    if await jobs.cancel(key):
+                        model[key] = "failed"
+                elif name == "retry":
+                    assert await jobs.retry(key) == (model.get(key) == "failed")
+                    await asyncio.sleep(1)
+                    if model.get(key) == "failed":
+                        model[key] = "done"
+                else:
+                    await jobs.remove(key)
+                    model.pop(key, None)
+            assert await states(jobs) == model
+        assert [done.ok async for done in other.results()] == [True]
+
+    simulate(scenario)
+
+
+@simulated
+async def test_invalid_arguments_are_rejected_by_the_call(world):
+    jobs = world.queue()
+    for call in (
+        jobs.add("ada"),
+        jobs.add(["a"], priority=1.5),
+        jobs.add(["a"], files={"a": {"../x": ""}}),
+        jobs.schedule("x" * 930, every=2),
+        jobs.use("helo.wat"),
+        jobs.use("1", env={"A": 1}),
+    ):
+        with pytest.raises(LocalError):
+            await call
+    assert world.store.written == []
