@@ -81,7 +81,8 @@ async def test_items_and_named_blobs_count_until_they_are_removed(tmp_path, monk
         for call in (jobs.add({"b": ITEM + "b"}), ada.store.put("k", "v", blobs=[unpinned])):
             with pytest.raises(LimitError, match="may keep"):
                 await call
-        monkeypatch.setattr(named_blobs, "UNNAMED", 0.0)
+        monkeypatch.setattr(named_blobs, "RELEASE_DELAY_SECONDS", 0.0)
+        await until(lambda: cluster.nodes[0].guests.store.blobs._committed)
         await jobs.remove("a", "same content")
         await until(lambda: store.cids() == [unpinned])
         await ada.store.put("k", "v", blobs=[unpinned])

@@ -50,6 +50,8 @@ PATIENCE: Final = 60.0
 """Seconds after which a silent node's copies count as lost."""
 UNNAMED: Final = 3600.0
 """Seconds for which a node keeps a blob that no value names."""
+RELEASE_DELAY_SECONDS: Final = 30.0
+"""The same for an account's blob whose value was deleted: it counts against a limit until it is released."""
 LOOK: Final = 5.0
 """Seconds between two looks at the records."""
 
@@ -71,6 +73,7 @@ class NamedBlobs:
         self._seen: dict[str, float] = {}
         self._unnamed: dict[tuple[BlobCid, Hold], float] = {}
         self._was_named: set[BlobCid] = set()
+        self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
         self._following: asyncio.Task[None] | None = None
 
     # --- before a value is written
@@ -144,6 +147,7 @@ class NamedBlobs:
         fetcher = await self._blobs.opened()
         limit = self._blobs.rights_of(hold.owner).limit if limited else None
         self._unnamed.pop((cid, hold), None)  # a new value is about to name it
+        self._committed.discard((cid, hold))
         await fetcher.fetch(cid, pin=partial(fetcher.store.hold, hold=hold, limit=limit), private=True)
 
     async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
@@ -213,12 +217,16 @@ class NamedBlobs:
                         await self.keep(cid, hold)
             except (WetwareError, OSError) as error:
                 log.warning("this node could not get the blob %s, which the store names: %s", cid, error)
+        self._committed = {
+            (cid, hold) for cid, hold in held if (cid, hold) in self._committed or hold in named.get(cid, ())
+        }
         unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
         self._unnamed = {each: self._unnamed.get(each, now) for each in unnamed}
         for (cid, hold), since in list(self._unnamed.items()):
             # A replaced state of a function is never read again, and `keep` may just have pinned it again.
             replaced = cid in self._was_named and cid not in named and await _is_session(fetcher.store, cid)
-            if (replaced or now - since >= UNNAMED) and (cid, hold) in self._unnamed:
+            delay = RELEASE_DELAY_SECONDS if hold.owner and (cid, hold) in self._committed else UNNAMED
+            if (replaced or now - since >= min(delay, UNNAMED)) and (cid, hold) in self._unnamed:
                 release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
                 await asyncio.to_thread(release, cid, hold.__eq__)
         self._was_named = set(named)
