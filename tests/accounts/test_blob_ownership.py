@@ -12,7 +12,8 @@ from wetware.errors import LimitError, RemoteError
 from wetware.kv import named_blobs
 from wetware.services.blobs.core.access import UNCLAIMED, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.blobs.store import NAMED, BlobStore
+from wetware.services.blobs.store import NAMED, BlobStore, NoBlobError
+from wetware.work.node.account_node import AccountNode
 
 SHARED = 'grant = ["blobs", "jobs", "secrets", "store"]'
 ITEM = "x" * 300_000
@@ -125,3 +126,17 @@ async def test_a_forged_record_does_not_make_the_node_name_another_accounts_blob
         await ada.store.put("k", "v")
         assert [*(await cluster.nodes[0].guests.store.blobs.reference([key], [cid.binary])).values()] == [b""]
         assert await bob.blobs.list() == []
+
+
+async def test_a_forged_state_record_neither_resumes_nor_releases_another_accounts_state(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
+        node, store = cluster.nodes[0], await cluster.blob_store()
+        ada, bob = (str(key.peer) for key in cluster.keys.values())
+        cid = put(store, write_files(tmp_path / "state", {"session.json": b"{}", "interpreter.image": b"i"}))
+        store.hold(cid, Hold(ada, "named", private=True))
+        with pytest.raises(NoBlobError, match="no saved session"):
+            await AccountNode(None, node.sessions, bob).find(cid)
+        await node.sessions.release(cid, bob)
+        assert store.private_to(cid) == ada
+        await node.sessions.release(cid, ada)
+        assert store.pin_name(cid) is None

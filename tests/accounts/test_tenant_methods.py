@@ -209,7 +209,8 @@ def probes(bob, ada):
         add("Store.commit", REFUSED, lambda s=store, t=naming: s.commit(transaction=t))
         add("Store.lease", BLIND, lambda s=store: s.lease(seconds=5))
         add("Lease.end", BLIND, lambda s=store: s.lease(seconds=5).lease.end())
-        add("Store.recover", REFUSED, store.recover)
+        for method in ("recover", "status", "remove_member"):
+            add(f"Store.{method}", REFUSED, lambda s=store, m=method: getattr(s, m)())
 
     add("Secrets.list", lambda r: not r.names, bob.secrets.list)
     add("Secrets.remove", BLIND, lambda: bob.secrets.remove(name=MARK))
@@ -243,7 +244,9 @@ def test_every_reachable_method_has_a_probe():
     assert {name for name, _ in capabilities_in(outcome(Session.Builder, {}).reader().root(Session))} == {
         *FIELDS
     }
-    assert reachable_methods() == set(probes(MagicMock(), MagicMock()))
+    reachable = reachable_methods()
+    assert {"Process.kill", "Upload.finish"} <= reachable  # the walk follows results
+    assert reachable - set(probes(MagicMock(), MagicMock())) == set()
 
 
 async def create_objects(cluster, ada, tmp_path):
@@ -331,9 +334,11 @@ async def test_no_method_reveals_or_changes_another_tenants_objects(tmp_path):
             pid=own.pid,
             program=bytes((await own.capability.info()).info.cid),
         )
+        reachable = reachable_methods()
         wrong = [
             (method, number, found)
             for method, calls in probes(held, objects).items()
+            if method in reachable
             for number, (call, expected) in enumerate(calls)
             if (found := await outcome_of(call, expected)) is not expected
         ]

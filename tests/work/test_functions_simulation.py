@@ -128,7 +128,7 @@ async def history(seed, monkeypatch):
     monkeypatch.setattr(function_turn, "AccountNode", lambda *_: None)
     monkeypatch.setattr(function_turn, "Session", lambda _node, _idle, _spec, start: Session(cluster, start))
 
-    async def release(cid):
+    async def release(cid, _account):
         cluster.saved[str(cid)] = None  # resuming from a released state fails the function
 
     sessions = SimpleNamespace(release=release)

@@ -181,15 +181,16 @@ class SessionStore:
 
         return (await self._put(saved, pin, account)).cid
 
-    async def release(self, cid: BlobCid) -> None:
-        """Release an offered session that the cluster's store does not name any more."""
+    async def release(self, cid: BlobCid, account: str) -> None:
+        """Release an account's offered session that the cluster's store does not name any more."""
         store = (await self._blobs.opened()).store
 
         def is_offer(hold: Hold) -> bool:
-            return hold.kind == "named" and hold.private
+            # The CID comes from a record that the account can forge: it must release only its own hold.
+            return hold == Hold(account, "named", private=True)
 
         def drop() -> None:
-            if cid.hex in (sessions := store.sessions()):
+            if cid.hex in (sessions := store.sessions()) and any(map(is_offer, store.holds.of(cid.hex))):
                 # The last session stays as a cache: removing it would remove the interpreter that all share.
                 (store.discard if len(sessions) > 1 else store.release)(cid, is_offer)
 

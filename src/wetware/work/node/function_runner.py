@@ -161,14 +161,16 @@ class FunctionRunner(TaskRunner[Function]):
         if cid:
             self._states[place] = cid
         if previous and previous != cid:
-            releasing = asyncio.create_task(self.release(previous), name="release a function's state")
+            releasing = asyncio.create_task(
+                self.release(previous, place.account), name="release a function's state"
+            )
             self._releasing.add(releasing)
             releasing.add_done_callback(self._releasing.discard)
 
-    async def release(self, cid: str) -> None:
+    async def release(self, cid: str, account: str) -> None:
         """Release a saved state that no record names."""
         try:
-            await self.sessions.release(BlobCid.parse(cid))
+            await self.sessions.release(BlobCid.parse(cid), account)
         except (WetwareError, OSError) as error:  # `kv/named_blobs.py` unpins it later
             _log.debug("could not release the saved state %s: %s", cid, error)
 

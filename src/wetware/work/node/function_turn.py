@@ -309,12 +309,12 @@ class Turn:
                 await self._worker.write({str(self._place): self._version}, put, used[:batch], [cid])
             )
         except LimitError:
-            await self._runner.release(cid)
+            await self._runner.release(cid, self._place.account)
             raise
         if not saved:  # unless the reply to the write was lost, the function is not this node's any more
             found = await self._worker.read(state_key)
             if found is None or found.value != state:
-                await self._runner.release(cid)
+                await self._runner.release(cid, self._place.account)
             return
         for first in range(batch, len(used), batch):
             await self._worker.write({}, {}, used[first : first + batch])
