@@ -14,6 +14,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent
 
 FINISHED = (
+    "src/wetware/capnp/generate",
+    "src/wetware/capnp/wire",
     "src/wetware/client/core",
     "src/wetware/cluster/core/__init__.py",
     "src/wetware/cluster/core/anti_entropy.py",
@@ -36,6 +38,10 @@ FINISHED = (
     "src/wetware/cluster/core/settings.py",
     "src/wetware/cluster/core/tombstones.py",
     "src/wetware/errors.py",
+    "src/wetware/pool/core",
+    "src/wetware/pool/mapping.py",
+    "src/wetware/pool/relay.py",
+    "src/wetware/pool/site.py",
     "src/wetware/process",
     "src/wetware/services/http",
     "src/wetware/services/outbound",

@@ -6,7 +6,15 @@ from collections import Counter
 import pytest
 
 from wetware.client.core.placement import Candidate
-from wetware.pool.core.dispatch import PATIENCE, SHUNNED, TURNS, Begin, Dispatch, GiveUp, Run
+from wetware.pool.core.dispatch import (
+    LOST_NODE_SECONDS,
+    MAX_REJECTIONS,
+    NO_NODE_SECONDS,
+    Begin,
+    Dispatch,
+    GiveUp,
+    Run,
+)
 
 
 def node(peer, processors=1, server=0, load=None):
@@ -84,7 +92,7 @@ def test_only_what_may_have_begun_is_a_try():
     assert story.ask("xy") == "x>a y>b"
     assert story.lost("x", begun=False) == "x>c"
     assert story.lost("x", begun=True) == "x!lost"
-    story.now = SHUNNED
+    story.now = LOST_NODE_SECONDS
     assert story.seen(node("a"), node("b"), node("c")) == ""
     assert story.ask("z", tries=2) == "z>a"
     assert story.lost("z", begun=True) == "z>c"
@@ -100,7 +108,7 @@ def test_a_lost_node_is_shunned():
     assert story.lost("y", begun=True) == "y>a"  # lost with the earlier start
     story.now = 1.0
     assert story.lost("y", begun=True) == ""
-    story.now += SHUNNED
+    story.now += LOST_NODE_SECONDS
     assert story.seen(node("a", server=2)) == "y>a"
 
 
@@ -110,13 +118,13 @@ def test_nowhere_to_go():
     assert story.seen() == "x!nowhere"  # nothing has ever fitted
     story.seen(node("a"))
     assert story.ask("uvw") == "u>a v>a"
-    story.now = PATIENCE
+    story.now = NO_NODE_SECONDS
     assert story.seen() == ""  # it may come back
     story.now += 0.1
     assert story.seen() == "w!nowhere"
     story = Story(node("a"))
     story.ask("x")
-    for _ in range(TURNS):
+    for _ in range(MAX_REJECTIONS):
         assert story.refused("x") == ""
         story.now += 1.0
         assert story.seen(node("a")) == "x>a"

@@ -73,7 +73,7 @@ async def test_half_an_answer_is_cut():
 
 
 async def test_nobody_serves(monkeypatch):
-    monkeypatch.setattr(relay, "WAIT", 0.01)
+    monkeypatch.setattr(relay, "CONNECT_SECONDS", 0.01)
 
     async def never():
         await asyncio.Event().wait()
@@ -105,7 +105,7 @@ async def test_a_client_that_goes():
 
 @pytest.mark.parametrize("count", [3])
 async def test_too_many_connections(monkeypatch, count):
-    monkeypatch.setattr(relay, "MOST", count)
+    monkeypatch.setattr(relay, "MAX_CONNECTIONS", count)
     program = Program()
 
     async def connect():

@@ -1,10 +1,11 @@
-"""The runs of `Pool.map`: begun for one item after the other, and given back in order or as they end.
+"""The implementation of `Pool.map`: starts a run per item, and yields results in item or completion order.
 
-Rules that hold here:
+Invariants:
 
-1. At most `at_once` items are taken before the result of the first one is: who reads slowly has the items
-   wait, however many there are (test_items_wait_for_their_reader).
-2. When the reader stops, or the work for an item raises, the others are ended (test_a_reader_that_stops).
+1. The number of items that are in progress or unread is bounded, so a slow consumer applies backpressure to
+   the input (test_items_wait_for_their_reader).
+2. If the consumer stops, or the work for an item raises, the other runs are cancelled
+   (test_a_reader_that_stops).
 
 The named tests are in `tests/pool/test_mapping.py`.
 """
@@ -30,13 +31,13 @@ async def each_of(
     at_once: int,
     ordered: bool,
 ) -> AsyncIterator[T]:
-    """The results of some work for each item.
+    """Run `work` for each item concurrently, and yield the results.
 
     Args:
-        items: the items, which may come slowly.
+        items: the items, which may be produced lazily.
         work: does the work for one item.
-        at_once: the most items that are under way, or done and not read.
-        ordered: whether the results come in the order of the items, or each as soon as it is there.
+        at_once: the maximum number of items that are in progress or unread.
+        ordered: whether to yield results in item order rather than as they complete.
     """
     room = asyncio.Semaphore(at_once)
     begun: set[asyncio.Future[T]] = set()
@@ -59,7 +60,7 @@ async def each_of(
         while begun or not feeding.done():
             task = await ready.get()
             if task is None:
-                feeding.result()  # taking the items may have failed
+                feeding.result()  # raises if iterating over the items failed
                 continue
             try:
                 yield await task

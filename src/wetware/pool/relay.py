@@ -1,12 +1,12 @@
-"""An address of this machine that leads to a program, wherever that serves at the moment.
+"""A local TCP proxy to a web application, on whichever node currently runs it.
 
-Rules that hold here:
+Invariants:
 
-1. Bytes pass as they are. Neither side is read faster than the other one takes.
-2. A request whose program is lost before the answer has begun is answered with 502, and never sent again: it
-   may have been done. An answer that was begun is cut, so that nobody takes it for whole
-   (test_a_lost_request).
-3. A connection waits for a program to serve, for `WAIT` seconds; after them it is answered with 503.
+1. Bytes are forwarded unchanged, with backpressure in both directions.
+2. If the application is lost before its response starts, the client gets a 502. The request is never retried,
+   because it may have been processed. A response that has already started is aborted, so it cannot be
+   mistaken for a complete one (test_a_lost_request).
+3. A connection waits up to `CONNECT_SECONDS` seconds for the application, and then gets a 503.
 
 The named test is in `tests/pool/test_pool_relay.py`.
 """
@@ -29,25 +29,25 @@ if TYPE_CHECKING:
 
 __all__ = ["Relay", "SocketStream", "Stream", "listening"]
 
-PIECE: Final = 64 << 10
-WAIT: Final = 30.0
-MOST: Final = 1000
-"""Connections that are open at a time; further ones are answered with 503."""
+CHUNK_BYTES: Final = 64 << 10
+CONNECT_SECONDS: Final = 30.0
+MAX_CONNECTIONS: Final = 1000
+"""The maximum number of open connections. Further ones get a 503."""
 SWITCHED: Final = b" 101 "
-"""The status, in an answer's first line, after which no HTTP is spoken any more."""
+"""The status after which a connection no longer carries HTTP (Switching Protocols)."""
 
 
 class Stream(Protocol):
-    """A connection to a program that serves."""
+    """A connection to a web application."""
 
     async def read(self) -> bytes:
-        """The next bytes; none at the end. Raises `WetwareError` where the program is lost."""
+        """Return the next bytes, or b"" at EOF. Raises `WetwareError` if the application is lost."""
 
     async def write(self, content: bytes) -> None:
-        """Send bytes. Raises `WetwareError` where the program is lost."""
+        """Send bytes. Raises `WetwareError` if the application is lost."""
 
     async def end(self) -> None:
-        """Send no more."""
+        """Send EOF."""
 
     def close(self) -> None:
         """Close the connection at once."""
@@ -56,7 +56,7 @@ class Stream(Protocol):
 async def listening(
     address: Address, accept: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 ) -> asyncio.Server:
-    """A server at an address of this machine. Raises `LocalError` where the address cannot be used."""
+    """Start a server on a local address. Raises `LocalError` if the address cannot be used."""
     try:
         return await asyncio.start_server(
             accept, None if address.host == ANY_HOST else address.host, address.port
@@ -81,7 +81,7 @@ class SocketStream:
 
     async def read(self) -> bytes:
         try:
-            return await self._reader.read(PIECE)
+            return await self._reader.read(CHUNK_BYTES)
         except OSError as error:
             raise _lost(error) from None
 
@@ -100,7 +100,7 @@ class SocketStream:
         self._writer.close()
 
     def abort(self) -> None:
-        """Close the connection so that the other side sees it cut, and not at its end."""
+        """Reset the connection, so that the peer sees an error instead of a clean EOF."""
         sock = self._writer.get_extra_info("socket")
         if sock is not None and not self._writer.transport.is_closing():
             with contextlib.suppress(OSError):
@@ -109,11 +109,11 @@ class SocketStream:
 
 
 class Relay:
-    """Listens at an address, and passes connections on.
+    """Listens on an address and forwards connections.
 
     Args:
-        connect: connects to a program that serves; waits while there is none.
-        http: whether HTTP is spoken there in the clear, so that a loss can be told.
+        connect: connects to the application, waiting until one is available.
+        http: whether the traffic is plain HTTP, so that failures can be reported as HTTP responses.
     """
 
     def __init__(self, connect: Callable[[], Awaitable[Stream]], *, http: bool) -> None:
@@ -123,12 +123,12 @@ class Relay:
         self._open: set[asyncio.Task[Any]] = set()
 
     async def listen(self, address: Address) -> int:
-        """Begin; returns the port. Raises `LocalError` where the address cannot be used."""
+        """Start listening and return the port. Raises `LocalError` if the address cannot be used."""
         self._server = await listening(address, self._accept)
         return int(self._server.sockets[0].getsockname()[1])
 
     async def close(self) -> None:
-        """End all connections, and give the address back."""
+        """Close all connections and stop listening."""
         if self._server is not None:
             self._server.close()
         for task in self._open:
@@ -141,11 +141,11 @@ class Relay:
         client = SocketStream(reader, writer)
         self._open.add(task)
         try:
-            if len(self._open) > MOST:
+            if len(self._open) > MAX_CONNECTIONS:
                 await self._refuse(client, 503, "too many connections are open")
                 return
             try:
-                async with asyncio.timeout(WAIT):
+                async with asyncio.timeout(CONNECT_SECONDS):
                     program = await self._connect()
             except (TimeoutError, WetwareError) as error:
                 await self._refuse(client, 503, f"no node serves this at the moment: {error}".rstrip(": "))
@@ -161,13 +161,13 @@ class Relay:
             self._open.discard(task)
 
     async def _pass(self, client: SocketStream, program: Stream) -> None:
-        """Pass bytes both ways until the program has ended the connection, or either side is lost."""
+        """Forward bytes both ways until the application closes the connection or either side is lost."""
         passing = _Passing(client, program)
         up, down = asyncio.ensure_future(passing.up()), asyncio.ensure_future(passing.down())
         try:
             await asyncio.wait([up, down], return_when=asyncio.FIRST_COMPLETED)
             if up.done() and not down.done():
-                up.result()  # raises where the client has gone
+                up.result()  # raises if the client has disconnected
             await down
         except ProgramLostError as error:
             if not (self._http and passing.unanswered):
@@ -192,7 +192,7 @@ class Relay:
 
 
 class ProgramLostError(BrokenError):
-    """The program that serves is lost, or its node."""
+    """The application or its node was lost."""
 
 
 class _Passing:
@@ -204,11 +204,11 @@ class _Passing:
 
     def __init__(self, client: SocketStream, program: Stream) -> None:
         self._client, self._program = client, program
-        self._switched = False  # whether HTTP is spoken no more
+        self._switched = False  # whether the connection has switched protocols
         self.unanswered = False
 
     async def up(self) -> None:
-        """Pass on what the client sends."""
+        """Forward data from the client to the application."""
         while content := await self._client.read():
             self.unanswered = not self._switched
             with contextlib.suppress(WetwareError):  # `down` notices it, too
@@ -217,7 +217,7 @@ class _Passing:
             await self._program.end()
 
     async def down(self) -> None:
-        """Pass on what the program answers."""
+        """Forward data from the application to the client."""
         while True:
             try:
                 content = await self._program.read()

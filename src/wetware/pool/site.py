@@ -1,12 +1,12 @@
-"""A program that a pool keeps serving: on another node when its own is lost, at the same address here.
+"""A web application that a pool keeps running at a fixed local address, with failover between nodes.
 
-Rules that hold here:
+Invariants:
 
-1. The address is there until the site is closed. Requests wait while no copy of the program serves
+1. The address stays valid until the site is closed. Requests wait while no replica is ready
    (test_a_site_keeps_its_address).
-2. Whoever asks for the site is told of a program that cannot start; later, it is started again and again,
-   less and less often (test_a_program_that_cannot_start).
-3. Closing the site ends every copy, and so does the end of this program.
+2. A failure of the first start is raised to the caller. Later failures are retried indefinitely with backoff
+   (test_a_program_that_cannot_start).
+3. All replicas end when the site is closed or the calling program exits.
 
 The named tests are in `tests/pool/test_pool_site.py`.
 """
@@ -39,23 +39,23 @@ __all__ = ["PoolSite"]
 log: Final = logging.getLogger("wetware.client")
 
 FIRST_STARTS: Final = 5
-"""Nodes that may be lost while the first copy starts."""
-TOLD: Final = 4000
-"""Characters of output that the error of a program that cannot start has."""
+"""The number of lost nodes to tolerate while starting the first replica."""
+MAX_OUTPUT_CHARACTERS: Final = 4000
+"""The maximum amount of the program's output that a startup error includes."""
 FOREVER: Final = 1 << 60
-"""More ends than a supervisor will see: the address stays."""
+"""A restart limit that is never reached, so that the supervisor never gives up."""
 
 
 class PoolSite:
-    """A program that serves on some node of a pool, at an address of this machine.
+    """A web application that runs on a pool's nodes and is reachable at a local address.
 
     Leave its `async with` block, or call `close`, to end it.
 
     Args:
-        start: starts a copy of the program on the node that fits best.
-        copies: the number of nodes that serve at the same time.
+        start: starts a replica on the best matching node.
+        copies: the number of replicas.
         scheme: `http` or `https`.
-        on_output: called with what the copies print, as text.
+        on_output: called with the replicas' output, as text.
 
     Attributes:
         address: the URL, which stays the same.
@@ -85,13 +85,13 @@ class PoolSite:
         )
 
     async def open(self, address: Address) -> Self:
-        """Start the program, and listen. Errors as `Pool.serve`."""
+        """Start the application and listen. Raises the same errors as `Pool.serve`."""
         port = await self._relay.listen(address)
         host = f"[{address.host}]" if ":" in address.host else address.host
         self.address = f"{self._scheme}://{host}:{port}"
         try:
             self._first = await self._begin()
-            (await _connected(self._first)).close()  # its node may be too old to lead requests there
+            (await _connected(self._first)).close()  # fail early if the node is too old to relay requests
             await self._supervisor.__aenter__()
         except BaseException:
             await self._relay.close()
@@ -101,7 +101,7 @@ class PoolSite:
         return self
 
     async def close(self) -> None:
-        """End all copies of the program, and give the address back."""
+        """Stop all replicas and release the address."""
         await self._relay.close()
         await self._supervisor.__aexit__(None, None, None)
         for task in self._reading:
@@ -116,14 +116,14 @@ class PoolSite:
 
     # --- copies
     async def _begin(self) -> Any:
-        """The first copy. Raises the reason why there is none."""
+        """Start the first replica, retrying if its node is lost."""
         for _ in range(FIRST_STARTS):
             with contextlib.suppress(NodeLostError):
                 return await self._next()
         return await self._next()
 
     async def _next(self) -> Any:
-        """A copy that is ready to serve.
+        """Start a replica and wait until it is ready.
 
         Raises:
             RemoteError: the program cannot start; the message has its output.
@@ -135,7 +135,7 @@ class PoolSite:
         printed: list[str] = []
 
         def tell(text: str) -> None:
-            if sum(map(len, printed)) < TOLD:
+            if sum(map(len, printed)) < MAX_OUTPUT_CHARACTERS:
                 printed.append(text)
             if self._on_output is not None:
                 self._on_output(text)
@@ -150,7 +150,7 @@ class PoolSite:
             if isinstance(reason, NodeLost | Shutdown):
                 raise NodeLostError(f"the node was lost: {error}", node=process.node.name) from None
             await asyncio.wait(reading)
-            said = "".join(printed)[:TOLD].rstrip()
+            said = "".join(printed)[:MAX_OUTPUT_CHARACTERS].rstrip()
             raise RemoteError(f"the program cannot serve: {reason}" + (f"\n{said}" if said else "")) from None
         except BaseException:
             await _killed(process)
@@ -175,7 +175,7 @@ class PoolSite:
 
     # --- connections
     async def _connect(self) -> Stream:
-        """A connection to the copy that has fewest; waits while there is none."""
+        """Connect to the replica with the fewest connections, waiting until one is available."""
         while True:
             self._news.clear()
             for process in sorted(self._supervisor.running.values(), key=self._connections.__getitem__):
@@ -185,7 +185,7 @@ class PoolSite:
 
 
 class _Counted:
-    """A connection that counts for its copy while it is open."""
+    """A connection that is counted against its replica while it is open."""
 
     def __init__(self, stream: Stream, counts: Counter[Any], process: Any) -> None:
         self._stream, self._counts, self._process = stream, counts, process

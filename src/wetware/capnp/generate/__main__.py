@@ -23,18 +23,18 @@ __all__ = ["generate", "main"]
 def generate(
     paths: Sequence[Path], *, imports: Sequence[Path] = (), output: Path | None = None
 ) -> dict[Path, str]:
-    """Compile schema files and give the text of the module of each.
+    """Compile schema files and return the source of each generated module.
 
     Args:
         paths: the schema files.
-        imports: folders that absolute imports are looked up in, before the standard ones.
-        output: the folder that the modules are meant for; None for beside each file.
+        imports: folders to search for absolute imports, before the standard ones.
+        output: the folder for the modules; None to put each next to its schema.
 
     Returns:
         The modules' paths and texts; nothing is written.
 
     Raises:
-        CompilerError: the compiler refuses a file.
+        CompilerError: the compiler rejects a file.
     """
     out = {}
     for path, target in zip(paths, targets(paths, output), strict=True):
@@ -45,9 +45,10 @@ def generate(
 
 
 def targets(paths: Sequence[Path], output: Path | None) -> list[Path]:
-    """Where the module of each file belongs.
+    """Return the path of each file's module.
 
-    With an output folder, all stand in it; files of one name keep the folders that tell them apart.
+    With an output folder, all modules go into it. Files with the same name keep the subfolders that
+    distinguish them.
     """
     names = [f"{module_name(path.name)}.py" for path in paths]
     if output is None:
@@ -60,7 +61,7 @@ def targets(paths: Sequence[Path], output: Path | None) -> list[Path]:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """The command; its exit code is 0, or 1 where a schema was refused."""
+    """Run the command. Return 0, or 1 if a schema was rejected."""
     parser = argparse.ArgumentParser(
         prog="python -m wetware.capnp.generate",
         description="Generate Python modules from Cap'n Proto schemas.",

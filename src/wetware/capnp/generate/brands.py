@@ -1,10 +1,10 @@
-"""Type parameters and what they are bound to.
+"""Generic type parameters and their bindings (brands).
 
-Rules that hold here:
+Invariants:
 
-1. A type is *closed* against the brand of its surroundings: each parameter is replaced by what it is bound
-   to; one that is unbound stays, and is an AnyPointer.
-2. A generic node with something bound (`Box(Text)`) gets classes of its own in the module that uses it
+1. A type is *closed* against the brand of its enclosing scope: each parameter is replaced by its binding, and
+   an unbound one becomes an AnyPointer.
+2. A generic node with bound parameters (`Box(Text)`) gets classes of its own in the module that uses it
    (`Box_of_Text`), in which the parameter's fields have the bound type.
 3. Bindings are followed to a depth of three: a struct that nests itself with an ever larger binding ends in
    AnyPointers.
@@ -29,7 +29,7 @@ FREE = frozenset({"parameter", "method_parameter"})
 
 
 def closed(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
-    """A type as it stands inside a node of this brand."""
+    """Resolve a type's parameters using the brand of the enclosing node."""
     match t.kind:
         case "parameter":
             for scope, bindings in around:
@@ -45,7 +45,7 @@ def closed(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
 
 
 def closed_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: Brand) -> Brand:
-    """The brand of a node that is named inside another one, with what it inherits from there."""
+    """Return the brand of a node referenced inside another, including inherited bindings."""
     given = {
         scope: tuple(None if one is None else closed(nodes, one, around) for one in bindings)
         for scope, bindings in brand
@@ -58,7 +58,7 @@ def closed_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: 
 
 
 def surroundings(nodes: Mapping[int, Node], node_id: int) -> set[int] | None:
-    """The node and those around it; None for the struct of a method, which does not know where it stands."""
+    """Return the ids of a node and its enclosing scopes; None for a method's struct, which has no scope."""
     out = set()
     node = nodes.get(node_id)
     while node is not None and not isinstance(node, FileNode):
@@ -70,12 +70,12 @@ def surroundings(nodes: Mapping[int, Node], node_id: int) -> set[int] | None:
 
 
 def is_bound(brand: Brand) -> bool:
-    """Whether anything is bound to a type that is no parameter itself."""
+    """Return whether any parameter is bound to a concrete type."""
     return any(one is not None and one.kind not in FREE for _, bindings in brand for one in bindings)
 
 
 def depth(t: Type) -> int:
-    """How deep types stand inside a type."""
+    """Return the nesting depth of a type."""
     inner = [depth(t.element)] if t.element is not None else []
     inner += [depth(one) for _, bindings in t.brand for one in bindings if one is not None]
     return 1 + max(inner, default=0)

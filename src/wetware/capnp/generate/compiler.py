@@ -1,4 +1,4 @@
-"""Runs the standard Cap'n Proto compiler and turns its complaints into errors."""
+"""Runs the standard Cap'n Proto compiler and converts its diagnostics into errors."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["compile_schemas", "find_compiler", "standard_imports"]
 
-# a schema that takes longer than this to compile is not a schema
+# seconds; far longer than any real schema needs
 TIMEOUT = 60
 
 

@@ -1,11 +1,11 @@
-"""The imports of a generated module: what the modules of other schema files are called in it.
+"""The imports of a generated module, and the names that it uses for other schemas' modules.
 
-Rules that hold here:
+Invariants:
 
 1. The standard's modules and the project's own are installed: they are imported by their names.
 2. Every other module is found when the importing one is loaded (`wetware.capnp.schema_modules`): the folder
-   that a module is generated into says little about where it will be imported from. Type checkers get a
-   statement that fits the folder.
+   that a module is generated into says little about where it will be imported from. Type checkers see a
+   static import based on that folder.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Imports:
     Attributes:
         nodes: all nodes of the request.
         file: the file that the module is generated from.
-        package: whether the module stands in a package, as far as is known when it is written.
+        package: whether the module is in a package, as far as is known at generation time.
         statements: the lines that import each module, by its name here.
     """
 
@@ -44,7 +44,7 @@ class Imports:
     _by_file: dict[int, str] = field(default_factory=dict)
 
     def name(self, file_id: int) -> str:
-        """The name under which another file's module is imported; notes the import."""
+        """Return the name under which another file's module is imported, and record the import."""
         made = self._by_file.get(file_id)
         if made is None:
             path = next((path for one, path in self.file.imports if one == file_id), None)
@@ -56,7 +56,7 @@ class Imports:
         return made
 
     def _unused(self, path: str) -> str:
-        """The module's own name, with the folder's before it where two modules have the same."""
+        """Return the module's name, prefixed with its folder if two modules would clash."""
         module = module_name(path)
         if self._names.free(module):
             return module

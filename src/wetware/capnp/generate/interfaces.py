@@ -71,7 +71,7 @@ class InterfaceWriter:
         return frozenset().union(*(self.nested_in(base) for base in self.ancestors(self.node)))
 
     def excuse(self) -> str:
-        """The comment that excuses bases with nested types of one name to type checkers."""
+        """Return the comment that silences type checkers about bases with same-named nested types."""
         names = [name for base in self.ancestors(self.node) for name in self.nested_in(base)]
         return (
             "  # type: ignore[misc]"
@@ -80,7 +80,7 @@ class InterfaceWriter:
         )
 
     def bases(self, suffix: str, root: str) -> str:
-        """The base classes: what is extended, without what another base extends already."""
+        """Return the base classes, omitting any that another base already extends."""
         ids = list(dict.fromkeys(base.id for base in self.node.superclasses))
         covered: set[int] = set()
         for one in ids:
@@ -130,7 +130,7 @@ class InterfaceWriter:
             given = f", **params: _rt.Unpack[{params.name}_Fields]" if params.settable else ""
             head = f"def {name}(self{given}) -> {gives}:"
             body += [f"@_rt.method({number}{spelled})"]
-            # pyright takes a function for a declaration where its body ends with dots
+            # pyright treats a function whose body ends with `...` as a declaration
             body += [head, *indent([*docstring(method.doc), "..."])] if method.doc else [f"{head} ..."]
             if name in self.old:
                 body.append(f"{self.old[name]} = {name}")
@@ -151,7 +151,7 @@ class InterfaceWriter:
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
     def second_names(self) -> dict[str, tuple[str, dict[str, str]]]:
-        """The second names of methods, and of their parameters, that a server class may use instead."""
+        """Return the aliases of methods and parameters that a server class may use instead."""
         out = {}
         for _, method, name in self.methods:
             params = self.params(method)
@@ -168,7 +168,7 @@ class InterfaceWriter:
         return f"_rt.Returns[{name}, {name}_Fields]"
 
     def arguments(self, method: Method) -> list[tuple[str, str]]:
-        """A server method's parameters: the fields, or the struct as a whole where it is a union."""
+        """Return a server method's parameters: the fields, or the whole struct if it is a union."""
         params = self.params(method)
         if params.node.tag_count:
             return [("params", params.name)]

@@ -1,4 +1,4 @@
-"""Puts one generated module together."""
+"""Assembles one generated module."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
     Args:
         nodes: all nodes of the compiler's request.
         file: the file.
-        package: whether the module will stand in a package.
+        package: whether the module will be in a package.
     """
     plan = Plan(nodes, file, package)
     plan.assign()
@@ -54,7 +54,7 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
         + (f"\n\n{plan.nodes[file.id].doc}" if plan.nodes[file.id].doc else "")
     )
     out += [*HEAD.rstrip().split("\n"), "", f"_FILE_ID = {file.id:#x}"]
-    # files may import each other: only what classes here derive from has to be there before them
+    # Schema files may import each other cyclically, so only base classes are imported before the classes.
     modules = sorted(plan.imports.statements.items())
     early = [line for name, lines in modules if name in plan.base_modules for line in lines]
     late = [line for name, lines in modules if name not in plan.base_modules for line in lines]
@@ -75,7 +75,7 @@ class Unit:
         bases: the classes of this module that it derives from.
         body: the lines of its classes.
         fields: the lines of the type of its fields as a dictionary.
-        spelled: the statement that keeps how the schema spells an enum's values.
+        spelled: the statement that records the schema's names for an enum's values.
     """
 
     bases: list[str] = field(default_factory=list)
@@ -85,7 +85,7 @@ class Unit:
 
 
 def write_node(plan: Plan, node: Node, brand: Brand, units: dict[str, Unit]) -> None:
-    """Write the classes of a node, and those of bound generics that it was the first to name."""
+    """Write the classes of a node, and of any bound generics that it is the first to use."""
     if not isinstance(node, (EnumNode, StructNode, InterfaceNode)) or plan.is_empty(node):
         return
     own = Unit()
@@ -108,7 +108,7 @@ def write_node(plan: Plan, node: Node, brand: Brand, units: dict[str, Unit]) -> 
 
 
 def in_order(units: Mapping[str, Unit]) -> list[Unit]:
-    """The units as they were written, but each behind those that it derives from."""
+    """Return the units in their original order, but with base classes before subclasses."""
     out: dict[str, Unit] = {}
 
     def add(name: str) -> None:

@@ -1,12 +1,13 @@
-"""From the schema's names to Python's.
+"""Converts schema names to Python names.
 
-Rules that hold here:
+Invariants:
 
-1. Schema names hold no underscore, so a name joined or prefixed with one collides with no other:
+1. Schema names contain no underscores, so a name joined or prefixed with one collides with no other:
    `Person_PhoneNumber` is the struct nested in `Person`, `Person_Builder` its builder.
-2. A field, method or type that would be a Python keyword, or a name that its class needs for itself, gets an
-   underscore behind it.
-3. Names that version 1 of the generator gave an underscore without need have both forms (`old_name`).
+2. A field, method or type that would be a Python keyword, or a name that its class needs for itself, gets a
+   trailing underscore.
+3. Names that version 1 of the generator gave an unnecessary underscore are available in both forms
+   (`old_name`).
 """
 
 from __future__ import annotations
@@ -24,10 +25,10 @@ __all__ = [
     "type_name",
 ]
 
-# what classes of structs have, what their bodies call, and what their fields are as parameters beside
+# names used by struct classes: their attributes, the names that their bodies call, and other parameters
 FIELDS = frozenset({"self", "new", "read", "which", "property", "staticmethod", "context"})
 METHODS = frozenset({"released"})
-# what got an underscore everywhere in version 1
+# names that always got an underscore in version 1
 OLD = FIELDS | {"classmethod", "released", "message"}
 BREAKS = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
@@ -50,7 +51,7 @@ def method_name(name: str) -> str:
 
 
 def old_name(name: str) -> str:
-    """The second name of a member that version 1 named with an underscore; empty for all others."""
+    """Return the alias of a member that version 1 named with an underscore, or "" if it has none."""
     return name + "_" if name in OLD else ""
 
 
@@ -80,17 +81,17 @@ def module_name(path: str) -> str:
 
 
 class Names:
-    """Gives out names that are all different."""
+    """Allocates unique names."""
 
     def __init__(self, taken: frozenset[str] = frozenset()) -> None:
         self._taken = set(taken)
 
     def free(self, name: str) -> bool:
-        """Whether a name was not given out yet."""
+        """Return whether a name is still unused."""
         return name not in self._taken
 
     def take(self, name: str) -> str:
-        """`name`, or with underscores behind it where it was given out already."""
+        """Reserve and return `name`, with underscores appended if it is already taken."""
         while name in self._taken:
             name += "_"
         self._taken.add(name)

@@ -1,11 +1,11 @@
 """Which Python name each schema node gets, in which module, and how types are spelled in annotations.
 
-Rules that hold here:
+Invariants:
 
 1. Nested nodes become module-level classes with joined names, which are reached through the outer class too
    (`Person.PhoneNumber = Person_PhoneNumber`).
-2. Types get their names first, constants what is left: a constant `url` beside a struct `URL` is `URL_`.
-3. A type parameter is an AnyPointer where it is unbound; what is bound is in `brands`.
+2. Types are named before constants: a constant `url` beside a struct `URL` is `URL_`.
+3. A type parameter is an AnyPointer if it is unbound; bindings are handled in `brands`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ SCALARS = {
     "float32": "float",
     "float64": "float",
 }
-# what the classes of a node are called, behind its name
+# the suffixes of the classes generated for a node
 DERIVED = ("Builder", "Fields", "Capabilities", "Pipeline", "Promise", "Server")
 
 ANY = frozenset({"any_pointer", "any_struct", "any_list", "parameter", "method_parameter"})
@@ -63,13 +63,13 @@ def literal(value: object) -> str:
 
 @dataclass(frozen=True)
 class Alias:
-    """A nested class, reached through the class around it.
+    """A nested class, accessed through its enclosing class.
 
     Attributes:
-        name: what it is called there.
+        name: its name in the enclosing class.
         target: its own name in the module.
-        typed: whether type checkers may see it there: not where it would hide a name of the module from the
-            annotations of the class around it.
+        typed: whether type checkers may see it there; False if it would shadow a name of the module from the
+            annotations of the enclosing class.
     """
 
     name: str
@@ -84,15 +84,15 @@ class Plan:
     Attributes:
         nodes: all nodes of the request.
         file: the file that the module is generated from.
-        package: whether the module stands in a package, as far as is known when it is written.
+        package: whether the module is in a package, as far as is known at generation time.
         flat: the names of this file's own nodes.
         names: all names that are taken.
-        imports: the modules that were named so far.
+        imports: the modules referenced so far.
         constants: the names of this file's constants.
         base_modules: the modules that hold base classes of this one.
-        special: the names of generic nodes with something bound.
+        special: the names of generic nodes with bound parameters.
         others: the names of other files.
-        waiting: those of them that are still to be written.
+        waiting: the bound generics that are still to be written.
     """
 
     nodes: Mapping[int, Node]
@@ -112,7 +112,7 @@ class Plan:
     def order(self) -> list[Node]:
         """The module's nodes: enums first, nested before outer ones.
 
-        An interface stands behind those that it extends in any case.
+        An interface always comes after those that it extends.
         """
         out: list[Node] = []
         seen: set[int] = set()
@@ -179,10 +179,10 @@ class Plan:
                         self.take(one_id, prefix + capital(method.name) + suffix)
 
     def aliases(self, node: Node, brand: Brand = (), hidden: frozenset[str] = frozenset()) -> list[Alias]:
-        """The names by which nested nodes are reached through their surroundings.
+        """Return the aliases through which nested nodes are accessed on their enclosing class.
 
         Args:
-            node: the surroundings.
+            node: the enclosing node.
             brand: what its type parameters are bound to.
             hidden: names that type checkers know from a base class.
         """
@@ -193,19 +193,19 @@ class Plan:
                 target = self.name(inner.id, self.close(inner.id, (), brand))
                 names = [type_name(flat)]
                 if flat == f"{inner.name}_" and inner.name not in ("Builder", "Server"):
-                    names.append(inner.name)  # the underscore is the module's matter
+                    names.append(inner.name)  # the underscore is only needed at module level
                 out += [Alias(one, target, self.names.free(one) and one not in hidden) for one in names]
         return out
 
     def take(self, node_id: int, name: str) -> None:
-        """Give a node its name, and keep those that are derived from it."""
+        """Assign a node's name, and reserve the names derived from it."""
         self.flat[node_id] = self.names.take(name)
         for suffix in DERIVED:
             self.names.take(f"{self.flat[node_id]}_{suffix}")
         self.assign_in(self.nodes[node_id], self.flat[node_id] + "_")
 
     def home(self, node_id: int) -> int:
-        """The id of the file that a node stands in."""
+        """Return the id of the file that defines a node."""
         if node_id in self.flat:
             return self.file.id
         node = self.nodes.get(node_id)
@@ -227,11 +227,11 @@ class Plan:
         return made.flat[node_id]
 
     def owner(self, node_id: int) -> Plan | None:
-        """The plan of the file that a node of another file stands in."""
+        """Return the plan of the other file that defines a node."""
         home = self.home(node_id)
         if home and home != self.file.id:
             return self.other(home)
-        # the structs of methods do not know where they stand
+        # a method's structs have no scope id
         for node in self.nodes.values():
             if isinstance(node, FileNode) and node.id != self.file.id:
                 other = self.other(node.id)
@@ -305,7 +305,7 @@ class Plan:
         return f"_rt.{name}List{bracket}{arguments}"
 
     def type_of(self, t: Type) -> str:
-        """The name in `generated` of a type that is no list."""
+        """Return the name in `generated` of a non-list type."""
         match t.kind:
             case "enum":
                 return f"Enum[{self.name(t.type_id)}]"
@@ -384,14 +384,14 @@ class Plan:
         return [own, self.name(t.type_id)] if t.brand else [own]
 
     def pipelines(self, node: StructNode, brand: Brand = (), seen: frozenset[int] = frozenset()) -> bool:
-        """Whether a promise of this struct has capabilities that can be called before it is there."""
+        """Return whether this struct contains capabilities that support promise pipelining."""
         if node.id in seen:
             return False
         seen |= {node.id}
         return any(self.pipeline_field(f, brand, seen) for f in node.fields)
 
     def pipeline_field(self, one: Field, brand: Brand = (), seen: frozenset[int] = frozenset()) -> bool:
-        """The same of one field."""
+        """Like `pipelines`, for one field."""
         if one.group_id:
             group = self.nodes[one.group_id]
             return isinstance(group, StructNode) and self.pipelines(group, brand, seen)

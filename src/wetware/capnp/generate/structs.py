@@ -24,7 +24,7 @@ class Member:
 
     Attributes:
         type: its type; None for a group.
-        old: its second name, where it has one (see `names`).
+        old: its legacy alias, if any (see `names`).
     """
 
     field: Field
@@ -34,7 +34,7 @@ class Member:
 
     @property
     def is_void(self) -> bool:
-        """Whether it holds nothing, and is no member of a union."""
+        """Whether it is a Void field outside a union."""
         return self.field.tag is None and self.type is not None and self.type.kind == "void"
 
     @property
@@ -62,7 +62,7 @@ class StructWriter:
         for one in node.fields:
             name = member_name(one.name)
             if one.tag is not None:
-                name = old_name(name) or name  # `which` goes on answering what programs compare it with
+                name = old_name(name) or name  # keep the value of `which` that existing programs compare with
             type_ = None if one.type is None else closed(plan.nodes, one.type, brand)
             self.members.append(Member(one, names.take(name), type_))
         for member in self.members:
@@ -143,7 +143,7 @@ class StructWriter:
         return out
 
     def second(self, one: Member, what: str, name: str) -> list[str]:
-        """The second name of what belongs to a field with a second name."""
+        """Return the lines that define the legacy alias of a field's accessor."""
         old = f"{what}_{one.old}"
         return [f"{self.names.take(old)} = {name}"] if one.old and self.names.free(old) else []
 
@@ -174,7 +174,7 @@ class StructWriter:
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
     def pipeline(self) -> list[str]:
-        """The classes of the struct while it is still to come: inside other results, and as results."""
+        """Return the promise classes of the struct: one for nested use, and one for results."""
         if self.plan.is_params(self.node):
             return []
         out: list[str] = []
@@ -191,7 +191,7 @@ class StructWriter:
         return [*out, f"class {self.name}_Promise({inherit}_rt.PendingCall[{self.name}]): __slots__ = ()"]
 
     def capabilities(self) -> list[str]:
-        """The lines of the members that can be called before the struct is there."""
+        """Return the lines for the members that support promise pipelining."""
         out = []
         names = Names(frozenset({"done", "cancel"}))
         for one in self.members:

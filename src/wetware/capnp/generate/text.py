@@ -28,7 +28,7 @@ def docstring(doc: str) -> list[str]:
 
 
 def joined(head: str, parts: list[str], tail: str, *, level: int = 0) -> list[str]:
-    """Parts with commas between `head` and `tail`: in one line, or in as many as they need."""
+    """Join parts with commas between `head` and `tail`, wrapping lines as needed."""
     one = head + ", ".join(parts) + tail
     if len(one) + 4 * level <= WIDTH:
         return [one]

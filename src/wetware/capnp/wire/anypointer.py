@@ -1,4 +1,4 @@
-"""AnyPointer: a pointer whose type the reader chooses."""
+"""AnyPointer: a pointer whose type is chosen by the reader."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class AnyPointerBuilder(AnyPointerReader):
         super().__init__(m, s, p, 64)
 
     def as_data(self) -> memoryview:
-        """The bytes, copied: a view would keep the segment from growing."""
+        """Return a copy of the bytes. A view would prevent the segment from growing."""
         s, o, e = blob_at(self._m, self._s, self._p, self._d)
         return memoryview(bytes(s[o:e]) if e >= 0 else b"")
 
@@ -46,39 +46,39 @@ class AnyPointerBuilder(AnyPointerReader):
         clear(self._m, self._s, self._p)
 
     def init_struct(self, kind: type[B]) -> B:
-        """A fresh struct of type `kind` behind the pointer."""
+        """Allocate a new struct of type `kind` and point to it."""
         return new_struct(kind, self._m, self._s, self._p)
 
     def get_struct(self, kind: type[B]) -> B:
-        """The struct behind the pointer, to be written to; made where there is none."""
+        """Return a builder for the target struct, allocating it if the pointer is null."""
         return get_struct(kind, self._m, self._s, self._p)
 
     def init_list(self, kind: ListType[T], count: int) -> ListBuilder[T]:
-        """A fresh list of `count` elements behind the pointer."""
+        """Allocate a new list of `count` elements and point to it."""
         return kind.init_at(self._m, self._s, self._p, count)
 
     def set_list(self, kind: ListType[T], values: Any) -> None:
-        """A list of type `kind` with these values behind the pointer."""
+        """Point to a new list of type `kind` with these values."""
         kind.write_at(self._m, self._s, self._p, values)
 
     def set_struct(self, value: StructReader) -> None:
-        """A deep copy of `value` behind the pointer."""
+        """Point to a deep copy of `value`."""
         StructBuilder(self._m, self._s, self._p, self._p, self._p + 8, 64)._set_struct(0, value)
 
     def set_text(self, value: str) -> None:
-        """A text behind the pointer."""
+        """Set the pointer to a Text value."""
         StructBuilder(self._m, self._s, self._p, self._p, self._p + 8, 64)._set_text(0, value)
 
     def set_data(self, value: bytes | bytearray | memoryview) -> None:
-        """Bytes behind the pointer."""
+        """Set the pointer to a Data value."""
         put_bytes(self._m, self._s, self._p, value, 0)
 
     def set_client(self, value: Any) -> None:
-        """A capability, given as a client, a server object or a hook; None makes the pointer null."""
+        """Set the pointer to a capability (a client, server object or hook), or to null for None."""
         put_cap(self._m, self._s, self._p, hook_of(value))
 
     def set(self, value: Any) -> None:
-        """Whatever fits: str, bytes, a struct, a list, an AnyPointer, a capability, None."""
+        """Set the pointer to a str, bytes, struct, list, AnyPointer, capability or None."""
         if isinstance(value, StructReader):
             self.set_struct(value)
         elif value is None:
@@ -92,7 +92,7 @@ class AnyPointerBuilder(AnyPointerReader):
                 clear(self._m, self._s, self._p)
                 _copy(self._m, self._s, self._p, value)
                 return
-            apart = Arena()  # copied first: it may be a part of what is replaced
+            apart = Arena()  # copy first: the value may be part of the object being replaced
             _copy(apart, apart.segment, 8, value)
             clear(self._m, self._s, self._p)
             copy_pointer(self._m, self._s, self._p, apart, apart.segment, 8)
@@ -101,7 +101,7 @@ class AnyPointerBuilder(AnyPointerReader):
 
 
 def _copy(m: Arena, s: bytearray, p: int, value: AnyPointerReader | ListReader[Any]) -> None:
-    """Copy what a pointer leads to, or a list, behind the null pointer at byte `p` of segment `s`."""
+    """Copy a list or a pointer's target, and store it in the null pointer at byte `p` of segment `s`."""
     if isinstance(value, AnyPointerReader):
         copy_pointer(m, s, p, value._m, value._s, value._p, value._d)
     else:

@@ -28,21 +28,20 @@ class Arena:
     """The segments of a message being written, and its capability table.
 
     Args:
-        first: what it begins with: a word for the frame, the root pointer, and a root struct if there is one.
-        segment_bytes: objects are placed into a new segment (behind a far pointer) once this one holds so
-            many bytes; None for one segment, whatever its size, which is the fastest to build, send and
-            read.
-        message_bytes: the largest size that the message may reach.
+        first: the initial content: a word for the frame, the root pointer, and a root struct if there is one.
+        segment_bytes: the segment size at which further objects go into a new segment, through far pointers.
+            None keeps a single segment of any size, which is the fastest to build, send and read.
+        message_bytes: the maximum message size.
 
     Attributes:
         segment: the first segment.
-        more: the others; None for a message of one segment.
+        more: the other segments; None for a message of one segment.
         caps: the capability table.
     """
 
     __slots__ = ("budget", "caps", "message_bytes", "more", "room", "segment")
 
-    base = 8  # the frame's word
+    base = 8  # one word is reserved for the frame header
     nesting = 64
 
     def __init__(
@@ -57,7 +56,7 @@ class Arena:
         self.caps: list[Any] = []
         self.budget = 1 << 62
         self.message_bytes = message_bytes
-        # a segment may grow to this length before `allocate` has to think
+        # `allocate` takes its fast path until a segment reaches this length
         self.room = message_bytes if segment_bytes is None else min(segment_bytes, message_bytes)
 
     @property
@@ -66,7 +65,7 @@ class Arena:
         return [self.segment] if self.more is None else [self.segment, *self.more]
 
     def allocate(self, segment: bytearray, size: int) -> tuple[bytearray, int]:
-        """Room for `size` bytes (whole words), in `segment` where it has room, else in another.
+        """Allocate `size` bytes (whole words) in `segment`, or in another segment if it is full.
 
         Returns:
             The segment and the byte offset in it. The bytes are zero.
@@ -89,17 +88,17 @@ class Arena:
         return segment, start
 
     def add_cap(self, cap: object) -> int:
-        """Enter `cap` into the capability table and give its index."""
+        """Add `cap` to the capability table and return its index."""
         self.caps.append(cap)
         return len(self.caps) - 1
 
     def drop_cap(self, index: int) -> None:
-        """Empty an entry of the capability table: whoever gets the message gets nothing that was replaced."""
+        """Clear a capability table entry, so that a replaced capability does not leak to the recipient."""
         if index < len(self.caps):
             self.caps[index] = None
 
     def as_reader(self, limits: Limits = DEFAULT_LIMITS) -> MessageReader:
-        """A reader of this message as it stands.
+        """Return a reader for the current content of this message.
 
         A small message is copied. A large one is not: the builder cannot grow while the reader is in use
         (`BufferError`).
@@ -121,7 +120,7 @@ class Arena:
     def cap_index(self, path: tuple[int, ...]) -> int | None:
         """The table index of the capability at `path`; see `capability_index`."""
         if len(path) == 1:
-            # mostly a field of a root that stands right behind its pointer
+            # fast path: a field of a root struct that directly follows its pointer
             low: int
             high: int
             low, data, pointers = unpack_struct(self.segment, WORD)
@@ -132,7 +131,7 @@ class Arena:
         return capability_index(self, path)
 
     def charge_large(self, _segment: Segment, _pointer: int, words: int) -> None:
-        """Builders are ours: nothing to bound."""
+        """Do nothing: locally built messages need no traversal limit."""
         self.budget -= words
 
     def size(self) -> int:

@@ -1,4 +1,4 @@
-"""Messages being written, from their root."""
+"""Message builders and their root structs."""
 
 # ruff: noqa: SLF001 - slots of the wire layer
 
@@ -45,7 +45,7 @@ class MessageBuilder(Arena):
         return new_struct(kind, self, self.segment, WORD)
 
     def root(self, kind: type[B]) -> B:
-        """The root struct as it stands; a new one where there is none."""
+        """Return the root struct, creating it if the root pointer is null."""
         return get_struct(kind, self, self.segment, WORD)
 
     def set_root(self, value: StructReader) -> None:
@@ -71,7 +71,7 @@ _IMAGES: dict[type[StructBuilder], tuple[bytes, int, int]] = {}
 
 
 def root_image(kind: type[StructBuilder]) -> tuple[bytes, int, int]:
-    """The first bytes of a message with one zeroed root struct; where its pointers begin, where it ends."""
+    """Return a message image with a zeroed root struct, and the start and end of its pointer section."""
     dw, pw = kind._size
     start = bytearray(16 + ((dw + pw) << 3))
     pack_pointer(start, 8, 0 if dw or pw else -4, dw | pw << 16)

@@ -1,11 +1,11 @@
-"""The canonical form: one sequence of bytes for each value, to be compared, hashed or signed.
+"""The canonical form: a unique encoding of each value, for comparing, hashing or signing.
 
 Rules (https://capnproto.org/encoding.html#canonicalization):
 
-1. One segment, without a segment table; objects stand in preorder, so each pointer's object follows the one
+1. One segment, without a segment table; objects are in preorder, so each pointer's object follows the one
    before.
 2. Trailing zero words of a data section and trailing null pointers of a pointer section are left out; the
-   structs of one list are cut alike, to the largest that any of them needs.
+   structs of one list are all truncated to the largest size that any of them needs.
 3. Capabilities have no canonical form.
 
 A default that a field holds explicitly is stored as zero (see the XOR of defaults), so it is left out too.
@@ -36,11 +36,11 @@ ZERO = bytes(WORD)
 
 
 def canonical(value: StructReader) -> bytes:
-    """The canonical form of a struct.
+    """Return the canonical form of a struct.
 
     Raises:
         DecodeError: the struct holds a capability, or is not well-formed.
-        MessageLimitError: it is nested too deep or asks for more than its message's limits allow.
+        MessageLimitError: it is nested too deeply or exceeds its message's limits.
     """
     out = Arena()
     put_struct(out, WORD, value)
@@ -48,21 +48,21 @@ def canonical(value: StructReader) -> bytes:
 
 
 def used(value: StructReader) -> tuple[int, int]:
-    """How many bytes of data (whole words) and of pointers a struct needs."""
+    """Return the bytes of data (whole words) and of pointers that a struct needs after truncation."""
     data = bytes(value._s[value._o : value._p]).rstrip(b"\0")
     pointers = bytes(value._s[value._p : value._e]).rstrip(b"\0")
     return (len(data) + 7) & ~7, (len(pointers) + 7) & ~7
 
 
 def put_struct(out: Arena, p: int, value: StructReader) -> None:
-    """Write a struct behind the pointer at byte `p`."""
+    """Write a struct and store it in the pointer at byte `p`."""
     dw, pw = used(value)
     s, o = place(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
     fill(out, s, o, dw, pw, value)
 
 
 def fill(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader) -> None:
-    """Write a struct's sections, cut to these sizes, and then what its pointers lead to."""
+    """Write a struct's sections, truncated to these sizes, followed by the targets of its pointers."""
     n = min(value._p - value._o, dw)
     s[o : o + n] = value._s[value._o : value._o + n]
     for at in range(0, min(pw, value._e - value._p), WORD):
@@ -70,7 +70,7 @@ def fill(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader
 
 
 def put_pointer(out: Arena, p: int, m: MessageReader | Arena, s: Segment, at: int, depth: int) -> None:
-    """Write what a pointer leads to behind the null pointer at byte `p`."""
+    """Write a pointer's target and store it in the null pointer at byte `p`."""
     lo, hi = unpack_pointer(s, at)
     if lo == 0 and hi == 0:
         return
@@ -88,7 +88,7 @@ def put_pointer(out: Arena, p: int, m: MessageReader | Arena, s: Segment, at: in
 
 
 def put_list(out: Arena, p: int, m: MessageReader | Arena, found: Found, depth: int) -> None:
-    """Write a list behind the null pointer at byte `p`."""
+    """Write a list and store it in the null pointer at byte `p`."""
     source, start, n, step, dw, pw, code = found
     if code != COMPOSITE:
         size = (n + 7) >> 3 if code == 1 else n * step

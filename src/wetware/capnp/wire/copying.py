@@ -1,13 +1,13 @@
 """Deep copies between messages, with their capabilities.
 
-Rules that hold here:
+Invariants:
 
-1. A copy is bounded by the source's limits (each pointer followed is paid for there) and by the
-   destination's size.
-2. A capability is entered into the destination's table, once for each pointer: `pointers.clear` empties the
-   entry of the pointer that it clears.
-3. A tree that is a whole message of one segment, as every `Person.new(...)` is, is copied with one move of
-   bytes: near pointers are relative and stay true.
+1. A copy is bounded by the source's limits (each pointer followed is charged to its traversal limit) and by
+   the destination's size.
+2. A capability is added to the destination's table, once for each pointer: `pointers.clear` empties the entry
+   of the pointer that it clears.
+3. A tree that is a whole message of one segment, as every `Person.new(...)` is, is copied as one block of
+   bytes, since near pointers are relative and stay valid.
 """
 
 
@@ -38,7 +38,7 @@ R = TypeVar("R", bound=StructReader)
 
 
 def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
-    """Copy a struct and let the null pointer at byte `p` of segment `s` lead to it."""
+    """Copy a struct and store it in the null pointer at byte `p` of segment `s`."""
     source = value._m
     if value._o == 16 and isinstance(source, Arena) and source is not m:
         whole = source.segment
@@ -65,7 +65,7 @@ def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
 
 
 def copy_fields(m: Arena, t: bytearray, o: int, q: int, e: int, value: StructReader) -> None:
-    """Copy into a zeroed struct what of `value` it has room for."""
+    """Copy as much of `value` as fits into a zeroed struct."""
     source, s, p = value._m, value._s, value._p
     n = min(p - value._o, q - o)
     t[o : o + n] = s[value._o : value._o + n]
@@ -74,7 +74,7 @@ def copy_fields(m: Arena, t: bytearray, o: int, q: int, e: int, value: StructRea
 
 
 def copy_into(target: StructBuilder, value: object) -> None:
-    """Copy a struct over another one that stands already."""
+    """Overwrite an existing struct with a copy of `value`."""
     if not isinstance(value, StructReader):
         raise refusal("a struct", value)
     m, t, o, q, e = target._m, target._s, target._o, target._p, target._e
@@ -85,7 +85,7 @@ def copy_into(target: StructBuilder, value: object) -> None:
 
 
 def detached(m: Arena, value: Any) -> Any:
-    """`value`, with copies of what of it stands in message `m`, where it may be overwritten first."""
+    """Return `value`, copying any parts that are in message `m` and could be overwritten."""
     if isinstance(value, dict):
         return {key: detached(m, inner) for key, inner in value.items()}
     if isinstance(value, ListReader):
@@ -106,7 +106,7 @@ def snapshot(value: R) -> R:
 
 
 def wipe(target: StructBuilder) -> None:
-    """Zero a struct and what it leads to."""
+    """Zero a struct and everything that it points to."""
     m, t, o, q, e = target._m, target._s, target._o, target._p, target._e
     for p in range(q, e, 8):
         clear(m, t, p)
@@ -122,7 +122,7 @@ def copy_pointer(
     p: int,
     depth: int = 64,
 ) -> None:
-    """Copy what the pointer at byte `p` of `s` leads to behind the null pointer at byte `at` of `t`."""
+    """Copy the target of the pointer at byte `p` of `s` to the null pointer at byte `at` of `t`."""
     lo, hi = unpack_pointer(s, p)
     if lo == 0 and hi == 0:
         return
@@ -169,7 +169,7 @@ def copy_list(
     size = (n + 7) >> 3 if code == 1 else n * step
     start = len(t)
     if code != 6 and start + size + 7 <= m.room:
-        # in one step: a large one is moved once, and no zeroed room is made for it first
+        # Append in one step, so that a large list is copied once and no zeroed space is allocated first.
         t += memoryview(s)[o : o + size] if s.__class__ is bytes else s[o : o + size]
         t += bytes(-size & 7)
         pack_pointer(t, at, (start - at - 8) >> 1 | 1, n << 3 | code)
@@ -183,7 +183,7 @@ def copy_list(
 
 
 def move_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: int) -> B:
-    """Give the struct behind the pointer at byte `p`, smaller than its schema's, a place of the full size."""
+    """Move the struct at pointer `p`, which is smaller than its schema requires, to a full-size block."""
     want_dw, want_pw = kind._size
     dw = max(want_dw, (found._p - found._o) >> 3)
     pw = max(want_pw, (found._e - found._p) >> 3)

@@ -1,4 +1,4 @@
-"""Enums that know a newer sender may use values that they do not have."""
+"""Enums that tolerate unknown values from a sender with a newer schema."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class CapnpEnum(IntEnum):
 
     @classmethod
     def of(cls, value: int) -> Self:
-        """The member of this number, faster than calling the class."""
+        """Return the member with this number. Faster than calling the class."""
         known: Self | None = cls._value2member_map_.get(value)  # type: ignore[assignment]  # members of cls
         return cls(value) if known is None else known
 

@@ -1,10 +1,10 @@
-"""Reading framed messages: from bytes, from a blocking source, from pieces of a stream.
+"""Reading framed messages from a buffer, a blocking source or a stream of chunks.
 
-Rules that hold here:
+Invariants:
 
-1. Limits are checked on the segment table, before any byte of content is waited for or room is made for it.
-2. `Framer` takes bytes as they come, in any pieces, and gives whole messages; a message inside one piece
-   costs one copy of its bytes, a large one across many pieces is assembled in place, once.
+1. Limits are checked against the segment table, before any content is awaited or memory is allocated for it.
+2. `Framer` accepts chunks of any size and returns complete messages. A message within one chunk is copied
+   once. A large message that spans many chunks is assembled in place.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ _header: Final = HEADER.unpack_from
 
 M = TypeVar("M", bound=MessageReader)
 
-# below this a message that is not complete waits in a plain buffer
+# incomplete messages below this size wait in a plain buffer
 LARGE_MESSAGE: Final = 16 << 10
-# the room that is made for a large message at first, and doubled as it fills
+# the initial buffer size for a large message, doubled as it fills
 FIRST_ROOM: Final = 1 << 20
 
 
@@ -38,8 +38,8 @@ def measure(data: Segment, at: int, end: int, limits: Limits) -> tuple[int, tupl
     """Read the segment table at byte `at`.
 
     Returns:
-        The table's size in bytes and the size of each segment in words; None where the table is not
-        complete yet.
+        The table's size in bytes and the size of each segment in words; None if the table is not complete
+        yet.
     """
     if end - at < WORD:
         return None
@@ -71,7 +71,7 @@ def measure(data: Segment, at: int, end: int, limits: Limits) -> tuple[int, tupl
 
 
 def cut(data: Segment, at: int, sizes: tuple[int, ...]) -> list[Segment]:
-    """Slice the segments that stand one behind the other from byte `at`."""
+    """Slice consecutive segments, starting at byte `at`."""
     segments: list[Segment] = []
     for size in sizes:
         segments.append(data[at : at + (size << 3)])
@@ -82,12 +82,12 @@ def cut(data: Segment, at: int, sizes: tuple[int, ...]) -> list[Segment]:
 def read_message(
     data: Segment, *, caps: list[Any] | None = None, limits: Limits = DEFAULT_LIMITS
 ) -> MessageReader:
-    """Read one framed message that `data` holds from its first byte to its last.
+    """Read one framed message that fills `data` exactly.
 
-    Its bytes are not copied, unless they are so few that a copy is faster than a view.
+    The bytes are not copied, unless the message is so small that a copy is faster than a view.
 
     Raises:
-        DecodeError: the bytes end too early or go on behind the message.
+        DecodeError: the message is truncated or followed by extra data.
         MessageLimitError: the message is larger than `limits` allow.
     """
     view = data if data.__class__ is bytes and len(data) <= SMALL_MESSAGE else memoryview(data).toreadonly()
@@ -110,12 +110,12 @@ def read_message_from(
     """Read one framed message from a blocking source.
 
     Args:
-        read_exactly: gives exactly as many bytes as asked for; fewer only at the end of the stream.
+        read_exactly: returns exactly the requested number of bytes; fewer only at the end of the stream.
         caps: the message's capability table.
-        limits: what the message may ask for.
+        limits: the limits for the message.
 
     Returns:
-        The message, or None where the stream ends before it begins.
+        The message, or None if the stream is already at its end.
     """
     data = read_exactly(WORD)
     if not data:
@@ -136,14 +136,13 @@ def read_message_from(
 
 
 class Framer(Generic[M]):
-    """Cuts a stream of bytes into messages.
+    """Splits a byte stream into messages.
 
     Args:
-        limits: what each message may ask for.
-        make: makes the messages; called as `MessageReader` is.
+        limits: the limits for each message.
+        make: the message factory, with the same signature as `MessageReader`.
 
-    `feed` raises `MessageLimitError` for a message that is too large; the stream cannot be used any more
-    then.
+    `feed` raises `MessageLimitError` for a message that is too large, after which the stream is unusable.
     """
 
     __slots__ = ("_buffer", "_filled", "_large", "_limits", "_make", "_sizes")
@@ -152,19 +151,18 @@ class Framer(Generic[M]):
         self._limits = limits
         self._make = make
         self._buffer = b""
-        # a message too large to wait for in `_buffer`: its content, how much of it is there, its segments'
-        # sizes
+        # A message too large for `_buffer`: its content, the number of bytes received, and its segment sizes.
         self._large: bytearray | None = None
         self._filled = 0
         self._sizes: tuple[int, ...] = ()
 
     @property
     def pending(self) -> int:
-        """Bytes that were fed and belong to a message that is not complete yet."""
+        """The number of buffered bytes that belong to an incomplete message."""
         return len(self._buffer) if self._large is None else self._filled
 
     def feed(self, data: bytes) -> list[M]:
-        """Take the next bytes of the stream and give the messages that they complete."""
+        """Consume the next bytes of the stream and return the messages that they complete."""
         limits = self._limits
         out: list[M] = []
         at = 0
@@ -183,7 +181,7 @@ class Framer(Generic[M]):
             last, words = _header(data, at)
             start = at + WORD
             if last == 0 and words <= largest and start + (words << 3) <= end:
-                # by far the commonest: one segment, whole
+                # fast path: a complete single-segment message
                 at = start + (words << 3)
                 out.append(make([data[start:at]], None, limits))
                 continue
@@ -196,7 +194,8 @@ class Framer(Generic[M]):
             if end - start < size:
                 if size <= LARGE_MESSAGE:
                     break
-                # room is made as the bytes come: a peer that announces much and sends little costs little
+                # Grow the buffer as data arrives, so a peer cannot force a large allocation just by
+                # announcing one.
                 here = end - start
                 self._large = bytearray(min(size, max(FIRST_ROOM, 2 * here)))
                 self._large[:here] = memoryview(data)[start:]
@@ -209,7 +208,7 @@ class Framer(Generic[M]):
         return out
 
     def _fill(self, data: bytes, out: list[M]) -> int:
-        """Continue a large message; how many bytes of `data` it took."""
+        """Append to the current large message. Return the number of bytes consumed from `data`."""
         at = 0
         while at < len(data) and (room := self.room()) is not None:
             count = min(len(room), len(data) - at)
@@ -220,9 +219,9 @@ class Framer(Generic[M]):
         return at
 
     def room(self) -> memoryview | None:
-        """Where the next bytes of a large message belong; None while no large message is under way.
+        """The buffer for the next bytes of a large message; None if no large message is in progress.
 
-        A reader of a socket may put bytes there itself, and say how many with `filled`.
+        A socket reader may receive directly into it, and then call `filled`.
         """
         large = self._large
         if large is None:
@@ -232,7 +231,7 @@ class Framer(Generic[M]):
         return memoryview(large)[self._filled :]
 
     def filled(self, count: int) -> list[M]:
-        """So many bytes were put into `room`, which is let go of; the message, if it is whole."""
+        """Report that `count` bytes were written to `room`, and release it. Return any completed message."""
         self._filled += count
         large = self._large
         if large is None or self._filled < sum(self._sizes) << 3:

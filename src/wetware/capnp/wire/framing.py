@@ -28,16 +28,16 @@ if TYPE_CHECKING:
 __all__ = ["Framer", "frame", "read_message", "read_message_from", "segment_bytes"]
 
 
-# where the root stands in a builder of one segment
+# the offset of the root in a single-segment builder
 ROOT = 2 * WORD
 
 
 def frame(message: Arena | MessageReader | StructReader) -> bytearray:
-    """The bytes of a message behind their segment table: a copy, which later changes do not reach.
+    """Return a copy of a message's bytes, preceded by its segment table.
 
     Args:
-        message: a message, or a struct. A struct that is the root of its message stands for that message; one
-            inside it is framed as a message of its own.
+        message: a message, or a struct. A root struct frames its whole message; any other struct is framed as
+            a message of its own.
     """
     if isinstance(message, StructReader):
         struct = message
@@ -55,7 +55,7 @@ def frame(message: Arena | MessageReader | StructReader) -> bytearray:
 
 
 def is_root(struct: StructReader) -> bool:
-    """Whether the root pointer of a struct's message leads to it (or to the struct that it is a group of)."""
+    """Return whether a struct, or the struct that contains this group, is the root of its message."""
     message = struct._m
     first = message.segments[0]
     if len(first) < message.base + WORD:

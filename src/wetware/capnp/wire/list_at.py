@@ -1,4 +1,4 @@
-"""Following the pointer of a list, of any encoding; the rules are those of `lists`."""
+"""Resolves list pointers of any encoding. The invariants are in `lists`."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ if TYPE_CHECKING:
 
 __all__ = ["COMPOSITE", "Found", "list_at"]
 
-# bytes of data and of pointers of one element, by size code; a bit counts as no byte and has code 1
+# Data and pointer bytes per element, by size code. Bits (code 1) count as zero bytes.
 DATA: Final = (0, 0, 1, 2, 4, 8, 0)
 COMPOSITE: Final = 7
 NOTHING: Final = 64
-"""The words that an element without size costs: a message can claim millions, and each becomes an object."""
+"""The traversal cost in words of a zero-size element. A tiny message could claim millions of them."""
 
 Found = tuple["Segment", int, int, int, int, int, int]
 
@@ -29,7 +29,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found |
 
     Returns:
         Segment, start, element count, step, data bytes and pointer bytes of an element, and the size code;
-        the step is in bits for a bit list, else in bytes. None where the pointer is null.
+        the step is in bits for a bit list, else in bytes. None if the pointer is null.
     """
     start, at = p, s
     lo, hi = unpack_pointer(s, p)

@@ -1,9 +1,9 @@
 """Writing lists: the readers of `lists` with assignment to elements.
 
-Rules that hold here:
+Invariants:
 
-1. A list's length is settled when it is made; `builder.names = [...]` writes a list at once.
-2. What is assigned is copied, as everywhere in a builder.
+1. A list's length is fixed when it is created; `builder.names = [...]` writes a whole list.
+2. Assigned values are copied, as everywhere in a builder.
 """
 
 # ruff: noqa: SLF001 - slots of the wire layer
@@ -60,11 +60,11 @@ class ListBuilder(ListReader[T]):
         raise NotImplementedError
 
     def _put_new(self, index: int, value: Any) -> None:
-        """As `_put`, in a list just made."""
+        """Like `_put`, but for a newly allocated list."""
         self._put(index, value)
 
     def _slot(self, index: int) -> int:
-        """Where an element's pointer stands."""
+        """Return the byte offset of an element's pointer."""
         return self._o + index * self._step + self._dw
 
 
@@ -157,7 +157,7 @@ class StructListBuilder(StructList[T], ListBuilder[T]):
 
     @staticmethod
     def put_into(element: Any, value: Any) -> None:
-        """Write a value into an element just made."""
+        """Write a value into a newly allocated element."""
         if isinstance(value, dict):
             element._fill(**value)
         else:

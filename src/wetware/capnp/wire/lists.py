@@ -1,15 +1,15 @@
-"""Reading lists, of every encoding and through upgrades.
+"""Reading lists of every encoding, including upgraded ones.
 
-Rules that hold here:
+Invariants:
 
-1. A list is a start, a count and a step; an element is a data section of `_dw` bytes followed by `_pw`
-   bytes of pointers, whatever the encoding. So a list of primitives can be read as a list of structs and
-   the other way round, as the format's rules of evolution allow; bit lists alone cannot.
-2. The whole list is checked against its segment, and paid for, when its pointer is followed (`list_at`);
-   elements are not checked again.
+1. A list is a start, a count and a step; an element is a data section of `_dw` bytes followed by `_pw` bytes
+   of pointers, whatever the encoding. So a list of primitives can be read as a list of structs and the other
+   way round, as schema evolution allows; bit lists are the exception.
+2. The whole list is bounds-checked and charged to the traversal limit when its pointer is followed
+   (`list_at`); elements are not checked again.
 
-The list types (`UINT8`, `TEXT`, `StructListType(Person)` …), which generated code holds as constants, are
-in `listtypes`.
+The list types (`UINT8`, `TEXT`, `StructListType(Person)` …), which generated code holds as constants, are in
+`listtypes`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ else:
 class ListReader(Base[T]):
     """The base of all lists: a sequence over the message's own bytes.
 
-    Indexing and iterating read the elements anew each time; `list(...)` keeps them.
+    Indexing and iterating decode the elements on every access; use `list(...)` to cache them.
     """
 
     __slots__ = ("_c", "_d", "_dw", "_m", "_n", "_o", "_pw", "_s", "_step", "_t")
@@ -92,7 +92,7 @@ class ListReader(Base[T]):
         raise NotImplementedError
 
     def index(self, value: object, start: int = 0, stop: int | None = None) -> int:
-        """The place of the first element that equals `value`, as `list.index`."""
+        """Return the index of the first element that equals `value`, like `list.index`."""
         for place in range(*slice(start, stop).indices(self._n)):
             if self._get(place) == value:
                 return place
@@ -103,7 +103,7 @@ class ListReader(Base[T]):
         return sum(element == value for element in self)
 
     def _found(self) -> Found:
-        """The place of the list, as `list_at` gave it."""
+        """Return the list's location, in the form that `list_at` returns."""
         return self._s, self._o, self._n, self._step, self._dw, self._pw, self._c
 
 
@@ -145,7 +145,10 @@ class ScalarList(ListReader[T]):
         return super().__iter__()
 
     def view(self) -> memoryview:
-        """The elements as a typed view; copied on a big-endian machine or after a list upgrade only."""
+        """Return the elements as a typed view.
+
+        Copies only on a big-endian machine or for an upgraded list.
+        """
         kind = self._t
         if self._step == kind.size and sys.byteorder == "little":
             return (
@@ -193,7 +196,7 @@ class EnumList(ListReader[T]):
 
 
 class StructList(ListReader[T]):
-    """List of structs; each element is read where it stands."""
+    """List of structs, which are read in place."""
 
     __slots__ = ()
 

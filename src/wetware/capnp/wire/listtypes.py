@@ -1,8 +1,7 @@
-"""The types of lists, as objects: generated code holds them as constants and reads and writes through them.
+"""List type descriptors, which generated code holds as constants and uses to read and write lists.
 
-`TEXT_LIST`, `UINT8_LIST` … stand for themselves; `StructListType(Person, PersonBuilder)`,
-`EnumListType(Color)`, `ListListType(TEXT_LIST)` and `ClientListType(Calculator)` are made for a schema's
-own types.
+`TEXT_LIST`, `UINT8_LIST` … are predefined; `StructListType(Person, PersonBuilder)`, `EnumListType(Color)`,
+`ListListType(TEXT_LIST)` and `ClientListType(Calculator)` are created for a schema's own types.
 """
 
 
@@ -53,8 +52,8 @@ class ListType(Generic[T]):
         name: as the schema language spells it.
         wire: the size code that a list of this type is written with.
         nested: whether elements are structs, lists or AnyPointers.
-        data: least bytes of data that an element must have to be read as this type; pointers: the same of
-            pointers.
+        data: the minimum data bytes that an element needs to be read as this type; `pointers` is the
+            equivalent for pointer bytes.
     """
 
     name = "List"
@@ -80,11 +79,11 @@ class ListType(Generic[T]):
         return found
 
     def read_at(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListReader[T]:
-        """The list behind the pointer at byte `p` of segment `s`; empty where it is null."""
+        """Read the list at the pointer at byte `p` of segment `s`; empty if the pointer is null."""
         return self.list_reader(self, m, self.find(m, s, p, depth), depth - 1)
 
     def read(self, struct: StructReader, offset: int, default: bytes | None = None) -> ListReader[T]:
-        """The list behind the pointer at byte `offset` of a struct's pointer section."""
+        """Read the list at the pointer at byte `offset` of a struct's pointer section."""
         p = struct._p + offset
         if p < struct._e:
             found = self.find(struct._m, struct._s, p, struct._d)
@@ -95,33 +94,33 @@ class ListType(Generic[T]):
         return self.list_reader(self, struct._m, None, 0)
 
     def builder(self, struct: StructBuilder, offset: int, default: bytes | None = None) -> ListBuilder[T]:
-        """The list behind a struct's pointer, to be written to; empty where there is none."""
+        """Return a builder for the list in a struct's pointer field; empty if the pointer is null."""
         m, s, p = struct._m, struct._s, struct._p + offset
         if default is not None and unpack_pointer(s, p) == (0, 0):
             self.write_at(m, s, p, MessageReader([default]).get_root().as_list(self))
         return self.get_at(m, s, p)
 
     def get_at(self, m: Arena, s: bytearray, p: int) -> ListBuilder[T]:
-        """The list behind the pointer at byte `p`, to be written to; empty where it is null."""
+        """Return a builder for the list at the pointer at byte `p`; empty if the pointer is null."""
         return self.list_builder(self, m, self.find(m, s, p, 64), 64)
 
     def init(self, struct: StructBuilder, offset: int, count: int) -> ListBuilder[T]:
-        """A fresh list of `count` elements behind a struct's pointer."""
+        """Allocate a list of `count` elements in a struct's pointer field."""
         return self.init_at(struct._m, struct._s, struct._p + offset, count)
 
     def write(self, struct: StructBuilder, offset: int, values: Any) -> None:
-        """A list of these values behind a struct's pointer."""
+        """Set a struct's pointer field to a list of these values."""
         self.write_at(struct._m, struct._s, struct._p + offset, values)
 
     def init_at(self, m: Arena, s: bytearray, p: int, count: int) -> ListBuilder[T]:
-        """A fresh list of `count` elements behind the pointer at byte `p`."""
+        """Allocate a list of `count` elements at the pointer at byte `p`."""
         check_count(count)
         size, dw, pw, step = ENCODINGS[self.wire]
         t, o = place(m, s, p, (count * size + 63) >> 6 << 3, 1, count << 3 | self.wire)
         return self.list_builder(self, m, (t, o, count, step, dw, pw, self.wire), 64)
 
     def write_at(self, m: Arena, s: bytearray, p: int, values: Any) -> None:
-        """A list of these values behind the pointer at byte `p`."""
+        """Set the pointer at byte `p` to a list of these values."""
         if values.__class__ is not list:
             values = sized(values, self)
         if self.nested and (isinstance(values, read.ListReader) or s[p : p + 8] != EMPTY_POINTER):
@@ -151,10 +150,11 @@ def check_count(count: int) -> None:
 
 
 def sized(values: Any, kind: object) -> Any:
-    """`values` with a length."""
+    """Return `values` as a collection that has a length."""
     if isinstance(values, (read.ScalarList, read.BoolList, read.EnumList, read.TextList, read.DataList)):
         return list(values)
-    if isinstance(values, Iterable) and not isinstance(values, (str, Mapping)):  # whose elements nobody means
+    # iterating over these is never intended
+    if isinstance(values, Iterable) and not isinstance(values, (str, Mapping)):
         return values if isinstance(values, Sized) else list(values)
     raise refusal(f"{kind}", values)
 
@@ -167,7 +167,7 @@ class VoidListType(ListType[None]):
     list_builder = build.VoidListBuilder
 
     def fits(self, found: Found) -> bool:  # noqa: ARG002 - only the length is read
-        """Any list has a length."""
+        """Accept any list, since only its length is read."""
         return True
 
 
@@ -180,7 +180,7 @@ class BoolListType(ListType[bool]):
     list_builder = build.BoolListBuilder
 
     def fits(self, found: Found) -> bool:
-        """Bit lists alone: the format has no upgrade from or to them."""
+        """Accept only bit lists: the format has no upgrade from or to them."""
         return found[6] == 1
 
 
@@ -201,7 +201,7 @@ class ScalarListType(ListType[T]):
         self.wire = {1: 2, 2: 3, 4: 4, 8: 5}[one.size]
 
     def write_at(self, m: Arena, s: bytearray, p: int, values: Any) -> None:
-        """A list of these values behind the pointer at byte `p`."""
+        """Set the pointer at byte `p` to a list of these values."""
         values = sized(values, self)
         n = len(values)
         check_count(n)
@@ -276,15 +276,15 @@ class StructListType(ListType[T], Generic[T, B]):
         def builder(  # type: ignore[override]  # the elements of a list that is written are builders
             self, struct: StructBuilder, offset: int, default: bytes | None = None
         ) -> ListBuilder[B]:
-            """As in the base."""
+            """See `ListType`."""
 
         def init(  # type: ignore[override]  # as above
             self, struct: StructBuilder, offset: int, count: int
         ) -> ListBuilder[B]:
-            """As in the base."""
+            """See `ListType`."""
 
     def get_at(self, m: Arena, s: bytearray, p: int) -> ListBuilder[T]:
-        """As in the base; a list of smaller structs is moved to a larger place."""
+        """Like `ListType.get_at`, but first enlarges a list whose structs are too small."""
         found = self.find(m, s, p, 64)
         if found is not None:
             dw, pw = self.builder_class._size
@@ -294,7 +294,7 @@ class StructListType(ListType[T], Generic[T, B]):
         return self.list_builder(self, m, found, 64)
 
     def write_at(self, m: Arena, s: bytearray, p: int, values: Any) -> None:
-        """As in the base; a list in a place just made, in one pass."""
+        """Like `ListType.write_at`, but fills the newly allocated list in one pass."""
         kind = self.builder_class
         dw, pw = kind._size
         step = (dw + pw) << 3
@@ -311,7 +311,7 @@ class StructListType(ListType[T], Generic[T, B]):
         pack_pointer(s, p, (o - p - 8) >> 1 | 1, (size - WORD) | 7)
         pack_pointer(s, o, count << 2, dw | pw << 16)
         o += WORD
-        # one builder that moves from element to element: none is kept
+        # reuse one builder for all elements; no reference to it escapes
         element: Any = kind(m, s, o, o + (dw << 3), o + step, 64)
         for value in values:
             if value.__class__ is dict:
@@ -323,7 +323,7 @@ class StructListType(ListType[T], Generic[T, B]):
             element._e += step
 
     def init_at(self, m: Arena, s: bytearray, p: int, count: int) -> ListBuilder[T]:
-        """As in the base, with the tag word that describes the elements."""
+        """Like `ListType.init_at`, but also writes the tag word that describes the elements."""
         check_count(count)
         dw, pw = self.builder_class._size
         words = count * (dw + pw)

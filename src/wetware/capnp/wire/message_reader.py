@@ -45,9 +45,9 @@ class MessageReader:
     """A received message: read-only segments.
 
     Args:
-        segments: the message's segments, whole words each.
+        segments: the message's segments, each a whole number of words.
         caps: the capability table; the caller may also fill `caps` later, before capabilities are read.
-        limits: what the message may ask for.
+        limits: the limits for reading the message.
 
     Raises:
         DecodeError: a segment is not made of whole words, or there is none.
@@ -78,7 +78,7 @@ class MessageReader:
         self._seen: set[tuple[int, int]] | None = None
 
     def root(self, kind: type[R]) -> R:
-        """The root struct, read as `kind`; all defaults where the root pointer is null."""
+        """Return the root struct, read as `kind`; all defaults if the root pointer is null."""
         segment = self.segments[0]
         if len(segment) < WORD:
             return null_struct(kind)
@@ -96,7 +96,7 @@ class MessageReader:
         return list(self.segments)
 
     def reader(self) -> MessageReader:
-        """Itself."""
+        """Return this reader."""
         return self
 
     def cap_index(self, path: tuple[int, ...]) -> int | None:
@@ -104,7 +104,7 @@ class MessageReader:
         return capability_index(self, path)
 
     def charge_large(self, segment: Segment, pointer: int, words: int) -> None:
-        """Pay for `words` (many) reached through the pointer at byte `pointer`; see rule 3."""
+        """Charge `words` for a large object at pointer `pointer`. See invariant 3 in `message`."""
         seen = self._seen
         if seen is None:
             seen = self._seen = set()
@@ -123,7 +123,7 @@ _NULLS: dict[type[StructReader], StructReader] = {}
 
 
 def null_struct(kind: type[S], default: bytes | None = None) -> S:
-    """The value of a null pointer: the field's default where the schema gives one, else all defaults."""
+    """Return the value of a null pointer: the field's default if it has one, otherwise all defaults."""
     if default is not None:
         return MessageReader([default]).root(kind)
     null = _NULLS.get(kind)
@@ -140,11 +140,11 @@ def struct_at(
     depth: int,
     default: bytes | None = None,
 ) -> S:
-    """The struct behind the pointer at byte `p` of segment `s`.
+    """Read the struct at the pointer at byte `p` of segment `s`.
 
     Raises:
-        DecodeError: the pointer is of another kind or leaves its segment.
-        MessageLimitError: the message is nested too deep or makes its reader walk too far.
+        DecodeError: the pointer is of another kind or is out of bounds.
+        MessageLimitError: the message exceeds its nesting or traversal limit.
     """
     lo, dw, pw = unpack_struct(s, p)
     if lo & 3:
@@ -187,7 +187,7 @@ class AnyPointerReader:
 
     @property
     def is_null(self) -> bool:
-        """Whether nothing is there."""
+        """Whether the pointer is null."""
         return unpack_pointer(self._s, self._p) == (0, 0)
 
     @property
@@ -198,32 +198,32 @@ class AnyPointerReader:
         return KINDS[follow(self._m, self._s, self._p)[1] & 3]
 
     def as_struct(self, kind: type[R]) -> R:
-        """The struct, read as `kind`; all defaults where the pointer is null."""
+        """Read the target as a struct of type `kind`; all defaults if the pointer is null."""
         return struct_at(kind, self._m, self._s, self._p, self._d)
 
     def as_list(self, kind: ListType[T]) -> ListReader[T]:
-        """The list, read as `kind`; empty where the pointer is null."""
+        """Read the target as a list of type `kind`; empty if the pointer is null."""
         return kind.read_at(self._m, self._s, self._p, self._d)
 
     def as_text(self) -> str:
-        """The text; empty where the pointer is null."""
+        """Read the target as text; empty if the pointer is null."""
         s, o, e = blob_at(self._m, self._s, self._p, self._d)
         return text_of(s, o, e) if e >= 0 else ""
 
     def as_data(self) -> memoryview:
-        """The bytes, not copied; empty where the pointer is null."""
+        """Return a view of the target bytes; empty if the pointer is null."""
         s, o, e = blob_at(self._m, self._s, self._p, self._d)
         return memoryview(s)[o:e].toreadonly() if e >= 0 else memoryview(b"")
 
     def as_client(self, kind: type[C]) -> C:
-        """The capability, as a client of interface `kind`; a null client where the pointer is null."""
+        """Read the target as a client of interface `kind`; a null client if the pointer is null."""
         return kind(cap_at(self._m, self._s, self._p))
 
     def as_hook(self) -> Any:
-        """The capability table's entry behind the pointer, or None."""
+        """Return the capability table entry that the pointer refers to, or None."""
         return cap_at(self._m, self._s, self._p)
 
 
 def null_pointer() -> AnyPointerReader:
-    """A pointer that leads nowhere."""
+    """Return a null pointer."""
     return AnyPointerReader(EMPTY, bytes(8), 0, 64)

@@ -1,4 +1,4 @@
-"""Values in the notation of the schema language, for people: `(id = 5, name = "Ada", type = work)`."""
+"""Formats values in the schema language's text notation: `(id = 5, name = "Ada", type = work)`."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ __all__ = ["LIMIT", "camel", "enumerant", "joined", "quoted", "value_text"]
 
 ESCAPES = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 LIMIT = 16_384
-"""Characters after which a text is cut."""
+"""The number of characters after which output is truncated."""
 
 
 def quoted(text: str) -> str:
-    """A text in quotation marks, what is not printable escaped."""
+    """Quote a string, escaping unprintable characters."""
     return '"' + "".join(ESCAPES.get(c) or (c if c.isprintable() else escaped(c)) for c in text) + '"'
 
 
@@ -34,7 +34,7 @@ def camel(name: str) -> str:
 
 
 def enumerant(value: Enum) -> str:
-    """An enum's value as the schema spells it; the number of one that the schema does not know."""
+    """Return an enum value's schema name, or its number if it is unknown."""
     if value.name.startswith("UNKNOWN_"):
         return str(value.value)
     spelled: dict[str, str] = getattr(type(value), "_spelled", {})
@@ -57,7 +57,7 @@ def value_text(value: Any) -> str:
 
 
 def joined(parts: Iterable[str], brackets: str) -> str:
-    """Parts between brackets, cut after `LIMIT` characters; what cannot be read is said in its place."""
+    """Join parts in brackets, truncated at `LIMIT` characters. Decoding errors are shown inline."""
     out: list[str] = []
     room = LIMIT
     try:

@@ -1,15 +1,14 @@
 """The packed encoding: zero bytes are left out.
 
-Each word becomes a tag byte, whose bits say which of the word's bytes are not zero, and those bytes. Behind
-a tag of zero stands the number of further zero words; behind a tag of 255 and its word, the number of words
-that follow as they are. Source: https://capnproto.org/encoding.html#packing
+Each word becomes a tag byte, whose bits say which of the word's bytes are not zero, and those bytes. A zero
+tag is followed by a count of further zero words. A tag of 255 and its word are followed by a count of words
+that are copied verbatim. Source: https://capnproto.org/encoding.html#packing
 
-Rules that hold here:
+Invariants:
 
-1. `Unpacker` takes the packed bytes in any pieces. Two bytes can stand for 2 KiB of zeros, so it gives its
-   output in pieces of bounded size; `PackedFramer` hands them to a `Framer`, whose limits stop a message
-   that is too large.
-2. `pack` makes the same bytes as the C++ implementation.
+1. `Unpacker` accepts chunks of any size. Two bytes can expand to 2 KiB of zeros, so it yields its output in
+   bounded chunks; `PackedFramer` hands them to a `Framer`, whose limits stop a message that is too large.
+2. `pack` produces the same bytes as the C++ implementation.
 """
 
 from __future__ import annotations
@@ -32,9 +31,9 @@ ONES = bytes([0]) + bytes([1]) * 255
 # gathers the lowest bits of eight bytes into the highest byte
 GATHER = 0x0102040810204080
 MASK = (1 << 64) - 1
-# for each tag, the places of the bytes that are there
+# for each tag, the positions of the non-zero bytes
 PLACES = tuple(tuple(i for i in range(8) if tag >> i & 1) for tag in range(256))
-# how much `Unpacker` gives at once, at least
+# the output size at which `Unpacker` yields a chunk
 PIECE = 64 << 10
 
 
@@ -78,24 +77,24 @@ def pack(data: bytes | bytearray | memoryview) -> bytes:
 
 
 class Unpacker:
-    """Unpacks a stream that comes in pieces."""
+    """Unpacks a stream incrementally."""
 
     __slots__ = ("_buffer", "_verbatim")
 
     def __init__(self) -> None:
         self._buffer = b""
-        # bytes that are still to come as they are
+        # the number of verbatim bytes still expected
         self._verbatim = 0
 
     @property
     def at_word(self) -> bool:
-        """Whether all that was fed has come out: the stream may end here."""
+        """Whether all input has been unpacked, so that the stream may end here."""
         return not self._buffer and not self._verbatim
 
     def feed(self, data: bytes) -> Iterator[bytes]:
-        """Take the next packed bytes and give what they stand for, in pieces of at most about 64 KiB.
+        """Consume packed bytes and yield the unpacked data in chunks of at most about 64 KiB.
 
-        The iterator must be used up before the next call.
+        The iterator must be exhausted before the next call.
         """
         data = self._buffer + data
         self._buffer = b""
@@ -136,10 +135,10 @@ class Unpacker:
 
 
 def unpack(data: bytes, *, limits: Limits = DEFAULT_LIMITS) -> bytes:
-    """Unpack bytes that are all there.
+    """Unpack a complete buffer.
 
     Raises:
-        DecodeError: they end inside a word, or stand for more than the largest message.
+        DecodeError: the data ends in the middle of a word, or expands beyond the maximum message size.
     """
     unpacker = Unpacker()
     out = bytearray()
@@ -163,7 +162,7 @@ class PackedFramer:
 
     @property
     def pending(self) -> int:
-        """Bytes that were fed, as they are unpacked, and belong to a message that is not complete yet."""
+        """The number of unpacked bytes that belong to an incomplete message."""
         return self._framer.pending
 
     @property
@@ -172,7 +171,7 @@ class PackedFramer:
         return self._unpacker.at_word
 
     def feed(self, data: bytes) -> list[MessageReader]:
-        """Take the next packed bytes of the stream and give the messages that they complete."""
+        """Consume the next packed bytes of the stream and return the messages that they complete."""
         out: list[MessageReader] = []
         for piece in self._unpacker.feed(data):
             out += self._framer.feed(piece)

@@ -1,11 +1,11 @@
 """Following pointers, and writing them: near, far and double-far.
 
-Rules that hold here:
+Invariants:
 
-1. A pointer is near where the object stands in the pointer's own segment, else far, else double-far.
-2. Nothing is written over something else: a pointer set again leaves its old object behind, zeroed, so that
-   it costs a few zero bytes but tells nothing.
-3. What a pointer of a received message leads to is checked against its segment, and paid for.
+1. A pointer is near if its target is in the same segment; otherwise it is far or double-far.
+2. Space is never reused: overwriting a pointer zeroes its old target, which wastes a few bytes but leaks no
+   data.
+3. The target of every pointer in a received message is bounds-checked and charged to the traversal limit.
 
 Source: https://capnproto.org/encoding.html
 """
@@ -86,7 +86,7 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
 
 
 def blob_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> tuple[Segment, int, int]:
-    """The bytes of the Text or Data behind the pointer at byte `p`: segment, start, end (-1: null)."""
+    """Locate the Text or Data at the pointer at byte `p`: segment, start, and end (-1 if null)."""
     start = p
     at = s
     lo, hi = unpack_pointer(s, p)
@@ -128,7 +128,7 @@ def text_of(s: Segment, o: int, e: int) -> str:
 
 
 def cap_at(m: MessageReader | Arena, s: Segment, p: int) -> Any:
-    """The capability table's entry behind the pointer at byte `p`, or None where it is null."""
+    """Return the capability that the pointer at byte `p` refers to, or None if it is null."""
     lo, hi = unpack_pointer(s, p)
     if lo != 3:
         if lo == 0 and hi == 0:
@@ -148,19 +148,19 @@ def capability_index(
     segment: Segment | None = None,
     pointer: int = 0,
 ) -> int | None:
-    """The table index of the capability that stands at `path`.
+    """Return the table index of the capability at `path`.
 
     Args:
         message: the message.
-        path: indices into pointer sections, one struct inside the other; empty for the first pointer itself.
-        segment: the segment of the pointer to begin with; None for the message's root pointer.
+        path: indices into pointer sections, through nested structs; empty for the first pointer itself.
+        segment: the segment of the pointer to start from; None for the message's root pointer.
         pointer: its byte offset.
 
     Returns:
-        The index, which the table need not have; None where a pointer on the way is null.
+        The index, which may be out of range; None if a pointer along the path is null.
 
     Raises:
-        DecodeError: what stands there is no capability.
+        DecodeError: the target is not a capability.
     """
     if segment is None:
         segment = message.segments[0]
@@ -206,12 +206,12 @@ def capability_index(
 
 
 def place(m: Arena, s: bytearray, p: int, size: int, low: int, high: int) -> tuple[bytearray, int]:
-    """Allocate `size` bytes and let the pointer at byte `p` lead there.
+    """Allocate `size` bytes and point the pointer at byte `p` to them.
 
     Args:
         m: the message.
         s: the pointer's segment.
-        p: the pointer's byte offset; what it led to before is zeroed.
+        p: the pointer's byte offset; its previous target is zeroed.
         size: bytes, whole words.
         low: the pointer's kind, 0 or 1.
         high: the pointer's upper half.
@@ -224,7 +224,7 @@ def place(m: Arena, s: bytearray, p: int, size: int, low: int, high: int) -> tup
     o = len(s)
     if o + size <= m.room:
         s += bytes(size)
-        # a zero-size struct is told from null by pointing just before itself
+        # a zero-size struct uses offset -1, or its pointer would look null
         if size == 0 and low == 0:
             pack_pointer(s, p, -4, high)
         else:
@@ -236,7 +236,7 @@ def place(m: Arena, s: bytearray, p: int, size: int, low: int, high: int) -> tup
 
 
 def point(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int, high: int) -> None:
-    """Let the pointer at byte `p` of `s` lead to the object at byte `o` of `t`: near, far, or double-far."""
+    """Point the pointer at byte `p` of `s` to the object at byte `o` of `t`: near, far or double-far."""
     if t is s:
         if high == 0 and low == 0:
             pack_pointer(s, p, -4, 0)
@@ -268,7 +268,7 @@ def pack_far(s: bytearray, p: int, at: int, segment: int, kind: int) -> None:
 
 
 def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryview, extra: int) -> None:
-    """Write a byte list with `extra` (0 or 1) NUL bytes behind it and point to it."""
+    """Write a byte list followed by `extra` (0 or 1) NUL bytes, and point to it."""
     try:
         n = len(data) if data.__class__ is bytes else memoryview(data).nbytes
     except TypeError:
@@ -297,7 +297,7 @@ def put_cap(m: Arena, s: bytearray, p: int, cap: object) -> None:
 
 
 def clear(m: Arena, s: bytearray, p: int) -> None:
-    """Make the pointer at byte `p` null and zero what it led to, so that nothing replaced is sent along."""
+    """Set the pointer at byte `p` to null and zero its target, so that replaced data is never sent."""
     lo, hi = unpack_pointer(s, p)
     if lo == 0 and hi == 0:
         return
@@ -317,7 +317,7 @@ def clear(m: Arena, s: bytearray, p: int) -> None:
 
 
 def erase(m: Arena, s: bytearray, low: int, high: int, o: int) -> None:
-    """Zero the object at byte `o`, described by its pointer's halves, with all that it leads to."""
+    """Recursively zero the object at byte `o`, which is described by the two halves of its pointer."""
     if low & 3 == 0:
         q = o + ((high & 0xFFFF) << 3)
         e = q + (high >> 16 << 3)

@@ -1,16 +1,16 @@
 """Reading structs: bounds-checked access to the two sections of a struct.
 
-Rules that hold here:
+Invariants:
 
 1. A struct is three byte offsets into one segment: data `[_o, _p)`, pointers `[_p, _e)`. Both sections lie
-   inside the segment; whoever makes a reader has checked it. A field beyond its section (an older writer)
-   reads as its default.
+   inside the segment; this is checked before a reader is created. A field beyond its section (written with an
+   older schema) reads as its default.
 2. The element of a primitive list read as a struct is the same thing with a short data section, the element
    of a pointer list one with an empty data section: list upgrades need no further cases.
-3. Generated code folds offsets and masks into constants and reads data fields by itself; pointer fields
-   come here.
+3. Generated code folds offsets and masks into constants and reads data fields by itself; pointer fields come
+   here.
 
-Names of one letter with an underscore are slots that generated code uses; they cannot collide with field
+One-letter names with a leading underscore are slots that generated code uses; they cannot collide with field
 names, since those never begin with an underscore.
 """
 
@@ -78,13 +78,13 @@ class StructReader:
         """Read one framed message whose root is such a struct; see `framing.read_message`.
 
         Raises:
-            DecodeError: the bytes are no message.
+            DecodeError: the bytes are not a valid message.
             MessageLimitError: the message is larger than `limits` allow.
         """
         return read_message(data, limits=limits).root(cls)
 
     def _is_blank(self) -> bool:
-        """Whether every field of its data section is zero, which stands for the default."""
+        """Return whether the data section is all zeros, which means that every field has its default."""
         return not any(self._s[self._o : self._p])
 
     def _has(self, offset: int) -> bool:
@@ -93,7 +93,7 @@ class StructReader:
         return p < self._e and unpack_pointer(self._s, p) != (0, 0)
 
     def _struct(self, kind: type[S], offset: int, default: bytes | None = None) -> S:
-        """The struct behind the pointer at byte `offset` of the pointer section."""
+        """Read the struct at the pointer at byte `offset` of the pointer section."""
         p = self._p + offset
         if p < self._e:
             return struct_at(kind, self._m, self._s, p, self._d, default)

@@ -35,7 +35,7 @@ WORD: Final = 8
 # An object above this size (in words) is remembered, so that reading it again is charged a fraction.
 LARGE: Final = 128
 MAX_NESTING: Final = 200
-# Below this size (in bytes) a copy is made, and read, sooner than a view.
+# Below this size in bytes, a copy is faster to create and read than a view.
 SMALL_MESSAGE: Final = 4 << 10
 # The reach of a near pointer is 2^29 words forward.
 MAX_SEGMENT: Final = (1 << 32) - 64
@@ -44,14 +44,14 @@ MAX_SEGMENT: Final = (1 << 32) - 64
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The limits that a reader sets to a message.
+    """The limits for reading a message.
 
     Attributes:
-        traversal_words: words that may be reached through pointers, counted anew each time they are (64 MiB);
-            a message larger than half of this is given twice its own size.
-        nesting: pointers that may be followed one inside the other; at most 200, since readers recurse.
-        segments: segments in one message.
-        message_bytes: total size of one message.
+        traversal_words: the number of words that may be reached through pointers, counting repeated visits
+            (64 MiB). A message larger than half of this is allowed twice its own size.
+        nesting: the maximum pointer depth; at most 200, because readers recurse.
+        segments: the maximum number of segments in a message.
+        message_bytes: the maximum total size of a message.
     """
 
     traversal_words: int = 8 << 20
@@ -68,7 +68,7 @@ DEFAULT_LIMITS: Final = Limits()
 
 
 def over_budget() -> MessageLimitError:
-    """The error of a message that makes its reader walk too far."""
+    """Return the error for a message that exceeds its traversal limit."""
     return MessageLimitError(
         "reading the message exceeds its traversal limit",
         limit="traversal_words",
@@ -76,7 +76,7 @@ def over_budget() -> MessageLimitError:
 
 
 def too_deep() -> MessageLimitError:
-    """The error of a message that nests too deep."""
+    """Return the error for a message that exceeds its nesting limit."""
     return MessageLimitError("the message exceeds its nesting limit", limit="nesting")
 
 

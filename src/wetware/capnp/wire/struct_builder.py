@@ -1,13 +1,13 @@
-"""Writing structs: objects are placed one behind the other into a growing segment.
+"""Writing structs: objects are allocated consecutively in a growing segment.
 
-Rules that hold here:
+Invariants:
 
-1. A builder's struct is always at least as large as its schema says, so setters check no bounds; a struct
-   found in a message that is smaller (an older writer's) is moved to a larger place first.
-2. Nothing is written over something else: a pointer set again leaves its old object behind, zeroed, so that
-   it costs a few zero bytes but tells nothing. A capability that was replaced leaves the message's table.
-3. What is assigned is copied; no two pointers of a message lead to the same object.
-4. A pointer is near wherever the object stands in the pointer's own segment, else far, else double-far.
+1. A builder's struct is always at least as large as its schema says, so setters check no bounds; a smaller
+   struct, written with an older schema, is first moved to a larger block.
+2. Space is never reused: overwriting a pointer zeroes its old target, which wastes a few bytes but leaks no
+   data. A capability that was replaced is removed from the message's table.
+3. Assigned values are copied; no two pointers of a message lead to the same object.
+4. A pointer is near if its target is in the same segment; otherwise it is far or double-far.
 """
 
 # ruff: noqa: SLF001 - slots of the wire layer
@@ -30,12 +30,12 @@ __all__ = ["StructBuilder", "get_struct", "new_struct"]
 
 B = TypeVar("B", bound="StructBuilder")
 
-# by the size of a text modulo 8, its NUL counted: the NUL and what is missing to a whole word
+# The NUL terminator plus padding to a whole word, indexed by the text's size (with NUL) modulo 8.
 TAILS = tuple(bytes(1 + (-n & 7)) for n in range(8))
 
 
 class StructBuilder(StructReader):
-    """The base of every generated builder class; it reads, too, as it derives from the reader class."""
+    """The base of every generated builder class. It derives from the reader class, so it can also read."""
 
     __slots__ = ()
 
@@ -50,11 +50,11 @@ class StructBuilder(StructReader):
             reader.Builder = cls
 
     def _struct_builder(self, kind: type[B], offset: int, default: bytes | None = None) -> B:
-        """The struct behind a pointer, to be written to; made where there is none."""
+        """Return a builder for the struct in a pointer field, allocating it if the pointer is null."""
         return get_struct(kind, self._m, self._s, self._p + offset, default)
 
     def _init_struct(self, kind: type[B], offset: int) -> B:
-        """A fresh struct behind a pointer."""
+        """Allocate a new struct in a pointer field."""
         return new_struct(kind, self._m, self._s, self._p + offset)
 
     def _set_struct(self, offset: int, value: StructReader | None) -> None:
@@ -85,7 +85,7 @@ class StructBuilder(StructReader):
         put_bytes(self._m, self._s, self._p + offset, data, 1)
 
     def _new_text(self, offset: int, value: str) -> None:
-        """As `_set_text`, in a struct just made."""
+        """Like `_set_text`, but for a newly allocated struct."""
         try:
             data = value.encode()
         except (UnicodeEncodeError, AttributeError):
@@ -113,18 +113,18 @@ class StructBuilder(StructReader):
         caps.append(cap)
 
     def _data(self, offset: int, default: bytes = b"") -> memoryview:
-        """The bytes, copied: a view would keep the segment from growing."""
+        """Return a copy of the bytes. A view would prevent the segment from growing."""
         p = self._p + offset
         s, o, e = blob_at(self._m, self._s, p, self._d)
         return memoryview(default if e < 0 else bytes(s[o:e]))
 
     def _disown(self, offset: int) -> None:
-        """Make a pointer null; what it led to is zeroed."""
+        """Set a pointer to null and zero its target."""
         clear(self._m, self._s, self._p + offset)
 
 
 def new_struct(kind: type[B], m: Arena, s: bytearray, p: int) -> B:
-    """Make a struct and let the pointer at byte `p` of segment `s` lead to it."""
+    """Allocate a struct and point the pointer at byte `p` of segment `s` to it."""
     dw, pw = kind._size
     t, o = place(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
     q = o + (dw << 3)
@@ -132,7 +132,7 @@ def new_struct(kind: type[B], m: Arena, s: bytearray, p: int) -> B:
 
 
 def get_struct(kind: type[B], m: Arena, s: bytearray, p: int, default: bytes | None = None) -> B:
-    """The struct behind the pointer at byte `p`, made or enlarged where needed."""
+    """Return the struct at the pointer at byte `p`, allocating or enlarging it if necessary."""
     if unpack_pointer(s, p) == (0, 0):
         made = new_struct(kind, m, s, p)
         if default is not None:

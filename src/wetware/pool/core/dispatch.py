@@ -1,23 +1,23 @@
-"""The queue of a pool: which run begins next, on which node, and what becomes of runs that are lost.
+"""A pool's queue: decides which run starts next, on which node, and how lost runs are retried.
 
     queue = Dispatch()
-    queue.seen(nodes, now)                          # again and again
-    for order in queue.ask(run, now): ...           # Begin(run, peer): do it there
+    queue.seen(nodes, now)                          # periodically
+    for order in queue.ask(run, now): ...           # Begin(run, peer): start it on that node
     for order in queue.ended(run, now): ...         # or `lost`, or `refused`
 
-Rules that hold here:
+Invariants:
 
-1. Runs begin in the order in which they were asked for, as soon as a node has room. One that begins again
-   goes before all that were asked for later (test_first_come_first_served).
-2. A node has room for `PER_PROCESSOR` runs a processor. One that has refused a run gets no other until one of
-   its runs has ended, or `CLOSED` seconds have passed (test_a_full_node).
-3. A run is begun `tries` times at most. What a lost node had certainly not begun is no try
-   (test_only_what_may_have_begun_is_a_try).
-4. A lost node gets no run until it was started anew, or `SHUNNED` seconds have passed: the cluster needs some
-   to find out that a node is frozen (test_a_lost_node_is_shunned).
-5. A run is given up when it was turned away in `TURNS` different seconds, by nodes that had no room for it
-   although none of the pool's runs took any, or that could not be reached; and when no node has fitted for
-   `PATIENCE` seconds, or ever (test_nowhere_to_go).
+1. Runs start in submission order, as soon as a node has capacity. A retried run keeps its place ahead of
+   later submissions (test_first_come_first_served).
+2. A node has capacity for `PER_PROCESSOR` runs per CPU. A node that refused a run gets no other until one of
+   its runs ends or `FULL_NODE_SECONDS` seconds pass (test_a_full_node).
+3. A run is started at most `tries` times. An attempt that certainly never started on a lost node does not
+   count (test_only_what_may_have_begun_is_a_try).
+4. A lost node gets no runs until it restarts or `LOST_NODE_SECONDS` seconds pass, because the cluster needs
+   time to detect a frozen node (test_a_lost_node_is_shunned).
+5. A run fails after `MAX_REJECTIONS` rejections, counted at most once per second, by nodes that are
+   unreachable or are full without any of this pool's runs. It also fails if no node has ever matched, or none
+   has for `NO_NODE_SECONDS` seconds (test_nowhere_to_go).
 
 The named tests are in `tests/pool/test_dispatch.py`.
 """
@@ -36,25 +36,25 @@ if TYPE_CHECKING:
 
     from wetware.client.core.placement import Candidate
 
-__all__ = ["PATIENCE", "Begin", "Dispatch", "GiveUp", "Run"]
+__all__ = ["NO_NODE_SECONDS", "Begin", "Dispatch", "GiveUp", "Run"]
 
 PER_PROCESSOR: Final = 2
-"""Runs that a node is given for each of its processors: one computes while the other is on its way."""
+"""Concurrent runs per CPU: one computes while the other is being transferred."""
 PROCESSORS: Final = 2
-"""The processors of a node that does not tell its number."""
-CLOSED: Final = 1.0
-SHUNNED: Final = 6.0
-TURNS: Final = 15
-PATIENCE: Final = 15.0
+"""The CPU count assumed for a node that does not publish its own."""
+FULL_NODE_SECONDS: Final = 1.0
+LOST_NODE_SECONDS: Final = 6.0
+MAX_REJECTIONS: Final = 15
+NO_NODE_SECONDS: Final = 15.0
 
 
 @dataclass(eq=False, slots=True)
 class Run:
-    """A run that was asked for.
+    """A submitted run.
 
     Attributes:
-        tries: how often it may still be begun.
-        peer: the node that it is on; None while it waits.
+        tries: the number of attempts left.
+        peer: the node that it is running on; None while it is queued.
     """
 
     tries: int = 1
@@ -67,7 +67,7 @@ class Run:
 
 @dataclass(frozen=True, slots=True)
 class Begin:
-    """An order to begin a run on a node."""
+    """An instruction to start a run on a node."""
 
     run: Run
     peer: str
@@ -75,7 +75,7 @@ class Begin:
 
 @dataclass(frozen=True, slots=True)
 class GiveUp:
-    """An order to tell whoever has asked for a run that it will not be done, and why."""
+    """An instruction to fail a run, with the reason."""
 
     run: Run
     why: Literal["lost", "turned away", "nowhere"]
@@ -88,28 +88,28 @@ class Dispatch:
     """The runs of a pool, and the nodes that they are on.
 
     Args:
-        each: the most runs that a node has at a time; by default, its processors decide.
+        each: the maximum number of concurrent runs per node; by default derived from its CPU count.
     """
 
     def __init__(self, each: int | None = None) -> None:
         self._each = each
         self._count = 0
         self._waiting: dict[Run, None] = {}
-        self._order: list[tuple[int, Run]] = []  # a heap; it may name runs that wait no more
+        self._order: list[tuple[int, Run]] = []  # a heap; may contain runs that are no longer queued
         self._nodes: dict[str, Candidate] = {}
         self._running: Counter[str] = Counter()
         self._closed: dict[str, float] = {}
         self._lost: dict[str, tuple[int, float]] = {}
-        self._fitted: float | None = None  # when a node has fitted last
+        self._fitted: float | None = None  # when a matching node was last seen
 
     @property
     def idle(self) -> bool:
-        """Whether nothing runs or waits."""
+        """Whether no run is running or queued."""
         return not (self._waiting or +self._running)
 
     @property
     def waiting(self) -> int:
-        """The number of runs that wait."""
+        """The number of queued runs."""
         return len(self._waiting)
 
     @property
@@ -118,18 +118,18 @@ class Dispatch:
         return self._running.total()
 
     def places(self) -> dict[Run, int]:
-        """The place of each run that waits: 1 for the one that begins next."""
+        """Return the queue position of each waiting run, starting at 1."""
         return {run: place for place, run in enumerate(sorted(self._waiting, key=_number), 1)}
 
     # --- what happens
     def ask(self, run: Run, now: float) -> list[Order]:
-        """Take a new run."""
+        """Submit a new run."""
         self._count += 1
         run.number = self._count
         return self._wait(run, now)
 
     def seen(self, nodes: Sequence[Candidate], now: float) -> list[Order]:
-        """Take note of the nodes that fit; to be called every second or so while `idle` is false."""
+        """Update the list of matching nodes. Call this about once a second while not `idle`."""
         self._nodes = {node.peer: node for node in nodes}
         self._closed = {peer: until for peer, until in self._closed.items() if until > now}
         self._lost = {
@@ -137,7 +137,7 @@ class Dispatch:
             for peer, (server, until) in self._lost.items()
             if until > now and (peer not in self._nodes or self._nodes[peer].server == server)
         }
-        hopeless = self._fitted is None or now - self._fitted > PATIENCE
+        hopeless = self._fitted is None or now - self._fitted > NO_NODE_SECONDS
         if nodes:
             self._fitted = now
         elif hopeless:
@@ -146,7 +146,7 @@ class Dispatch:
         return self._begin(now)
 
     def ended(self, run: Run, now: float) -> list[Order]:
-        """Take note that a run has ended by itself, or that nobody wants it any more."""
+        """Report that a run has finished or was cancelled."""
         self._waiting.pop(run, None)
         if run.peer is not None:
             self._closed.pop(run.peer, None)
@@ -154,26 +154,27 @@ class Dispatch:
         return self._begin(now)
 
     def lost(self, run: Run, now: float, *, begun: bool) -> list[Order]:
-        """Take note that the node of a run is lost.
+        """Report that a run's node was lost.
 
         Args:
             run: the run.
             now: the time in seconds.
-            begun: whether the run may have begun there.
+            begun: whether the run may have started on that node.
         """
         peer = self._leave(run)
-        if peer in self._nodes and self._nodes[peer].server == run.server:  # else it was started anew already
-            self._lost[peer] = (run.server, now + SHUNNED)
+        # otherwise it has already restarted
+        if peer in self._nodes and self._nodes[peer].server == run.server:
+            self._lost[peer] = (run.server, now + LOST_NODE_SECONDS)
         if not begun:
             return self._turn_away(run, now)
         run.tries -= 1
         return self._wait(run, now) if run.tries > 0 else [GiveUp(run, "lost"), *self._begin(now)]
 
     def refused(self, run: Run, now: float) -> list[Order]:
-        """Take note that the node of a run has no room for it."""
+        """Report that a node refused a run for lack of capacity."""
         peer = self._leave(run)
-        self._closed[peer] = now + CLOSED
-        if self._running[peer]:  # there will be room when they have ended
+        self._closed[peer] = now + FULL_NODE_SECONDS
+        if self._running[peer]:  # there will be capacity once those runs finish
             return self._wait(run, now)
         return self._turn_away(run, now)
 
@@ -186,7 +187,11 @@ class Dispatch:
     def _turn_away(self, run: Run, now: float) -> list[Order]:
         if not run.turns or now - run.turned >= 1.0:
             run.turns, run.turned = run.turns + 1, now
-        return self._wait(run, now) if run.turns <= TURNS else [GiveUp(run, "turned away"), *self._begin(now)]
+        return (
+            self._wait(run, now)
+            if run.turns <= MAX_REJECTIONS
+            else [GiveUp(run, "turned away"), *self._begin(now)]
+        )
 
     def _leave(self, run: Run) -> str:
         peer, run.peer = run.peer, None
@@ -209,7 +214,7 @@ class Dispatch:
         return orders
 
     def _free(self, now: float) -> list[Candidate]:
-        """The nodes that have room."""
+        """Return the nodes that have capacity."""
         return [
             node
             for peer, node in self._nodes.items()
