@@ -89,7 +89,7 @@ def test_a_node_is_found(name, tail):
 
 @pytest.mark.parametrize("name", ["AAA", "bert", "12D3KooW", "0000"])
 def test_a_name_of_several_nodes_lists_them(name):
-    with pytest.raises(CommandError, match=r"could be [23] nodes") as caught:
+    with pytest.raises(CommandError, match=r"matches [23] nodes") as caught:
         find_node(name, ROWS)
     assert caught.value.exit_code == ExitCode.USAGE
     assert "BBBxyz" in str(caught.value) or "AAAxyz" in str(caught.value)
