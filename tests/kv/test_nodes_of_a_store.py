@@ -141,7 +141,7 @@ def test_a_node_that_is_cut_off_founds_no_second_store(monkeypatch):
     simulated(monkeypatch, 1, 4, run)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2))])
 def test_a_first_read_leaves_the_store_usable(monkeypatch, seed):
     async def run(world):
         for _ in range(40):

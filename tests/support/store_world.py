@@ -44,6 +44,7 @@ class Disk:
 
     def __init__(self):
         self.saved, self.before, self.pins, self.store = None, [], {}, ""
+        self.lineages, self.reasons = {}, {}
 
     # --- as `CopyDirectory`
     def identity(self):
@@ -53,10 +54,36 @@ class Disk:
         self.put_aside()
         self.saved = identity, MemoryLog()
 
-    def put_aside(self):
+    def put_aside(self, reason=""):
         if self.saved is not None:
             self.before.append(self.saved)
-        self.saved = None
+        path = f"store.before.{len(self.before)}"
+        if reason:
+            self.reasons[path] = reason
+        self.saved, self.lineages = None, {}
+        return path
+
+    def set_aside(self):
+        return self.reasons
+
+    def history(self):
+        return dict(self.lineages)
+
+    def save_history(self, history):
+        self.lineages = dict(history)
+
+    def backup(self):
+        """A copy of `store/`, as an operator takes it."""
+        if self.saved is None:
+            return None, {}
+        identity, log = self.saved
+        copied = MemoryLog()
+        if log.snapshot_index:
+            copied.apply_snapshot(log.snapshot())
+        if log.last_index() > log.snapshot_index:
+            copied.append(log.entries(log.snapshot_index + 1, log.last_index() + 1, 1 << 40))
+        copied.set_hard_state(log.initial_state()[0])
+        return (identity, copied), dict(self.lineages)
 
     def log(self):
         return self.saved[1]
@@ -140,6 +167,7 @@ class Host:
             other.cut(self.me)
         engine = store.own.engine
         tasks = [store._looking, store.own._leading, engine and engine.node._main, store.blobs._following]
+        tasks.append(store._checking)
         tasks = [task for task in tasks if task is not None]
         for task in tasks:
             task.cancel()

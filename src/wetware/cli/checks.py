@@ -173,6 +173,30 @@ def _network() -> _Found:
     )
 
 
+def _store() -> _Found:
+    import asyncio
+
+    from wetware.cli.kv_members import read_status
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.cluster_client import connect
+    from wetware.kv import store_of
+
+    async def problems_in(ns: str) -> list[str]:
+        async with connect(ns=ns, timeout=5.0, reconnect=False) as client:
+            status = await read_status(store_of(client.session))
+        down = [row for row in status.nodes if row["role"] == "voter" and not row["reachable"]]
+        return [*status.problems, *(f"voter {row['name'] or row['member']} is unreachable" for row in down)]
+
+    namespaces = sorted({entry.ns for entry in RuntimeDirectory().entries()})
+    try:
+        problems = [problem for ns in namespaces for problem in asyncio.run(problems_in(ns))]
+    except WetwareError as error:
+        return "missing", f"cannot check the store: {error}", ""
+    if problems:
+        return "wrong", "; ".join(problems), "ww kv status"
+    return "ok", "no problems" if namespaces else "no node runs here", ""
+
+
 def _clock() -> _Found:
     installed = Path(__file__).stat().st_mtime
     if time.time() < installed:
@@ -243,6 +267,7 @@ CHECKS: Final[dict[str, Callable[[], _Found]]] = {
     "cache": _cache,
     "keys": _keys,
     "network": _network,
+    "store": _store,
     "clock": _clock,
     "open files": _descriptors,
     "memory maps": _maps,

@@ -38,6 +38,8 @@ class _Commands(LazyGroup):
         "recover": ("wetware.cli.kv", "recover", "Go on with one copy when most are lost for good."),
         "backup": ("wetware.cli.kv_backup", "backup", "Save the store and its blobs to a file."),
         "restore": ("wetware.cli.kv_backup", "restore", "Start a new store from a backup."),
+        "status": ("wetware.cli.kv_members", "status", "Show the members of the store."),
+        "remove": ("wetware.cli.kv_members", "remove", "Remove a member from the store."),
         "txn": ("wetware.cli.kv", "txn", "Write several keys together, if others are unchanged."),
     }
 

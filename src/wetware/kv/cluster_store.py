@@ -27,8 +27,11 @@ from wetware.errors import (
 )
 from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD, Copy, where
+from wetware.kv.core.history import encode
+from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdEngine, EtcdPlace
 from wetware.kv.named_blobs import NamedBlobs
+from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
 from wetware.kv.store_copy import StoreCopy
@@ -102,6 +105,7 @@ class ClusterStore:
         self._neighbours: StoreNeighbours | None = None
         self._remote: tuple[tuple[str, ...], RemoteEngine] | None = None
         self._looking: asyncio.Task[None] | None = None
+        self._checking: asyncio.Task[None] | None = None
         self._closing = asyncio.Event()
         self._found: tuple[Engine, float] | None = None  # by `_reach`; and until when it is taken for right
         self._leases: set[int] = set()
@@ -135,10 +139,12 @@ class ClusterStore:
             peers, records, start, ns, own=lambda: self.copy, member=self.member, told=told, admits=admits
         )
         self.service.home = f"{peers.me}/{start:x}"
+        self.service.operations = Operations(self, self._neighbours)
         self.own.join(self._neighbours)
         self.blobs.follow(self._neighbours)
         self.sessions.neighbours = self._neighbours
         self._looking = asyncio.create_task(self._look_around(), name="other stores of the cluster")
+        self._checking = asyncio.create_task(self._check_replica(), name="checks of the replica")
 
     async def leave(self) -> None:
         """Leave the cluster's store: end the leases that were granted here, and stop this node's member."""
@@ -148,9 +154,11 @@ class ClusterStore:
                     await self.end(self._leases)
         self._closing.set()
         await self.blobs.close()
-        if self._looking is not None:
-            self._looking.cancel()
-            await asyncio.wait([self._looking])
+        self.service.operations = None
+        for task in (self._looking, self._checking):
+            if task is not None:
+                task.cancel()
+                await asyncio.wait([task])
         if self._remote is not None:
             await self._remote[1].close()
         await self.close()
@@ -189,15 +197,26 @@ class ClusterStore:
         """
         return await self.own.recover()
 
+    async def not_ready(self) -> str:
+        """See `Operations.not_ready`."""
+        return "" if self.service.operations is None else await self.service.operations.not_ready()
+
+    async def _check_replica(self) -> None:
+        while True:
+            await asyncio.sleep(_LOOK)
+            try:
+                await self.own.check()
+            except (WetwareError, OSError) as error:
+                log.warning("cannot check this node's replica of the store: %s", error)
+
     async def _look_around(self) -> None:
-        """Look at the other nodes now and then: this node's copy may have to give way to another store."""
+        """Periodically note new nodes, fail calls that wait without a quorum, and reopen a failed replica."""
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
             self._neighbours.acquainted()  # which notes who is new
             self._neighbours.ignored()
             await asyncio.sleep(_LOOK)
             self._give_up_waiting()
-            await self.own.give_way()
             if self.own.failure:
                 with contextlib.suppress(WetwareError, OSError):  # it is told to whoever asks
                     await self.own.opened()
@@ -399,7 +418,14 @@ class ClusterStore:
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`; waits for as long as it takes, also while the store cannot be reached."""
-        return await self._ask(lambda engine: engine.events(prefix, since), for_ever=True)
+        divergences = self.own.divergences
+
+        async def events(engine: Engine) -> tuple[list[Event], int]:
+            if self.own.divergences != divergences:  # `since` may be a revision of the abandoned history
+                raise CompactedError("this node's replica was replaced: read the items again")
+            return await engine.events(prefix, since)
+
+        return await self._ask(events, for_ever=True)
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
@@ -471,6 +497,21 @@ class _MemberServer(Member_Server):
 
     async def join(self, *, store: str, context: Any) -> Any:
         return {"member": await self._store.own.take_part(store)}
+
+    async def compare(self, *, store: str, member: int, peer: str, history: Any, context: Any) -> Any:
+        guard, copy = self._store.own.guard, self._store.copy
+        if guard is None or copy is None or copy.store != store:
+            raise BrokenError(f"this node has no replica of the store {store[:8]}")
+        accepted = await guard.receive(peer, member, bytes(history))
+        return {"history": encode(guard.history), "accepted": accepted}
+
+    async def report(self, *, context: Any) -> Any:
+        return None if (operations := self._store.service.operations) is None else operations.report()
+
+    async def remove(self, *, member: int, context: Any) -> None:
+        if (engine := self._store.own.engine) is None:
+            raise BrokenError("this node has no replica of the store")
+        await engine.node.remove(member)
 
     async def alive(self, *, start: int, context: Any) -> None:
         await self._store.stays(start)

@@ -3,38 +3,47 @@
     store/
         identity        the identities of the store, of the member, and of the stores that it has replaced
         log/            the member's durable log, with its snapshots
-    store.before/       the copy before this one, to be looked at by a person
+        history         the starts of all members (`core/history.py`)
+    store.before/       a replica that was set aside; further ones are store.before.2 and so on
+        REASON          present if it may hold data that the store lacks; it is then never deleted
     store.known         the identity of the store with content that the node has used last
 
 Rules that hold here:
 
-1. A copy belongs to one store for ever. The copy of another store begins in a new directory; the old copy is
-   put aside, in place of the one before it (test_an_old_copy_is_put_aside).
+1. A copy belongs to one store for ever. The copy of another store begins in a new directory.
 2. A member's number belongs to one log for ever: a member that has lost its log joins under a new number.
 """
 
 from __future__ import annotations
 
+import itertools
+import os
 import secrets
 import shutil
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import read_private, write_private
-from wetware.errors import LocalError
+from wetware.errors import LocalError, RemoteError
+from wetware.kv.core.history import History, decode, encode
 from wetware.raft.log import DurableLog
 from wetware.raft.log.errors import CorruptLogError
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-__all__ = ["CopyDirectory", "Identity", "new_member", "new_store"]
+__all__ = ["CopyDirectory", "Identity", "new_member", "new_store", "new_token"]
 
 _HEADER: Final = "wetware store 1"
 
 
 def new_store() -> str:
     """Draw the identity of a new store."""
+    return secrets.token_hex(8)
+
+
+def new_token() -> str:
+    """Draw the token of a replica's start."""
     return secrets.token_hex(8)
 
 
@@ -109,13 +118,44 @@ class CopyDirectory:
         ]
         write_private(self._path / "identity", "\n".join(lines).encode() + b"\n", replace=False)
 
-    def put_aside(self) -> None:
-        """Move the copy to `store.before`, in place of an older one."""
+    def put_aside(self, reason: str = "") -> str:
+        """Move the replica away, and return its new path. With a `reason`, no later one replaces it."""
+        before = self._path.with_name("store.before")
         if (self._path / "identity").exists():
-            before = self._path.with_name("store.before")
+            numbers = itertools.count(2)
+            while (before / "REASON").exists():
+                before = self._path.with_name(f"store.before.{next(numbers)}")
+            if reason:
+                write_private(self._path / "REASON", reason.encode() + b"\n", replace=True)
             shutil.rmtree(before, ignore_errors=True)
             self._path.rename(before)
         shutil.rmtree(self._path, ignore_errors=True)  # a copy whose beginning was interrupted
+        return str(before)
+
+    def set_aside(self) -> dict[str, str]:
+        """Return the reason for each replica that was set aside with one, by its path."""
+        notes = sorted(self._path.parent.glob("store.before*/REASON"))
+        return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}
+
+    def history(self) -> History:
+        """Read the history. Raises `LocalError` if it is damaged."""
+        path = self._path / "history"
+        try:
+            return decode(read_private(path, 1 << 20)) if path.exists() else {}
+        except RemoteError:
+            raise self._damaged(f"{path} is damaged") from None
+
+    def save_history(self, history: History) -> None:
+        """Write the history durably. Raises `LocalError` on failure."""
+        write_private(self._path / "history", encode(history), replace=True)
+        try:  # if a power failure undid the rename, the replica would look like an old copy
+            descriptor = os.open(self._path, os.O_RDONLY)
+            try:
+                os.fsync(descriptor)
+            finally:
+                os.close(descriptor)
+        except OSError as error:
+            raise LocalError(f"cannot sync {self._path}: {error.strerror}") from error
 
     def known(self) -> str:
         """The identity of the store that the node has used last; empty for none."""
@@ -129,6 +169,8 @@ class CopyDirectory:
 
     def log(self) -> DurableLog:
         """Open the log. Raises `LocalError` if it is damaged, and otherwise as `DurableLog.open`."""
+        if self.history() and not (self._path / "log").exists():  # a founder would start over, empty
+            raise self._damaged(f"{self._path / 'log'} is missing")
         try:
             return DurableLog.open(self._path / "log")
         except CorruptLogError as error:

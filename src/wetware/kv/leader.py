@@ -20,11 +20,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import WetwareError
+from wetware.kv.core import group
 from wetware.kv.core.group import Copy, next_change
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
+    from wetware.kv.core.history import History
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.schema.store_capnp import Member
 
@@ -34,6 +36,11 @@ _LOOK: Final = 0.5
 """Seconds between two looks at the group and at the leases."""
 _QUICK: Final = 0.5
 """Seconds within which the machine of a node whose process has ended refuses a connection."""
+REPLACE_AFTER_SECONDS: Final = 5.0
+"""Silence after which a member is replaced by a node that arrived when it fell silent, or later."""
+_DETECTION_SECONDS: Final = 15.0
+"""How long a dead node may still appear alive, while its replacement has already arrived."""
+_JOIN_BACKOFF_SECONDS: Final = 3.0
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -64,9 +71,15 @@ class Leader:
         store: the identity of the store.
         engine: this member.
         neighbours: the other nodes.
+        history: returns the lineages of the members, which name their nodes.
     """
 
-    def __init__(self, store: str, engine: EmbeddedEngine, neighbours: Neighbours) -> None:
+    def __init__(
+        self, store: str, engine: EmbeddedEngine, neighbours: Neighbours, history: Callable[[], History]
+    ) -> None:
+        self._history = history
+        self._arrived: dict[str, float] = {}
+        self._refused: dict[str, float] = {}
         self._store = store
         self._engine = engine
         self._neighbours = neighbours
@@ -77,6 +90,8 @@ class Leader:
         """Do the duties whenever this member leads; ends when it is cancelled."""
         try:
             while True:
+                now = asyncio.get_running_loop().time()
+                self._arrived = {peer: self._arrived.get(peer, now) for peer in self._neighbours.copies()}
                 if self._engine.node.member.leads():
                     self._watch_homes()
                     try:
@@ -103,13 +118,27 @@ class Leader:
         members = {*status.voters, *status.learners}
         self._silent_since = {m: self._silent_since.get(m, now) for m in members - living}
         silent = {member: now - since for member, since in self._silent_since.items()}
+        free = [peer for peer, copy in copies.items() if copy.member not in status.voters]
+        newest = max((self._arrived.get(peer, now) for peer in free), default=None)
+        for member, since in self._silent_since.items():
+            replaceable = newest is not None and newest > since - _DETECTION_SECONDS
+            if (replaceable and now - since >= REPLACE_AFTER_SECONDS) or await self._was_wiped(
+                member, copies
+            ):
+                silent[member] = group.LOST
+                self._silent_since[member] = now - group.LOST  # still lost once its replacement votes
+        # A node that refuses to join must not block the others.
+        self._refused = {peer: at for peer, at in self._refused.items() if now - at < _JOIN_BACKOFF_SECONDS}
+        copies = {peer: copy for peer, copy in copies.items() if peer not in self._refused}
         zones = self._neighbours.zones()
         change = next_change(self._store, status.voters, status.learners, copies, silent, zones)
         if change is None:
             return
         if change.goal == "learner":
+            self._refused[change.peer] = now
             joining = await self._neighbours.member(change.peer)
             number = (await joining.join(store=self._store)).member
+            del self._refused[change.peer]
             self._neighbours.heard(change.peer, Copy(self._store, number, self._engine.empty))
             await self._engine.node.add(number, voter=False)
         elif change.goal == "voter":
@@ -117,6 +146,14 @@ class Leader:
         else:
             await self._engine.node.remove(change.member)
         log.info("node %s is now a %s of the store", change.peer or f"{change.member:x}", change.goal)
+
+    async def _was_wiped(self, member: int, copies: Mapping[str, Copy]) -> bool:
+        """Return whether a silent member's node is back without that member's replica."""
+        lineage = self._history().get(member)
+        if lineage is None or lineage.peer not in copies:
+            return False
+        # Its heartbeat may be stale, so ask it.
+        return (await (await self._neighbours.member(lineage.peer)).copy()).member != member
 
     # --- leases
     def _watch_homes(self) -> None:

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.blob_owners import hold_for, holds_in
-from wetware.kv.core.group import MANY, MORE_VOTERS, VOTERS
+from wetware.kv.core.group import MANY, MORE_VOTERS, VOTERS, Copy
 from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import UNCLAIMED, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -70,6 +70,8 @@ class NamedBlobs:
         self._blobs = blobs
         self._store = store
         self._neighbours: StoreNeighbours | None = None
+        self._wanted = asyncio.Event()
+        self._fetched_as: Copy | None = None
         self._seen: dict[str, float] = {}
         self._unnamed: dict[tuple[BlobCid, Hold], float] = {}
         self._was_named: set[BlobCid] = set()
@@ -186,9 +188,21 @@ class NamedBlobs:
             await asyncio.wait([self._following])
         self._following = self._neighbours = None
 
+    async def caught_up(self) -> bool:
+        """Return whether this node, as a voter, has tried to fetch all named blobs; wait briefly for that."""
+        self._wanted.set()
+        for _ in range(20):
+            if self._fetched_as == self._store.copy:
+                return True
+            await asyncio.sleep(0.05)
+        return False
+
     async def _follow(self) -> None:
         while True:
-            await asyncio.sleep(LOOK)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(LOOK):
+                    await self._wanted.wait()
+            self._wanted.clear()
             try:
                 await self._look()
             except (WetwareError, OSError) as error:
@@ -220,6 +234,8 @@ class NamedBlobs:
         self._committed = {
             (cid, hold) for cid, hold in held if (cid, hold) in self._committed or hold in named.get(cid, ())
         }
+        if self._neighbours.me in voters:
+            self._fetched_as = copies[self._neighbours.me]
         unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
         self._unnamed = {each: self._unnamed.get(each, now) for each in unnamed}
         for (cid, hold), since in list(self._unnamed.items()):

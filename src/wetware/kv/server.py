@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
+    from wetware.kv.operations import Operations
     from wetware.raft.node.ports import Token
     from wetware.raft.sessions import Answer
     from wetware.schema.store_capnp import Transaction as TransactionMessage
@@ -108,6 +109,7 @@ class StoreService(Generic[K]):
         self.engine = engine
         self._recover = recover
         self.home = ""
+        self.operations: Operations | None = None
         self.at_hand: Callable[[], EmbeddedEngine | None] = lambda: None
         self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
@@ -410,6 +412,20 @@ class StoreHandle(Store_Server):
         if not self._sees(self._prefix + prefix):
             raise RemoteError(_REFUSED)
         return {"store": self.narrowed(prefix, write=not read_only)}
+
+    def _operations(self, *, write: bool) -> Operations:
+        self._engine([""], write=write)
+        if self._prefix:
+            raise RemoteError("a handle for a part of the store cannot see or change the store's members")
+        if self._service.operations is None:
+            raise LocalError("the store has no members: this node is not in a cluster")
+        return self._service.operations
+
+    async def status(self, *, context: Any) -> Any:
+        return await self._operations(write=False).status()
+
+    async def remove_member(self, *, member: int, context: Any) -> None:
+        await self._operations(write=True).remove(member)
 
     async def recover(self, *, context: Any) -> Any:
         self._engine([""], write=True)

@@ -23,6 +23,7 @@ from wetware.kv.copy_directory import CopyDirectory, Identity, new_member, new_s
 from wetware.kv.core.group import Copy, gives_way
 from wetware.kv.embedded import EmbeddedEngine
 from wetware.kv.leader import Leader
+from wetware.kv.replica_guard import ReplicaGuard, Verdict
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -47,10 +48,15 @@ class StoreCopy:
 
     Attributes:
         engine: the member of the group that keeps the store; None while there is no copy.
+        guard: its history and conflicts; None without a copy, or outside a cluster.
+        divergences: how often a replica whose history may differ from the store's was set aside.
     """
 
     def __init__(self, data: Path | None) -> None:
         self.engine: EmbeddedEngine | None = None
+        self.guard: ReplicaGuard | None = None
+        self.divergences = 0
+        self._closed_state = Copy()
         self._directory = None if data is None else CopyDirectory(data)
         self._identity: Identity | None = None
         self._known = "" if self._directory is None else self._directory.known()
@@ -72,7 +78,9 @@ class StoreCopy:
 
     async def close(self) -> None:
         """Stop this node's member."""
-        engine, self.engine = self.engine, None
+        # While it is reopened, the node still claims its replica: else the leader would replace it.
+        self._closed_state = self.state or Copy()
+        engine, self.engine, self.guard = self.engine, None, None
         leading, self._leading = self._leading, None
         if leading is not None:
             leading.cancel()
@@ -91,8 +99,10 @@ class StoreCopy:
         """The description for other nodes; None where this node keeps no copy."""
         if self._directory is None:
             return None
-        if self._identity is None or self.engine is None:
+        if self._identity is None:
             return Copy()
+        if self.engine is None:
+            return self._closed_state
         return Copy(self._identity.store, self._identity.member, self.engine.empty)
 
     @property
@@ -110,6 +120,14 @@ class StoreCopy:
         """The reason why the copy cannot go on, as where its disk is full; empty where it can."""
         failure = None if self.engine is None else self.engine.node.failure
         return "" if failure is None else f"this node's copy of the store has failed: {failure.__cause__}"
+
+    def problems(self) -> list[str]:
+        """Describe what needs an operator's attention."""
+        aside = {} if self._directory is None else self._directory.set_aside()
+        found = [_set_aside(path, reason) for path, reason in aside.items()]
+        if self.guard is not None:
+            found += map(self.guard.describe, self.guard.conflicts)
+        return [self.failure, *found] if self.failure else found
 
     def raft(self, store: str, member: int) -> Any:
         """This node's member of a store's group, for the member with that number, or a client (0)."""
@@ -147,6 +165,7 @@ class StoreCopy:
             BrokenError: the copy has failed (rule 3), or the cluster's store cannot be reached (rule 2).
         """
         assert self._directory is not None, "a node without a data directory is never asked for a copy"
+        had_replica = self._identity is not None
         async with self._opening:
             if self.failure and asyncio.get_running_loop().time() - self._opened >= AGAIN:
                 log.warning("%s; it is opened again", self.failure)
@@ -156,6 +175,8 @@ class StoreCopy:
             if self.engine is None:
                 identity = self._directory.identity()
                 if identity is None:
+                    if had_replica:  # it was set aside while this call waited: do not found a second store
+                        raise BrokenError("this node is rejoining the store: try again")
                     self._check_unknown()
                     identity = Identity(new_store(), new_member(), founder=True)
                     self._directory.begin(identity)
@@ -167,9 +188,7 @@ class StoreCopy:
         assert self._directory is not None, "a copy has a directory"
 
         async def lookup(member: int) -> Raft | None:
-            if self._neighbours is None:
-                return None
-            return await self._neighbours.raft(identity, member)
+            return None if self.guard is None else await self.guard.link(member)
 
         engine = EmbeddedEngine(
             identity.member, lookup, log=self._directory.log(), founder=identity.founder, content=content
@@ -182,7 +201,9 @@ class StoreCopy:
     def _lead(self) -> None:
         """Start the task that does the leader's duties (`leader.py`) for as long as this copy is there."""
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
-            leader = Leader(self._identity.store, self.engine, self._neighbours)
+            assert self._directory is not None, "a copy has a directory"
+            guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
+            leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
             self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
             self._neighbours.told()
 
@@ -221,7 +242,8 @@ class StoreCopy:
             )
         async with self._opening:
             copy = self.state
-            if copy is not None and copy.store not in ("", store) and not copy.empty:
+            # Also for the same store: the caller may be an old copy. `check` decides what is set aside.
+            if copy is not None and not copy.empty:
                 raise RemoteError(f"this node keeps the store {copy.store[:8]}, which has content")
             await self.close()
             identity = Identity(store, new_member(), founder=False)
@@ -229,20 +251,49 @@ class StoreCopy:
             await self._open(identity)
         return identity.member
 
-    async def give_way(self) -> None:
-        """Put this copy aside where it has to give way to another node's store."""
-        mine, neighbours = self.state, self._neighbours
-        if mine is None or not mine.store or neighbours is None:
+    async def check(self) -> None:
+        """Set this replica aside if it must yield to another store, or to another replica of its own."""
+        mine, neighbours, guard = self.state, self._neighbours, self.guard
+        if mine is None or guard is None or neighbours is None:
+            return
+        if guard.has_revoked_link:
+            await self._close_for(guard, None)
             return
         for peer, other in neighbours.copies().items():
             if other.store and other.store != mine.store:
                 with contextlib.suppress(WetwareError):
-                    if gives_way(mine, *await neighbours.copy(peer)):
+                    theirs = await neighbours.copy(peer)
+                    mine = self.state or mine  # a write may have arrived meanwhile
+                    if gives_way(mine, *theirs):
                         log.warning("this node's store gives way to that of %s", peer)
-                        async with self._opening:
-                            await self.close()
-                            assert self._directory is not None, "a copy has a directory"
-                            self._directory.put_aside()
-                            self._identity = None
-                        neighbours.told()
+                        reason = f"the store was replaced by that of {peer}, which may lack its last writes"
+                        await self._close_for(guard, Verdict("" if mine.empty else reason))
                         return
+        if (verdict := await guard.check()) is not None:
+            await self._close_for(guard, verdict)
+
+    async def _close_for(self, guard: ReplicaGuard, verdict: Verdict | None) -> None:
+        """Close the replica; set it aside if the verdict still stands, and reopen it otherwise."""
+        async with self._opening:
+            engine, identity = self.engine, self._identity
+            if self.guard is not guard or engine is None or identity is None:
+                return
+            assert self._directory is not None, "a copy has a directory"
+            assert self._neighbours is not None, "a guard exists only in a cluster"
+            await self.close()
+            if verdict is None or (verdict.rival and await guard.quorum_at(verdict.rival) is None):
+                await self._open(identity)
+                return
+            if verdict.reason:
+                space = engine.keyspace
+                reason = f"{verdict.reason} (version {space.revision}, {len(space)} keys)"
+                log.warning("%s", _set_aside(self._directory.put_aside(reason), reason))
+                self.divergences += 1
+            else:
+                self._directory.put_aside()
+            self._identity = None
+            self._neighbours.told()
+
+
+def _set_aside(path: str, reason: str) -> str:
+    return f"a replica of the store was set aside in {path}: {reason}. Delete it once you have checked it"

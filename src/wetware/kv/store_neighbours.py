@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
-    from wetware.kv.copy_directory import Identity
     from wetware.schema.raft_capnp import Raft
     from wetware.schema.store_capnp import Member_Server
     from wetware.schema.store_capnp import Store as StoreCapability
@@ -173,13 +172,14 @@ class StoreNeighbours:
         told = await (await self.member(peer)).copy()
         return Copy(told.store, told.member, told.empty), tuple(told.replaced)
 
-    async def raft(self, identity: Identity, member: int) -> Raft | None:
-        """Another member of the group of this node's store; None where no living node has that number."""
-        found = (peer for peer, copy in self.copies().items() if copy[:2] == (identity.store, member))
-        peer = next(found, None)
-        if peer is None:
-            return None
-        return (await (await self.member(peer)).raft(store=identity.store, member=identity.member)).raft
+    def name(self, peer: str) -> str:
+        """Return a node's `name` metadata; empty if it has none."""
+        meta = (entry for each in self._records() if each.beat.peer.text == peer for entry in each.beat.meta)
+        return next((entry.removeprefix("name=") for entry in meta if entry.startswith("name=")), "")
+
+    def has(self, peer: str, store: str, member: int) -> bool:
+        """Return whether a living node claims to be a member of a store."""
+        return self.copies().get(peer, Copy())[:2] == (store, member)
 
     def holder(self, peer: str) -> Holder:
         """The ways to a node that has a copy, for a `RemoteEngine`."""

@@ -33,6 +33,12 @@ interface Store {
   # Where most nodes of the store are lost for good: have the node that answers begin a new store with what its copy has.
   # What was written last may be missing. Nodes of the old store that come back give way to the new one. For holders who
   # may do everything with the store.
+
+  status @7 () -> (store :Text, nodes :List(Replica), problems :List(Text));
+  # The members of the embedded store, and problems that need an operator. Needs no quorum. For handles of the whole store.
+
+  removeMember @8 (member :UInt64) -> ();
+  # Remove a member from the Raft group, unless that would cost the quorum. For handles that may write the whole store.
 }
 
 interface Lease {
@@ -116,4 +122,28 @@ interface Member {
 
   backups @8 () -> (backups :Capability);
   # `backup.capnp:Backups`, for a node that has no replica of its own.
+
+  compare @9 (store :Text, member :UInt64, peer :Text, history :Data) -> (history :Data, accepted :Bool);
+  # Exchange histories (`kv/core/history.py`). The caller sends Raft messages only if it is accepted.
+
+  report @10 () -> (revision :UInt64, keys :UInt64, bytes :UInt64, problems :List(Text));
+  # The state of this node's replica.
+
+  remove @11 (member :UInt64) -> ();
+  # Have this node's replica remove a member from its group.
+}
+
+struct Replica {
+  peer      @0 :Text;
+  name      @1 :Text;
+  member    @2 :UInt64;
+  role      @3 :Text;
+  # "leader", "voter", "learner", "spare" or "not admitted".
+  reachable @4 :Bool;
+  lag       @5 :UInt64;
+  # Committed log entries that it has not applied.
+  revision  @6 :UInt64;
+  keys      @7 :UInt64;
+  bytes     @8 :UInt64;
+  problems  @9 :List(Text);
 }

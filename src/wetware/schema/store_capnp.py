@@ -171,6 +171,30 @@ class Store_RecoverResults(_rt.StructReader, size=(0, 1), id=0x878be165081bcfbd)
 class Store_RecoverResults_Builder(Store_RecoverResults, _rt.StructBuilder): __slots__ = ()
 class Store_RecoverResults_Promise(_rt.PendingCall[Store_RecoverResults]): __slots__ = ()
 
+class Store_StatusResults(_rt.StructReader, size=(0, 3), id=0xeaec9b4b5984002a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_StatusResults_Builder"
+    store: _rt.Text = _rt.at(0)
+    nodes: _rt.StructList[Replica, Replica_Builder, Replica_Fields] = _rt.at(1)
+    problems: _rt.TextList = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_StatusResults_Fields]) -> Store_StatusResults_Builder:
+        return _rt.new_message(Store_StatusResults_Builder, fields)
+class Store_StatusResults_Builder(Store_StatusResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_nodes: _rt.InitList[Replica_Builder] = _rt.init("nodes")
+    init_problems: _rt.InitList[str] = _rt.init("problems")
+class Store_StatusResults_Promise(_rt.PendingCall[Store_StatusResults]): __slots__ = ()
+
+class Store_RemoveMemberParams(_rt.StructReader, size=(1, 0), id=0xa12260ae53311221):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_RemoveMemberParams_Builder"
+    member: _rt.UInt64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_RemoveMemberParams_Fields]) -> Store_RemoveMemberParams_Builder:
+        return _rt.new_message(Store_RemoveMemberParams_Builder, fields)
+class Store_RemoveMemberParams_Builder(Store_RemoveMemberParams, _rt.StructBuilder): __slots__ = ()
+
 class Store(_rt.Client, id=0xda182c6dd6978577):
     __slots__ = ()
     GetParams: _rt.TypeAlias = "Store_GetParams"
@@ -187,6 +211,10 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     NarrowResults: _rt.TypeAlias = "Store_NarrowResults"
     RecoverParams: _rt.TypeAlias = "_rt.Empty"
     RecoverResults: _rt.TypeAlias = "Store_RecoverResults"
+    StatusParams: _rt.TypeAlias = "_rt.Empty"
+    StatusResults: _rt.TypeAlias = "Store_StatusResults"
+    RemoveMemberParams: _rt.TypeAlias = "Store_RemoveMemberParams"
+    RemoveMemberResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Store_Server"
     @_rt.method(0)
     def get(self, **params: _rt.Unpack[Store_GetParams_Fields]) -> Store_GetResults_Promise:
@@ -227,6 +255,14 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
         may do everything with the store.
         """
         ...
+    @_rt.method(7)
+    def status(self) -> Store_StatusResults_Promise:
+        """The members of the embedded store, and problems that need an operator. Needs no quorum. For handles of the whole store."""
+        ...
+    @_rt.method(8)
+    def remove_member(self, **params: _rt.Unpack[Store_RemoveMemberParams_Fields]) -> _rt.Empty_Promise:
+        """Remove a member from the Raft group, unless that would cost the quorum. For handles that may write the whole store."""
+        ...
 class Store_Server(_rt.Server, client=Store):
     __slots__ = ()
     @_rt.abstractmethod
@@ -257,6 +293,14 @@ class Store_Server(_rt.Server, client=Store):
     async def recover(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Store_RecoverResults, Store_RecoverResults_Fields]: ...
+    @_rt.abstractmethod
+    async def status(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Store_StatusResults, Store_StatusResults_Fields]: ...
+    @_rt.abstractmethod
+    async def remove_member(
+        self, *, member: int, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class Lease(_rt.Client, id=0xbf0662d0547fb718):
     __slots__ = ()
@@ -483,6 +527,53 @@ class Member_BackupsResults_Pipeline(_rt.Pipeline):
     backups: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
 class Member_BackupsResults_Promise(Member_BackupsResults_Pipeline, _rt.PendingCall[Member_BackupsResults]): __slots__ = ()
 
+class Member_CompareParams(_rt.StructReader, size=(1, 3), id=0xd9ba98f0316167e6):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_CompareParams_Builder"
+    store: _rt.Text = _rt.at(0)
+    member: _rt.UInt64 = _rt.at(0)
+    peer: _rt.Text = _rt.at(1)
+    history: _rt.Data = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_CompareParams_Fields]) -> Member_CompareParams_Builder:
+        return _rt.new_message(Member_CompareParams_Builder, fields)
+class Member_CompareParams_Builder(Member_CompareParams, _rt.StructBuilder): __slots__ = ()
+
+class Member_CompareResults(_rt.StructReader, size=(1, 1), id=0xcacee0e697c5bdc7):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_CompareResults_Builder"
+    history: _rt.Data = _rt.at(0)
+    accepted: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_CompareResults_Fields]) -> Member_CompareResults_Builder:
+        return _rt.new_message(Member_CompareResults_Builder, fields)
+class Member_CompareResults_Builder(Member_CompareResults, _rt.StructBuilder): __slots__ = ()
+class Member_CompareResults_Promise(_rt.PendingCall[Member_CompareResults]): __slots__ = ()
+
+class Member_ReportResults(_rt.StructReader, size=(3, 1), id=0x9f5c38b2b65f41ee):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_ReportResults_Builder"
+    revision: _rt.UInt64 = _rt.at(0)
+    keys: _rt.UInt64 = _rt.at(1)
+    bytes: _rt.UInt64 = _rt.at(2)
+    problems: _rt.TextList = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_ReportResults_Fields]) -> Member_ReportResults_Builder:
+        return _rt.new_message(Member_ReportResults_Builder, fields)
+class Member_ReportResults_Builder(Member_ReportResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_problems: _rt.InitList[str] = _rt.init("problems")
+class Member_ReportResults_Promise(_rt.PendingCall[Member_ReportResults]): __slots__ = ()
+
+class Member_RemoveParams(_rt.StructReader, size=(1, 0), id=0xd410bf02ff50d9b5):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_RemoveParams_Builder"
+    member: _rt.UInt64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_RemoveParams_Fields]) -> Member_RemoveParams_Builder:
+        return _rt.new_message(Member_RemoveParams_Builder, fields)
+class Member_RemoveParams_Builder(Member_RemoveParams, _rt.StructBuilder): __slots__ = ()
+
 class Member(_rt.Client, id=0x897d988b975c0865):
     """What a node of a cluster gives to the other nodes for the store that they keep together."""
     __slots__ = ()
@@ -504,6 +595,12 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     ForgetResults: _rt.TypeAlias = "_rt.Empty"
     BackupsParams: _rt.TypeAlias = "_rt.Empty"
     BackupsResults: _rt.TypeAlias = "Member_BackupsResults"
+    CompareParams: _rt.TypeAlias = "Member_CompareParams"
+    CompareResults: _rt.TypeAlias = "Member_CompareResults"
+    ReportParams: _rt.TypeAlias = "_rt.Empty"
+    ReportResults: _rt.TypeAlias = "Member_ReportResults"
+    RemoveParams: _rt.TypeAlias = "Member_RemoveParams"
+    RemoveResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Member_Server"
     @_rt.method(0)
     def copy(self) -> Member_CopyResults_Promise:
@@ -552,6 +649,18 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     def backups(self) -> Member_BackupsResults_Promise:
         """`backup.capnp:Backups`, for a node that has no replica of its own."""
         ...
+    @_rt.method(9)
+    def compare(self, **params: _rt.Unpack[Member_CompareParams_Fields]) -> Member_CompareResults_Promise:
+        """Exchange histories (`kv/core/history.py`). The caller sends Raft messages only if it is accepted."""
+        ...
+    @_rt.method(10)
+    def report(self) -> Member_ReportResults_Promise:
+        """The state of this node's replica."""
+        ...
+    @_rt.method(11)
+    def remove(self, **params: _rt.Unpack[Member_RemoveParams_Fields]) -> _rt.Empty_Promise:
+        """Have this node's replica remove a member from its group."""
+        ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()
     @_rt.abstractmethod
@@ -591,6 +700,39 @@ class Member_Server(_rt.Server, client=Member):
     async def backups(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Member_BackupsResults, Member_BackupsResults_Fields]: ...
+    @_rt.abstractmethod
+    async def compare(
+        self, *, store: str, member: int, peer: str, history: memoryview, context: _rt.CallContext,
+    ) -> _rt.Returns[Member_CompareResults, Member_CompareResults_Fields]: ...
+    @_rt.abstractmethod
+    async def report(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Member_ReportResults, Member_ReportResults_Fields]: ...
+    @_rt.abstractmethod
+    async def remove(
+        self, *, member: int, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+
+class Replica(_rt.StructReader, size=(6, 4), id=0xccf93b1e42959ea8):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Replica_Builder"
+    peer: _rt.Text = _rt.at(0)
+    name: _rt.Text = _rt.at(1)
+    member: _rt.UInt64 = _rt.at(0)
+    role: _rt.Text = _rt.at(2, doc=""""leader", "voter", "learner", "spare" or "not admitted".""")
+    reachable: _rt.Bool = _rt.at(64)
+    lag: _rt.UInt64 = _rt.at(2, doc="""Committed log entries that it has not applied.""")
+    revision: _rt.UInt64 = _rt.at(3)
+    keys: _rt.UInt64 = _rt.at(4)
+    bytes: _rt.UInt64 = _rt.at(5)
+    problems: _rt.TextList = _rt.at(3)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Replica_Fields]) -> Replica_Builder:
+        return _rt.new_message(Replica_Builder, fields)
+class Replica_Builder(Replica, _rt.StructBuilder):
+    __slots__ = ()
+    init_problems: _rt.InitList[str] = _rt.init("problems")
+class Replica_Promise(_rt.PendingCall[Replica]): __slots__ = ()
 
 if _rt.TYPE_CHECKING:
     from . import raft_capnp
@@ -633,6 +775,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "store": "Store | Store_Server | None",
     }, total=False)
     Store_RecoverResults_Fields = _rt.TypedDict("Store_RecoverResults_Fields", {"store": "str"}, total=False)
+    Store_StatusResults_Fields = _rt.TypedDict("Store_StatusResults_Fields", {
+        "store": "str", "nodes": "_rt.Iterable[Replica | Replica_Fields]", "problems": "_rt.Iterable[str]",
+    }, total=False)
+    Store_RemoveMemberParams_Fields = _rt.TypedDict("Store_RemoveMemberParams_Fields", {
+        "member": "int",
+    }, total=False)
     Item_Fields = _rt.TypedDict("Item_Fields", {
         "key": "str", "value": "_rt.Bytes", "version": "int", "created": "int", "lease": "int",
     }, total=False)
@@ -678,4 +826,18 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Member_BackupsResults_Fields = _rt.TypedDict("Member_BackupsResults_Fields", {
         "backups": "_rt.AnyClient | _rt.AnyServer | None",
+    }, total=False)
+    Member_CompareParams_Fields = _rt.TypedDict("Member_CompareParams_Fields", {
+        "store": "str | None", "member": "int", "peer": "str | None", "history": "_rt.Bytes | None",
+    }, total=False)
+    Member_CompareResults_Fields = _rt.TypedDict("Member_CompareResults_Fields", {
+        "history": "_rt.Bytes", "accepted": "bool",
+    }, total=False)
+    Member_ReportResults_Fields = _rt.TypedDict("Member_ReportResults_Fields", {
+        "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]",
+    }, total=False)
+    Member_RemoveParams_Fields = _rt.TypedDict("Member_RemoveParams_Fields", {"member": "int"}, total=False)
+    Replica_Fields = _rt.TypedDict("Replica_Fields", {
+        "peer": "str", "name": "str", "member": "int", "role": "str", "reachable": "bool", "lag": "int",
+        "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]",
     }, total=False)

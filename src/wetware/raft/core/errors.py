@@ -18,6 +18,7 @@ __all__ = [
     "CompactedError",
     "ConfChangeError",
     "DroppedError",
+    "LostEntriesError",
     "NoLeaderError",
     "OverloadedError",
     "PeerNotFoundError",
@@ -55,6 +56,10 @@ class PeerNotFoundError(RemoteError):
 
 class ProtocolError(RemoteError):
     """A message contradicts the protocol: a peer is faulty, lost its disk, or belongs to another cluster."""
+
+
+class LostEntriesError(ProtocolError):
+    """The log lacks entries that this node has acknowledged: it must rejoin under a new id."""
 
 
 class CompactedError(LocalError):

@@ -24,7 +24,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.errors import InternalError, LocalError
-from wetware.raft.core.errors import CompactedError, ProtocolError, UnavailableError
+from wetware.raft.core.errors import CompactedError, LostEntriesError, ProtocolError, UnavailableError
 from wetware.raft.core.messages import limit_size
 from wetware.raft.core.unstable import Unstable
 
@@ -223,7 +223,7 @@ class Log:
         if index <= self.committed:
             return
         if index > self.last_index:
-            raise ProtocolError(
+            raise LostEntriesError(
                 f"the leader counts on entry {index} here, but its log ends at {self.last_index}:"
                 " it was damaged, cut, or emptied; remove this node and let it join under a new id"
             )

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.raft.core import FORWARDED, NOBODY
-from wetware.raft.core.errors import DroppedError, ProtocolError
+from wetware.raft.core.errors import DroppedError, LostEntriesError, ProtocolError
 from wetware.raft.node.core.codec import decode_batch, decode_snapshot_head
 from wetware.raft.node.core.transfer import Incoming
 from wetware.raft.node.errors import NodeFailedError
@@ -32,6 +32,8 @@ class Receiving(Running):
 
     def __init__(self, *arguments: Any, **settings: Any) -> None:
         super().__init__(*arguments, **settings)
+        self.lost_entries = False
+        """Whether a leader has shown that this member's log lacks entries that it had acknowledged."""
         self._incoming = Incoming(max_size=self.options.max_snapshot_size, max_transfers=_MAX_TRANSFERS)
 
     def receive(self, batch: bytes | memoryview, sender: int | None = None) -> int:
@@ -85,6 +87,9 @@ class Receiving(Running):
         """
         try:
             work()
+        except LostEntriesError:
+            self.lost_entries = True
+            raise
         except (DroppedError, ProtocolError):
             raise
         except Exception as error:  # noqa: BLE001 - rule 3

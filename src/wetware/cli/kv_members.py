@@ -1,0 +1,125 @@
+"""`ww kv status` and `ww kv remove`: the members of the embedded store."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal
+
+import click
+
+from wetware.base.units import format_size
+from wetware.cli.app import json_option
+from wetware.cli.command_error import CommandError
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.joining import client_options, connected
+from wetware.cli.results import Block, Silent, Table, Text
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.kv import Store
+
+__all__ = ["Status", "read_status", "remove", "status"]
+
+_FIELDS = ("peer", "name", "role", "reachable", "lag", "revision", "keys", "bytes")
+
+
+@dataclass(frozen=True, slots=True)
+class Status:
+    """The store's identity, a row for each node or missing member, and problems that need an operator."""
+
+    store: str
+    nodes: Sequence[dict[str, Any]]
+    problems: Sequence[str]
+    stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """0: the status is known, whatever it is."""
+        return ExitCode.OK
+
+    def blocks(self) -> Sequence[Block]:
+        """Return the table and the problems."""
+        if self.store == "etcd":
+            return [Text("the store is in etcd: see `etcdctl endpoint status`")]
+        rows = [
+            (
+                *(
+                    row["name"] or row["peer"],
+                    row["member"],
+                    row["role"],
+                    "yes" if row["reachable"] else "no",
+                ),
+                *(str(row["lag"]), str(row["revision"]), str(row["keys"]), format_size(row["bytes"])),
+            )
+            for row in self.nodes
+        ]
+        columns = ("node", "member", "role", "reachable", "lag", "version", "keys", "size")
+        table = Table(f"store {self.store}" if self.store else "no store yet", columns, rows)
+        return [table, *(Text(f"warning: {problem}") for problem in self.problems)]
+
+    def to_json(self) -> dict[str, object]:
+        """Return all fields."""
+        return {"store": self.store, "nodes": list(self.nodes), "problems": list(self.problems)}
+
+
+async def read_status(store: Store) -> Status:
+    """Request the status of a store."""
+    answer = await store.capability.status()
+    nodes = [
+        {name: getattr(node, name) for name in _FIELDS}
+        | {"member": f"{node.member:x}" if node.member else ""}
+        for node in answer.nodes
+    ]
+    local = [f"{node.name or node.peer}: {problem}" for node in answer.nodes for problem in node.problems]
+    return Status(answer.store, nodes, [*answer.problems, *local])
+
+
+@click.command(short_help="Show the members of the store.", epilog="Example: ww kv status --json")
+@client_options
+@json_option
+def status(**options: Any) -> Status:
+    """Show each replica's role, lag in log entries and size, and data that was set aside."""
+    from wetware.kv import store_of
+
+    async def ask() -> Status:
+        async with connected(**options) as client:
+            return await read_status(store_of(client.session))
+
+    return asyncio.run(ask())
+
+
+def _member(name: str, nodes: Sequence[dict[str, Any]]) -> int:
+    from wetware.cli.nodes import COMMON
+
+    members = [row for row in nodes if row["role"] in ("leader", "voter", "learner")]
+    found = [row for row in members if name in (row["name"], row["peer"], row["member"])]
+    found = found or [row for row in members if row["peer"].startswith((name, COMMON + name))]
+    if len(found) != 1 or not name:
+        raise CommandError(
+            f"{name!r} matches {len(found)} members of the store",
+            exit_code=ExitCode.USAGE,
+            hint="pass a member id from `ww kv status`",
+        )
+    return int(found[0]["member"], 16)
+
+
+@click.command(short_help="Remove a member from the store.", epilog="Example: ww kv remove anna")
+@click.argument("node")
+@client_options
+@json_option
+def remove(*, node: str, **options: Any) -> Silent:
+    """Remove NODE (a name, peer id or member id) from the store's Raft group.
+
+    If the node still runs, it sets its replica aside, and rejoins as a new member if one is needed.
+    """
+    from wetware.kv import store_of
+
+    async def ask() -> None:
+        async with connected(**options) as client:
+            store = store_of(client.session)
+            await store.capability.remove_member(member=_member(node, (await read_status(store)).nodes))
+
+    asyncio.run(ask())
+    return Silent()

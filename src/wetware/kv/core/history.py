@@ -1,0 +1,92 @@
+"""Detects replicas that were rolled back or cloned. No I/O.
+
+Raft assumes that a member never forgets. An old copy of a directory breaks that assumption, and the log alone
+does not show it. So each replica draws a random token at every start, and counts checkpoints while it runs.
+Replicas exchange what they know of all members before they exchange Raft messages. Two accounts of one member
+of which neither extends the other prove that its directory was restored or copied.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Final, NamedTuple
+
+from wetware.errors import RemoteError
+
+__all__ = ["History", "Lineage", "decode", "encode", "forks", "merged"]
+
+MAX_STARTS: Final = 100
+MAX_MEMBERS: Final = 32
+
+
+class Lineage(NamedTuple):
+    """The starts of one member.
+
+    Attributes:
+        peer: the peer id of its node at the last start.
+        name: that node's `name` metadata.
+        dropped: the number of earlier starts that are not listed.
+        starts: the token and the number of checkpoints of each start, oldest first.
+    """
+
+    peer: str = ""
+    name: str = ""
+    dropped: int = 0
+    starts: tuple[tuple[str, int], ...] = ()
+
+    def started(self, token: str, peer: str, name: str) -> Lineage:
+        """Return the lineage after another start."""
+        starts = (*self.starts, (token, 0))
+        return Lineage(peer, name, self.dropped + max(len(starts) - MAX_STARTS, 0), starts[-MAX_STARTS:])
+
+    def checkpointed(self) -> Lineage:
+        """Return the lineage after another checkpoint."""
+        token, count = self.starts[-1]
+        return self._replace(starts=(*self.starts[:-1], (token, count + 1)))
+
+    def extends(self, other: Lineage) -> bool:
+        """Return whether this lineage equals or continues another."""
+        if not other.starts:
+            return True
+        at = other.dropped + len(other.starts) - 1 - self.dropped
+        if not 0 <= at < len(self.starts):
+            return at < 0
+        token, count = other.starts[-1]
+        return self.starts[at][0] == token and self.starts[at][1] >= count
+
+
+History = dict[int, Lineage]
+"""The lineages that a replica knows, by member id."""
+
+
+def forks(mine: History, theirs: History) -> set[int]:
+    """Return the members of which two histories give conflicting accounts."""
+    shared = mine.keys() & theirs.keys()
+    return {
+        each for each in shared if not (mine[each].extends(theirs[each]) or theirs[each].extends(mine[each]))
+    }
+
+
+def merged(mine: History, theirs: History, members: set[int]) -> History:
+    """Merge two histories without forks. Beyond `MAX_MEMBERS`, drop lineages that are not of `members`."""
+    both = mine | {each: new for each, new in theirs.items() if new.extends(mine.get(each, Lineage()))}
+    kept = sorted(both, key=lambda each: (each not in members, each))[:MAX_MEMBERS]
+    return {each: both[each] for each in kept}
+
+
+def encode(history: History) -> bytes:
+    """Serialize a history, for its file and for other nodes."""
+    return json.dumps(history).encode()
+
+
+def decode(data: bytes) -> History:
+    """Parse the output of `encode`. Raises `RemoteError` if it is damaged."""
+    try:
+        return {
+            int(member): Lineage(
+                str(peer), str(name), int(dropped), tuple((str(t), int(n)) for t, n in starts)
+            )
+            for member, (peer, name, dropped, starts, *_) in json.loads(data).items()
+        }
+    except (ValueError, TypeError, AttributeError):
+        raise RemoteError("the history of the store's replicas is damaged") from None

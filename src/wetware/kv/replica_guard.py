@@ -1,0 +1,232 @@
+"""Keeps old, cloned and diverged replicas out of the Raft group (see `core/history.py`).
+
+Rules that hold here:
+
+1. Replicas with conflicting histories exchange no Raft messages.
+2. A conflicting replica is set aside only in favor of one that has a quorum. If both have one, the one with
+   more voters stays, then the one with more writes. The node then rejoins as a new member.
+3. A replica is closed before the final check of its rival, so two replicas never yield to each other.
+
+Tests: `tests/kv/test_operator_actions.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.errors import BrokenError, WetwareError
+from wetware.kv.copy_directory import new_token
+from wetware.kv.core.history import Lineage, decode, encode, forks, merged
+
+if TYPE_CHECKING:
+    from wetware.kv.copy_directory import CopyDirectory, Identity
+    from wetware.kv.core.history import History
+    from wetware.kv.embedded import EmbeddedEngine
+    from wetware.kv.store_neighbours import StoreNeighbours
+    from wetware.schema.raft_capnp import Raft
+
+__all__ = ["Quorum", "ReplicaGuard", "Verdict"]
+
+CHECKPOINT_INTERVAL_SECONDS: Final = 5.0
+PROBE_TIMEOUT_SECONDS: Final = 1.0
+GRACE_SECONDS: Final = 2.0
+"""Time without a quorum before a replica yields: longer than an election."""
+
+log: Final = logging.getLogger("wetware.store")
+
+
+class Quorum(NamedTuple):
+    """The group of a replica that has just confirmed its quorum."""
+
+    voters: int
+    applied: int
+    members: set[int]
+    leadership: tuple[int, int]
+
+
+class Verdict(NamedTuple):
+    """A decision to set this node's replica aside.
+
+    Attributes:
+        reason: the report for the operator; empty if the store has all that the replica has.
+        rival: the node that must still have a quorum after the replica is closed; empty for none.
+    """
+
+    reason: str
+    rival: str = ""
+
+
+class ReplicaGuard:
+    """The history of one open replica, and its conflicts with other replicas.
+
+    Attributes:
+        history: the known lineages.
+        conflicts: the members with forked lineages, by the peer whose replica disagrees.
+    """
+
+    def __init__(
+        self,
+        identity: Identity,
+        engine: EmbeddedEngine,
+        directory: CopyDirectory,
+        neighbours: StoreNeighbours,
+    ) -> None:
+        self._identity, self._engine = identity, engine
+        self._directory, self._neighbours = directory, neighbours
+        self.history = directory.history()
+        self.conflicts: dict[str, set[int]] = {}
+        self._informed: set[tuple[str, int]] = set()  # replicas that know this history
+        self._linked: set[str] = set()
+        self._writing = asyncio.Lock()
+        self._checkpoint = asyncio.get_running_loop().time(), engine.node.status().last_index
+        self._no_quorum_since: float | None = None
+        mine = self.history.get(identity.member, Lineage())
+        started = mine.started(new_token(), neighbours.me, neighbours.name(neighbours.me))
+        with contextlib.suppress(WetwareError):  # a full disk: other nodes must never know more than it does
+            directory.save_history(self.history | {identity.member: started})
+            self.history[identity.member] = started
+
+    async def _save(self, history: History) -> None:
+        with contextlib.suppress(WetwareError):
+            await asyncio.to_thread(self._directory.save_history, history)
+            self.history = history
+
+    async def receive(self, peer: str, member: int, data: bytes) -> bool:
+        """Merge the history of another replica; return False if it conflicts with this one."""
+        theirs = decode(data)
+        async with self._writing:
+            if forked := forks(self.history, theirs) | ({member} & {self._identity.member}):
+                if peer not in self.conflicts:
+                    log.warning("%s", self.describe(peer))
+                self.conflicts[peer] = forked
+                return False
+            self.conflicts.pop(peer, None)
+            known = self.history.get(member, Lineage()).peer or peer
+            if known != peer and self._neighbours.has(known, self._identity.store, member):
+                return False  # a clone: recording its start would make the original look like an old copy
+            status = self._engine.node.status()
+            history = merged(self.history, theirs, {status.id, member, *status.voters, *status.learners})
+            if history != self.history:
+                await self._save(history)
+            return True
+
+    def describe(self, peer: str) -> str:
+        """Explain a conflict to the operator."""
+        return (
+            f"this node's replica of the store conflicts with that of {peer}: a data directory was restored "
+            "from an old copy, or cloned. If no side regains a quorum, run `ww kv recover` on the newest"
+        )
+
+    async def _compare(self, peer: str, member: int) -> bool:
+        remote, (store, me, *_) = await self._neighbours.member(peer), self._identity
+        try:
+            answer = await remote.compare(
+                store=store, member=me, peer=self._neighbours.me, history=encode(self.history)
+            )
+        except UnimplementedError:  # an earlier version
+            return True
+        return await self.receive(peer, member, bytes(answer.history)) and answer.accepted
+
+    async def link(self, member: int) -> Raft | None:
+        """Find another member for Raft. Raises `BrokenError` if the histories conflict (rule 1)."""
+        store, neighbours = self._identity.store, self._neighbours
+        peers = [peer for peer, copy in neighbours.copies().items() if copy[:2] == (store, member)]
+        if not peers:
+            return None
+        known = self.history.get(member, Lineage()).peer
+        peer = min(peers, key=lambda each: (each in self.conflicts, each != known))
+        if not await self._compare(peer, member):
+            raise BrokenError(self.describe(peer))
+        self._linked.add(peer)
+        return (await (await neighbours.member(peer)).raft(store=store, member=self._identity.member)).raft
+
+    @property
+    def has_revoked_link(self) -> bool:
+        """Whether the policy has stopped admitting a node to which Raft has a link."""
+        return not self._linked.isdisjoint(self._neighbours.ignored())
+
+    async def quorum_at(self, peer: str) -> Quorum | None:
+        """Return the group of a node's replica; None if it cannot confirm a quorum."""
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
+                raft = await self._neighbours.holder(peer).raft()
+                await raft.get(key=b"")
+                now = (await raft.status()).status
+                return Quorum(
+                    len(now.voters), now.applied, {*now.voters, *now.learners}, (now.leader, now.term)
+                )
+        return None
+
+    async def _inform(self, peer: str, member: int) -> None:
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
+                if await asyncio.shield(self._compare_quietly(peer, member)):
+                    self._informed.add((peer, member))
+
+    async def _compare_quietly(self, peer: str, member: int) -> bool:
+        try:
+            return await self._compare(peer, member)
+        except WetwareError:
+            return False
+
+    async def check(self) -> Verdict | None:
+        """Exchange histories with the other replicas, and decide whether this one must be set aside."""
+        node, neighbours, now = self._engine.node, self._neighbours, asyncio.get_running_loop().time()
+        copies = neighbours.copies().items()
+        others = {p: c.member for p, c in copies if c.store == self._identity.store and p != neighbours.me}
+        last = node.status().last_index
+        at, index = self._checkpoint
+        if others and last != index and now - at >= CHECKPOINT_INTERVAL_SECONDS and node.id in self.history:
+            async with self._writing:  # exposes copies that were taken while the node ran
+                await self._save(self.history | {node.id: self.history[node.id].checkpointed()})
+            self._checkpoint, self._informed = (now, last), set()
+        self._informed = {each for each in self._informed & others.items() if each[0] not in self.conflicts}
+        await asyncio.gather(*(self._inform(*each) for each in others.items() if each not in self._informed))
+        self.conflicts = {peer: forked for peer, forked in self.conflicts.items() if peer in others}
+        if node.lost_entries:
+            return Verdict("it is an old copy: it lacks entries that it had acknowledged")
+        if node.member.removed:
+            return Verdict("")
+        # A learner never times out on its leader, so `is_led` does not show that it was removed.
+        if not others or (self._engine.is_led and not self.conflicts and node.id in node.status().voters):
+            self._no_quorum_since = None
+            return None
+        return await self._judge(others, now)
+
+    async def _judge(self, others: dict[str, int], now: float) -> Verdict | None:
+        """Apply rule 2, and notice a removal that this member has missed."""
+        me, member = self._neighbours.me, self._identity.member
+        mine = await self.quorum_at(me)
+        self._no_quorum_since = None if mine else self._no_quorum_since or now
+        if mine is None and now - (self._no_quorum_since or now) < GRACE_SECONDS:
+            return None
+        for peer in list(others if mine is None else self.conflicts):
+            if (theirs := await self.quorum_at(peer)) is None:
+                continue
+            status = self._engine.node.status()
+            if peer not in self.conflicts:
+                if (
+                    member not in theirs.members
+                    and status.last_index
+                    and (peer, others[peer]) in self._informed
+                ):
+                    return Verdict("", peer)
+                continue
+            if mine is None:
+                # An old copy from the time when it was the only voter has a quorum by itself.
+                yields = theirs.voters > 1 or len(status.voters) <= 1
+            elif mine.leadership == theirs.leadership and others[peer] != member:
+                yields = member in self.conflicts[peer]
+            else:
+                yields = (mine.voters, mine.applied, me) < (theirs.voters, theirs.applied, peer)
+            if yields:
+                return Verdict(
+                    f"its history conflicts with that of {peer}, because a data directory was restored from "
+                    "an old copy or cloned; it may hold acknowledged writes that the store lacks",
+                    peer,
+                )
+        return None

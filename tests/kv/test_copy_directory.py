@@ -1,0 +1,43 @@
+"""Damaged files of a replica, and replicas that are set aside."""
+
+import shutil
+
+import pytest
+
+from wetware.errors import LocalError
+from wetware.kv.copy_directory import CopyDirectory, Identity
+from wetware.kv.core.history import Lineage
+
+
+@pytest.fixture
+def directory(tmp_path):
+    directory = CopyDirectory(tmp_path)
+    directory.begin(Identity("ab", 1, founder=True))
+    directory.log().close()
+    directory.save_history({1: Lineage().started("token", "peer", "")})
+    return directory
+
+
+@pytest.mark.parametrize("name", ["identity", "history"])
+@pytest.mark.parametrize("content", [b"", b"\xff\0", b"[1]"])
+def test_a_damaged_file_is_named(directory, tmp_path, name, content):
+    (tmp_path / "store" / name).write_bytes(content)
+    with pytest.raises(LocalError, match=f"{name} is damaged"):
+        getattr(directory, name)()
+
+
+def test_missing_files_do_not_start_an_empty_store(directory, tmp_path):
+    (tmp_path / "store/identity").unlink()
+    with pytest.raises(LocalError, match="identity is missing"):
+        directory.identity()
+    shutil.rmtree(tmp_path / "store/log")
+    with pytest.raises(LocalError, match="log is missing"):
+        directory.log()
+
+
+def test_a_replica_set_aside_with_a_reason_is_never_replaced(directory, tmp_path):
+    first = directory.put_aside("diverged")
+    for member in (2, 3, 4):
+        directory.begin(Identity("ab", member, founder=False))
+    assert directory.set_aside() == {first: "diverged"}
+    assert sorted(path.name for path in tmp_path.glob("store.*")) == ["store.before", "store.before.2"]

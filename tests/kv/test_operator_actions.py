@@ -1,0 +1,152 @@
+"""Operators wipe, restore and clone data directories of a simulated cluster (`store_world.py`).
+
+No acknowledged write is lost without a report, and every healthy majority serves.
+"""
+
+import asyncio
+import contextlib
+
+import pytest
+from store_world import Host, simulated
+
+from wetware.errors import LocalError, WetwareError
+from wetware.kv.core.transaction import Transaction
+
+
+async def put(host, key):
+    await host.store.commit(Transaction(puts={key: b"x"}))
+
+
+async def keys(host):
+    return {item.key for item in (await host.store.page("", "", 1000))[0]}
+
+
+async def settle(world, seconds=30):
+    def settled():
+        """Three running nodes are the voters, and no replica is in conflict."""
+        replicas = [host.store.own for host in world.hosts if host.up and host.store.own.guard]
+        ids = {own.engine.node.id for own in replicas}
+        views = [set(own.engine.node.status().voters) for own in replicas]
+        return len(ids) == 3 and all(v == ids for v in views) and not any(r.guard.conflicts for r in replicas)
+
+    await asyncio.sleep(2)
+    await world.until(settled, seconds)
+
+
+async def restart(host, backup=None):
+    if host.up:
+        await host.crash()
+    if backup is not None:
+        host.disk.saved, host.disk.lineages = backup
+    await host.start()
+
+
+@pytest.mark.parametrize(
+    "action",
+    [
+        "wipe",
+        *(pytest.param(a, marks=pytest.mark.slow) for a in ("old copy", "hot copy", "clone", "new machine")),
+    ],
+)
+def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action):
+    async def run(world):
+        a, b, c = world.hosts
+        await put(a, "first")
+        await settle(world)
+        old, member = b.disk.backup(), b.store.copy.member
+        if action == "old copy":
+            await restart(b)
+            await settle(world)
+        await put(b, "second")
+        await asyncio.sleep(6 if action == "hot copy" else 0.2)
+        if action == "new machine":
+            await b.crash()
+            b = world.named["new"] = Host(world, "new")
+            world.hosts.append(b)
+            await b.start()
+        else:
+            await restart(b, {"wipe": (None, {}), "clone": a.disk.backup()}.get(action, old))
+        assert await b.store.not_ready() or (b.store.own.votes and b.store.copy.member != member)
+        await settle(world, 15)
+        assert b.store.copy.member != member
+        assert not await b.store.not_ready()
+        assert not a.disk.reasons
+        assert not c.disk.reasons
+        await c.crash()
+        assert await keys(b) == {"first", "second"}
+
+    simulated(monkeypatch, 1, 3, run)
+
+
+def test_a_write_lost_to_an_old_copy_is_kept_and_reported(monkeypatch, caplog):
+    async def run(world):
+        a, b, c = world.hosts
+        await put(a, "first")
+        await settle(world)
+        old = b.disk.backup()
+        await c.crash()
+        await restart(b)
+        await asyncio.sleep(4)
+        await put(a, "lost")
+        await a.crash()
+        await restart(b, old)
+        await c.start()
+        await asyncio.sleep(3)
+        await put(c, "later")
+        await a.start()
+        await settle(world)
+        assert await keys(a) == {"first", "later"}
+        [row] = [row for row in (await c.store.service.operations.status())["nodes"] if row["problems"]]
+        assert row["peer"] == a.me
+        assert "store.before.1" in row["problems"][0]
+
+    simulated(monkeypatch, 1, 3, run)
+    assert "may hold acknowledged writes" in caplog.text
+
+
+@pytest.mark.slow
+def test_removal_keeps_the_quorum(monkeypatch):
+    async def run(world):
+        a, b, c = world.hosts
+        await put(a, "first")
+        await settle(world)
+        operations, first = a.store.service.operations, b.store.copy.member
+        await operations.remove(first)
+        await settle(world)
+        assert b.store.copy.member != first
+        dead = c.store.copy.member
+        await c.crash()
+        await asyncio.sleep(5)
+        with pytest.raises(LocalError, match="without a quorum"):
+            await operations.remove(b.store.copy.member)
+        await operations.remove(dead)
+        assert len((await operations.status())["nodes"]) == 2
+        await c.start()
+        await settle(world)
+        assert c.store.copy.member != dead
+
+    simulated(monkeypatch, 1, 3, run)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+def test_random_operator_actions_between_crashes_and_cuts(monkeypatch, seed):
+    async def run(world):
+        chance, written, backups = world.chance, {"first"}, {}
+        await keys(chance.choice(world.hosts))
+        await put(world.hosts[0], "first")
+        for step in range(4):
+            await settle(world, 60)
+            host, other = chance.sample(world.hosts, 2)
+            backups.setdefault(other, other.disk.backup())
+            await world.trouble(2)
+            await asyncio.sleep(6)
+            with contextlib.suppress(WetwareError):
+                await put(other, str(step))
+                written.add(str(step))
+            await restart(host, chance.choice([(None, {}), other.disk.backup(), backups.pop(host, None)]))
+        await settle(world, 60)
+        for host in world.hosts:
+            assert written <= await keys(host)
+
+    simulated(monkeypatch, seed, 3, run)
