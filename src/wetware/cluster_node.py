@@ -319,8 +319,11 @@ class Cluster:
     ) -> None:
         await self._exits.aclose()
 
-    async def drain(self) -> None:
-        """Accept no new connections, end all processes, and answer the calls that wait for their ends."""
+    async def drain(self, grace: float = 0.0) -> None:
+        """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes."""
+        # The node stays reachable meanwhile: it may be the one through which the results are stored.
+        if self._accounts.drain is not None:
+            await self._accounts.drain(grace)
         self._running.listener.shut()
         await self.node.drain()
 

@@ -61,6 +61,7 @@ COMMANDS = {
     "cap": ("wetware.cli.cap", "cap", "Look into the capability store of a node."),
     "kv": ("wetware.cli.kv", "kv", "Keep keys and values in the cluster."),
     "service": ("wetware.cli.service", "service", "Keep programs running, whichever nodes are there."),
+    "job": ("wetware.cli.job", "job", "Run durable jobs: queues, results and schedules."),
     "work": ("wetware.cli.work", "work", "Look after jobs that the cluster does."),
     "secret": ("wetware.cli.secret", "secret", "Keep secrets for jobs and services."),
     "whoami": ("wetware.cli.account", "whoami", "Show your account, its grants and its usage."),

@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 __all__ = ["start"]
 
 PATIENCE = 10.0
-"""Seconds that draining may take."""
+"""Seconds that draining may take after the grace period of jobs."""
 
 _KEY_EVERY = 2.0
 """Seconds between two looks at the file of the cluster key."""
@@ -202,6 +202,13 @@ class _Entry(Kind):
     default="text",
     help="The form of the log; json is as --json.",
 )
+@click.option(
+    "--grace",
+    type=DURATION,
+    default=5.0,
+    show_default="5s",
+    help="How long running jobs may finish when the node stops.",
+)
 @cluster_key_option
 @click.option("--multicast/--no-multicast", default=None, help="Look for nodes in the local network.")
 @click.option("--detach", "-d", is_flag=True, help="Leave it in the background, and print its peer id.")
@@ -256,6 +263,7 @@ async def _serve(
     compile_memory: int | None,
     blobs: Path | None,
     blob_space: int | None,
+    grace: float,
 ) -> Stopped:
     from wetware import Node
     from wetware.cli.loop_errors import LoopErrors, raise_open_files
@@ -276,7 +284,7 @@ async def _serve(
     directories = _volumes(volumes, [kept for kept in (data, key_path, policy, blobs) if kept])
     with _node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
-        with _signals(stop):
+        with _signals(stop, grace):
             async with (
                 Node(
                     compile_seconds=compile_time,
@@ -321,7 +329,7 @@ async def _serve(
                     log.say(
                         "stopping", f"{received.name}: ending processes and leaving", signal=received.name
                     )
-                    await cluster.drain()
+                    await cluster.drain(grace)
                     for task in watching:
                         task.cancel()
             log.say("stopped", "stopped", peer=str(cluster.me))
@@ -376,7 +384,7 @@ async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
 
 
 @contextlib.contextmanager
-def _signals(stop: asyncio.Future[signal.Signals]) -> Any:
+def _signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
     """Handle the signals: the first one sets `stop`, the second one ends this process at once."""
     loop = asyncio.get_running_loop()
 
@@ -384,7 +392,7 @@ def _signals(stop: asyncio.Future[signal.Signals]) -> Any:
         if stop.done():
             os._exit(128 + number)
         stop.set_result(number)
-        loop.call_later(PATIENCE, os._exit, 128 + number)
+        loop.call_later(grace + PATIENCE, os._exit, 128 + number)
 
     mine = [number for number in _SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
     before = {number: signal.getsignal(number) for number in mine}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import click
@@ -20,14 +20,16 @@ from wetware.cli.ps import created
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Table, Text, counted
 from wetware.work.core.functions import FUNCTIONS
+from wetware.work.core.timetable import EVERY
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.work.core.timetable import Times
+    from wetware.work.core.waiting import Waiting
     from wetware.work.jobs import JobResult, Jobs, JobState
 
-__all__ = ["Again", "Output", "Queues", "States", "logs", "ls", "retry", "rm", "work"]
+__all__ = ["Again", "Output", "Queues", "States", "logs", "ls", "retry", "rm", "why_it_waits", "work"]
 
 
 class _Commands(LazyGroup):
@@ -84,6 +86,13 @@ class Queues:
         return {"queues": {name: dict(count) for name, count in self.queues.items()}}
 
 
+def why_it_waits(job: JobState) -> str:
+    """Return why nodes do not start a job, and since when."""
+    return "; ".join(
+        f"{each} (since {created(each.since)})" if each.since else str(each) for each in job.waiting
+    )
+
+
 def _rhythm(times: Times) -> str:
     return f"every {format_duration(times.every)}" if times.every else f"{times.cron} ({times.zone})"
 
@@ -94,6 +103,7 @@ class States:
 
     jobs: Sequence[JobState]
     schedules: Mapping[str, Times]
+    waiting: Sequence[Waiting] = ()
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -104,14 +114,15 @@ class States:
     def blocks(self) -> Sequence[Block]:
         """Return the table."""
         rows = [
-            (job.key, job.state, str(job.begun), "" if job.reason is None else str(job.reason))
+            (job.key, job.state, str(job.begun), why_it_waits(job) if job.reason is None else str(job.reason))
             for job in self.jobs
         ]
         jobs = Table("jobs", ("key", "state", "tries", "end"), rows)
         if not self.schedules:
             return [jobs]
         times = [(key, _rhythm(each), created(each.due)) for key, each in self.schedules.items()]
-        return [jobs, Table("schedules", ("key", "times", "next"), times)]
+        held = [Text(f"{each.task} waits: {each}") for each in self.waiting if each.task.startswith(EVERY)]
+        return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
 
     def to_json(self) -> dict[str, object]:
         """Return each job."""
@@ -121,6 +132,7 @@ class States:
                     "key": job.key,
                     "state": job.state,
                     "tries": job.begun,
+                    "waiting": [asdict(each) for each in job.waiting],
                     "reason": job.reason and {**job.reason.to_dict(), "text": str(job.reason)},
                 }
                 for job in self.jobs
@@ -144,7 +156,9 @@ def ls(*, queue: str | None, **options: Any) -> Queues | States | FunctionTable:
                 return FunctionTable(functions)
             if queue is not None:
                 jobs = await client.jobs(queue)
-                return States([state async for state in jobs.states()], await jobs.schedules())
+                return States(
+                    [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
+                )
             found = {}
             for name in await client.queues():
                 states = [state.state async for state in (await client.jobs(name)).states()]
@@ -261,7 +275,7 @@ class Removed(Removal):
 @client_options
 @json_option
 def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -> Removed:
-    """Remove jobs and their results. What runs goes on, and its result is dropped."""
+    """Remove jobs and their results. Running jobs are stopped."""
     if bool(keys) == everything:
         raise click.UsageError("name jobs, or say --all")
 

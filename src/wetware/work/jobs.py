@@ -271,7 +271,7 @@ class Jobs:
         added += await self._add(some) if some else 0
         if self._used:  # only once after `use`, since it costs a read
             self._used = False
-            self._warn(await self.waiting())
+            await self.warn_if_waiting()
         return added
 
     async def _add_with_blobs(
@@ -305,8 +305,9 @@ class Jobs:
                 found.append(Waiting.read(item.value))
         return found
 
-    def _warn(self, reasons: Iterable[Waiting]) -> None:
-        for each in reasons:
+    async def warn_if_waiting(self) -> None:
+        """Log a warning for each new entry of `waiting`."""
+        for each in await self.waiting():
             if str(each) not in self._warned:
                 self._warned.add(str(each))
                 _log.warning("work of %r has to wait or run elsewhere: %s", self.name, each)
@@ -341,7 +342,7 @@ class Jobs:
                 after = item.version
                 yield await self._with_attempts(item, runs.get(item.key.partition("/")[2]))
             if jobs:
-                self._warn(await self.waiting())
+                await self.warn_if_waiting()
             if not jobs and not follow:
                 return
             with contextlib.suppress(CompactedError):
@@ -351,7 +352,7 @@ class Jobs:
                         if key.startswith(RUNS) and value is not None:  # it comes right before the result
                             runs = {key.removeprefix(RUNS): Item(key, value, version, 0)}
                         elif key.startswith(WAITING) and value is not None:
-                            self._warn(await self.waiting())
+                            await self.warn_if_waiting()
                         elif key.startswith(self._results) and value is not None and version > since:
                             after, its_runs = version, runs.get(key.partition("/")[2])
                             yield await self._with_attempts(Item(key, value, version, 0), its_runs)

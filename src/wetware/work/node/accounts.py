@@ -15,7 +15,7 @@ from wetware.work.core.records import WORK, Place
 from wetware.work.node.secret_store import SECRETS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.host.account_sessions import AccountSessions
@@ -36,6 +36,7 @@ class WorkAccounts:
 
     Attributes:
         quota: the bytes that the work of accounts holds.
+        drain: `Worker.drain` of the node's job worker, once that runs.
     """
 
     def __init__(self, policy: Policy, sessions: AccountSessions, store: Callable[[], ClusterStore]) -> None:
@@ -43,6 +44,7 @@ class WorkAccounts:
         self._sessions = sessions
         self._store = store
         self.quota = WorkQuota(self._limit)
+        self.drain: Callable[[float], Awaitable[None]] | None = None
 
     def _limit(self, account: str) -> int | None:
         try:

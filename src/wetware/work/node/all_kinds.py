@@ -60,6 +60,8 @@ async def do_work(
     ]
     revocations.add(revoke)
     try:
-        await Worker(OwnRecords(service), str(me().peer), kinds, accounts.quota, admission).run()
+        worker = Worker(OwnRecords(service), str(me().peer), kinds, accounts.quota, admission)
+        accounts.drain = worker.drain
+        await worker.run()
     finally:
         revocations.discard(revoke)

@@ -21,7 +21,7 @@ from wetware.services.outbound.grants import HTTP
 from wetware.work.node.named_objects import PATIENCE, NamedObject
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.cluster.core.policy import Grant
     from wetware.schema.core_capnp import Session_Builder
@@ -35,6 +35,7 @@ class Accounts(Protocol):
     """The rights of accounts on a node: see `work/node/accounts.py`."""
 
     quota: WorkQuota
+    drain: Callable[[float], Awaitable[None]] | None
 
     @property
     def policy_revision(self) -> int:

@@ -1,0 +1,313 @@
+"""`ww job`: set up queues, and add, inspect and cancel their jobs."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
+
+import click
+
+from wetware.base import plain_data
+from wetware.base.text import decoded
+from wetware.base.units import format_duration, format_size
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.command_error import CommandError
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.job_items import FORMATS, read_items
+from wetware.cli.joining import client_options, connected
+from wetware.cli.options import DURATION, environment_given, environment_options, limit_options, limits_of
+from wetware.cli.ps import created
+from wetware.cli.removal import Removal
+from wetware.cli.results import Block, Fields, Silent, Table, Text, counted
+from wetware.cli.work import queue_argument, why_it_waits
+from wetware.errors import LocalError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+    from wetware.work.jobs import JobResult, Jobs, JobState
+
+__all__ = ["add", "cancel", "job", "schedule", "show", "use"]
+
+T = TypeVar("T")
+
+_CONNECTION = ("peers", "ns", "cluster_key", "timeout")
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "use": ("wetware.cli.job", "use", "Set the program and the settings of a queue."),
+        "add": ("wetware.cli.job", "add", "Add jobs from arguments, a file or stdin."),
+        "ls": ("wetware.cli.work", "ls", "List queues, or the jobs of one."),
+        "show": ("wetware.cli.job", "show", "Show a job's state, attempts and result."),
+        "logs": ("wetware.cli.work", "logs", "Show what a job has written."),
+        "cancel": ("wetware.cli.job", "cancel", "Cancel waiting or running jobs."),
+        "retry": ("wetware.cli.work", "retry", "Have failed jobs done again."),
+        "rm": ("wetware.cli.work", "rm", "Remove jobs and their results."),
+        "schedule": ("wetware.cli.job", "schedule", "Add a job at regular times."),
+    }
+
+
+@click.group(cls=_Commands, epilog="Example: ww job add summaries ada bob")
+def job() -> None:
+    """Durable jobs, which the cluster stores until they finish (docs/jobs.md)."""
+
+
+def _with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
+    async def run() -> T:
+        async with connected(reconnect=True, **{name: options[name] for name in _CONNECTION}) as client:
+            return await call(await client.jobs(queue))
+
+    return asyncio.run(run())
+
+
+def _read(name: str) -> bytes:
+    try:
+        return sys.stdin.buffer.read() if name == "-" else Path(name).read_bytes()
+    except OSError as error:
+        raise CommandError(f"cannot read {name}: {error.strerror}", exit_code=ExitCode.NOT_FOUND) from None
+
+
+def _files(paths: Sequence[str]) -> dict[str, bytes]:
+    files = {Path(path).name: _read(path) for path in paths}
+    if len(files) < len(paths):
+        raise click.UsageError("two --file options have the same file name")
+    return files
+
+
+_file_option = click.option(
+    "--file",
+    "files",
+    type=click.Path(),
+    multiple=True,
+    help="Put a file into the job's directory. Repeatable.",
+)
+_priority_option = click.option("--priority", type=int, default=0, help="Higher priorities start first.")
+
+
+@click.command(
+    short_help="Set the program and the settings of a queue.", epilog="Example: ww job use summaries count.py"
+)
+@queue_argument
+@click.argument("file", type=click.Path())
+@click.option(
+    "--max-attempts", type=click.IntRange(1), default=1, help="How often a job may start; by default once."
+)
+@click.option("--concurrency", type=click.IntRange(1), help="The maximum number of jobs that run at a time.")
+@click.option("--rate", help="The maximum rate of starts, such as 10/m.")
+@click.option("--keep", type=DURATION, help="How long results are stored; by default until removed.")
+@_file_option
+@click.option("--package", "packages", multiple=True, help="A package that may be imported. Repeatable.")
+@click.option(
+    "--secret", "secrets", metavar="VARIABLE=NAME", multiple=True, help="Pass a secret. Repeatable."
+)
+@click.option("--network", is_flag=True, help="Allow the HTTP and connections that the node grants you.")
+@environment_options
+@limit_options
+@client_options
+@json_option
+def use(*, queue: str, file: str, **given: Any) -> Silent:
+    """Run FILE for each job of QUEUE, for at most 30 seconds unless the limits say otherwise.
+
+    Python source finds the job's item in the variable `item`, and its last expression is the job's value. A
+    WebAssembly program gets the item as its arguments.
+    """
+    options = {name: given.pop(name) for name in _CONNECTION}
+    spec = {name: given.pop(name) for name in ("max_attempts", "concurrency", "rate", "keep")}
+    if not all("=" in each for each in given["secrets"]):
+        raise click.UsageError("--secret takes VARIABLE=NAME, such as MAIL_TOKEN=mail")
+    optional = {
+        "files": _files(given.pop("files")),
+        "packages": list(given.pop("packages")),
+        "secrets": dict(each.split("=", 1) for each in given.pop("secrets")),
+        "network": given.pop("network"),
+        "env": environment_given(given),
+        "limits": limits_of(given),
+    }
+    spec |= {name: value for name, value in optional.items() if value}
+    content = _read(file)
+    program = decoded(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
+    _with_queue(queue, options, lambda jobs: jobs.use(program, **spec))
+    return Silent()
+
+
+@dataclass(frozen=True, slots=True)
+class Added(Silent):
+    """The number of new jobs, and of keys that existed already."""
+
+    added: int
+    existing: int
+    stream: Literal["stdout", "stderr"] = "stdout"
+
+    def blocks(self) -> Sequence[Block]:
+        """Return the numbers, in words."""
+        existing = f"; {self.existing} existed already" if self.existing else ""
+        return [Text(f"added {counted(self.added, 'job', 'jobs')}{existing}")]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the numbers."""
+        return {"added": self.added, "existing": self.existing}
+
+
+@click.command(
+    short_help="Add jobs from arguments, a file or stdin.",
+    epilog="Example: ww job add mails --from people.csv",
+)
+@queue_argument
+@click.argument("keys", metavar="[KEY]...", nargs=-1)
+@click.option("--from", "source", type=click.Path(), help="Read items from a file; - is stdin.")
+@click.option("--format", "form", type=click.Choice(FORMATS), help="By default by the suffix, or else lines.")
+@click.option("--key", "field", metavar="FIELD", help="The field with each job's key; by default the first.")
+@_file_option
+@_priority_option
+@click.option("--delay", type=DURATION, help="How long the jobs wait before they may start.")
+@client_options
+@json_option
+def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> Added:
+    """Add a job for each KEY, which is also its item, and for each item of a file."""
+    if not keys and source is None:
+        raise click.UsageError("name keys, or a file with --from (- for stdin)")
+    items: dict[str, Any] = {key: key for key in keys}
+    if source is not None:
+        items |= read_items(
+            _read(source), "stdin" if source == "-" else source, given["form"], given["field"]
+        )
+    files = dict.fromkeys(items, _files(given["files"]))
+
+    async def add_all(jobs: Jobs) -> int:
+        added = await jobs.add(items, priority=given["priority"], delay=given["delay"] or 0, files=files)
+        await jobs.warn_if_waiting()
+        return added
+
+    added = _with_queue(queue, given, add_all)
+    return Added(added, len(items) - added)
+
+
+@dataclass(frozen=True, slots=True)
+class Shown(Silent):
+    """A job's state and attempts, and its result if it has one."""
+
+    state: JobState
+    result: JobResult | None
+    stream: Literal["stdout", "stderr"] = "stdout"
+
+    def blocks(self) -> Sequence[Block]:
+        """Return the fields, and a table of the attempts."""
+        state, result = self.state, self.result
+        rows = [("key", state.key), ("state", state.state), ("waiting", why_it_waits(state))]
+        if result is not None:
+            files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
+            rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
+            rows += [("files", files)]
+        attempts = [
+            (str(number), node, created(start), format_duration(max(end - start, 0)) if end else "", error)
+            for number, node, start, end, error in state.attempts
+        ]
+        table = Table("attempts", ("attempt", "node", "started", "duration", "error"), attempts)
+        return [Fields([row for row in rows if row[1]]), *([table] if attempts else [])]
+
+    def to_json(self) -> dict[str, object]:
+        """Return the same; bytes in the value are `{"$bytes": BASE64}`."""
+        state, result = self.state, self.result
+        value = plain_data.encode(result and result.value, large_numbers=True)
+        return {
+            "key": state.key,
+            "state": state.state,
+            "waiting": [asdict(each) for each in state.waiting],
+            "attempts": [each._asdict() for each in state.attempts],
+            "reason": state.reason and {**state.reason.to_dict(), "text": str(state.reason)},
+            "value": json.loads(value, parse_constant=str),
+            "files": {name: len(data) for name, data in (result.files if result else {}).items()},
+        }
+
+
+@click.command(short_help="Show a job's state, attempts and result.", epilog="Example: ww job show mails ada")
+@queue_argument
+@click.argument("key")
+@click.option("--save", type=click.Path(path_type=Path), help="Write the result's files to this directory.")
+@client_options
+@json_option
+def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Shown:
+    """Show the state of job KEY, why it waits, its attempts, and its value and files."""
+
+    async def read(jobs: Jobs) -> Shown:
+        if (state := await jobs.state(key)) is None:
+            hint = f"`ww job ls {queue}` lists its jobs"
+            raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
+        return Shown(state, await jobs.result(key))
+
+    shown = _with_queue(queue, options, read)
+    if save is not None:
+        if shown.result is None:
+            raise CommandError(f"the job {key!r} is {shown.state.state}, and has no files yet")
+        _save(shown.result.files, save)
+    return shown
+
+
+def _save(files: Mapping[str, bytes], directory: Path) -> None:
+    for name, content in files.items():
+        path = directory / name
+        if not path.resolve().is_relative_to(directory.resolve()):  # the job has chosen the name
+            raise LocalError(f"the file {name!r} would be saved outside of {directory}")
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+        except OSError as error:
+            raise LocalError(f"cannot write {path}: {error.strerror}") from None
+
+
+class Cancelled(Removal):
+    """Jobs that were cancelled, and keys without a waiting or running job."""
+
+    KEY = "cancelled"
+
+
+@click.command(short_help="Cancel waiting or running jobs.", epilog="Example: ww job cancel mails ada")
+@queue_argument
+@click.argument("keys", metavar="KEY...", nargs=-1, required=True)
+@client_options
+@json_option
+def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
+    """Cancel jobs that have not ended. They count as failed, and `ww job retry` adds them again."""
+
+    async def cancel_all(jobs: Jobs) -> Cancelled:
+        cancelled = [key for key in keys if await jobs.cancel(key)]
+        return Cancelled(cancelled, [key for key in keys if key not in cancelled])
+
+    return _with_queue(queue, options, cancel_all)
+
+
+@click.command(
+    short_help="Add a job at regular times.", epilog="Example: ww job schedule reports all --cron @daily"
+)
+@queue_argument
+@click.argument("key")
+@click.argument("item", required=False)
+@click.option("--every", type=DURATION, help="The time between two jobs.")
+@click.option("--cron", default="", help="A cron line such as '0 3 * * mon-fri', or @daily.")
+@click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron line.")
+@click.option("--skip-if-running", is_flag=True, help="Add no job while the previous one has not ended.")
+@_priority_option
+@click.option("--remove", is_flag=True, help="Remove the schedule.")
+@client_options
+@json_option
+def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: Any) -> Silent:
+    """Create or replace the schedule KEY, whose jobs get ITEM. `ww job ls QUEUE` lists schedules."""
+    if [given["every"] is not None, bool(given["cron"]), remove].count(True) != 1:
+        raise click.UsageError("give one of --every, --cron and --remove")
+
+    async def change(jobs: Jobs) -> None:
+        if not remove:
+            names = ("every", "cron", "zone", "priority", "skip_if_running")
+            await jobs.schedule(key, item, **{name: given[name] for name in names})
+        elif key in await jobs.schedules():
+            await jobs.unschedule(key)
+        else:
+            raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)
+
+    _with_queue(queue, given, change)
+    return Silent()

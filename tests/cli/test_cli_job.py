@@ -1,0 +1,60 @@
+"""`ww job`, and the files from which it reads items."""
+
+import json
+import time
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from node_fleet import CAP
+
+from wetware.cli.job_items import read_items
+from wetware.errors import LocalError
+
+pytestmark = PYTHON_GUESTS
+ROWS = {"7": {"id": "7", "name": "Zoë"}}
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "items"),
+    [
+        ("stdin", "ada \r\n\r\nbob".encode("utf-16"), {"ada": "ada", "bob": "bob"}),
+        ("a.CSV", "id;name\r\n7;Zoë\r\n;\r\n".encode("utf-8-sig"), ROWS),
+        ("a.jsonl", json.dumps(ROWS["7"]).encode(), ROWS),
+        ("a.json", json.dumps(ROWS).encode(), ROWS),
+        ("empty.csv", b"", {}),
+    ],
+)
+def test_items_are_read_as_people_save_them(name, content, items):
+    assert read_items(content, name, None, None) == items
+
+
+@pytest.mark.parametrize(
+    ("content", "problem"),
+    [(b"a,b\n1,2\n1,3", "have the key '1'"), (b"a\n1,2", "more fields"), (b"a\n\xe9", "save it as UTF-8")],
+)
+def test_unusable_item_file_names_the_cause(content, problem):
+    with pytest.raises(LocalError, match=problem):
+        read_items(content, "a.csv", None, None)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(4 * CAP)
+def test_running_job_finishes_when_its_node_stops(fleet):
+    def job(*words, **options):
+        return json.loads(fleet.ww("job", *words, "--json", code=0, **options).stdout or "{}")
+
+    data, program = str(fleet.folder / "kept"), fleet.folder / "copy.py"
+    program.write_text("import time\ntime.sleep(4)\nopen('out', 'w').write(item)\n")
+    fleet.start("--data", data, "--grace", "1m")
+    job("schedule", "q", "nightly", "--cron", "@yearly")
+    assert job("add", "q", "--from", "-", stdin=b"ada\nbob\n") == {"added": 2, "existing": 0}
+    job("cancel", "q", "bob")
+    job("use", "q", str(program), "--max-attempts", "1")
+    while job("show", "q", "ada")["state"] == "waiting":
+        time.sleep(0.1)
+    fleet.ww("stop", "--all", "--timeout", "1m", code=0)
+    fleet.start("--data", data)
+    shown = job("show", "q", "ada", "--save", str(fleet.folder))
+    assert (shown["state"], shown["value"], len(shown["attempts"])) == ("done", 3, 1)
+    assert (fleet.folder / "out").read_text() == "ada"
+    assert b"killed" in fleet.ww("job", "show", "q", "bob", code=0).stdout
