@@ -155,12 +155,14 @@ async def test_only_operators_get_the_capability(nodes):
 
 
 @pytest.mark.slow
-async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes, tmp_path):
+@pytest.mark.parametrize("used", [False, True])
+async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes, tmp_path, used):
     names = ("anna", "bert", "cleo")
     stores = await nodes.start(*names)
-    await stores[0].put("used", "")
-    await stores[0].delete("used")
-    await nodes.voters(*names)
+    if used:  # replicas of a store with history do not give way as those of a new one do
+        await stores[0].put("used", "")
+        await stores[0].delete("used")
+        await nodes.voters(*names)
     await nodes.start("dora", data=False)
     dora = nodes.running["dora"][0]
     await restore(dora, saved[0])

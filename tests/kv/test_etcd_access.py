@@ -89,3 +89,13 @@ async def test_what_is_wrong_is_told(guarded, tmp_path):
                 await engine.get(["a"])
         finally:
             await engine.close()
+
+
+async def test_idle_engine_stops_probing_and_resumes_with_the_next_call(etcd, monkeypatch):
+    await etcd.get([])
+    connection = etcd.keys.connection
+    with monkeypatch.context() as patched:
+        patched.setattr("wetware.kv.etcd.connection.IDLE_SECONDS", 0.0)
+        await asyncio.wait(connection._tasks)
+    assert connection.current is None
+    assert (await etcd.get(["a"]))[0] == []

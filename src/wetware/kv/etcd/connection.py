@@ -37,6 +37,8 @@ PROBE_TIMEOUT_SECONDS: Final = 5.0
 STANDBY_INTERVAL_SECONDS: Final = 5.0
 """Probes of the other members keep their connections and tokens ready for a failover."""
 RETRY_INTERVAL_SECONDS: Final = 0.1
+IDLE_SECONDS: Final = 60.0
+"""Probing stops after this long without a call, and starts again with the next one."""
 WRITE_GRACE_SECONDS: Final = 0.75
 """Time that a pending write gets after a failover: its member may only be slow."""
 
@@ -62,11 +64,13 @@ class Connection:
         self._suspected = asyncio.Event()
         self._pending: dict[asyncio.Timeout, float] = {}  # with the grace that each gets
         self._tasks: set[asyncio.Task[None]] = set()
+        self._monitors: dict[Member, asyncio.Task[None]] = {}
+        self._last_call = 0.0
         self._closed = False
 
     @property
     def current(self) -> Member | None:
-        """The member in use; None before the first one has responded."""
+        """The member in use; None until one has responded."""
         return self._current
 
     async def close(self) -> None:
@@ -126,9 +130,9 @@ class Connection:
         self._pending.clear()
 
     async def _ready(self, deadline: float) -> Member:
-        if not self._tasks and not self._closed:
-            for member in self._members:
-                self._start(self._monitor(member))
+        self._last_call = asyncio.get_running_loop().time()
+        if not self._monitors and not self._closed:
+            self._monitors = {member: self._start(self._monitor(member)) for member in self._members}
         with contextlib.suppress(TimeoutError):
             while not self._closed:
                 if self._healthy and self._current is not None:
@@ -145,15 +149,16 @@ class Connection:
         raise BrokenError(f"no etcd member is available ({'; '.join(causes)})")
 
     # --- health
-    def _start(self, work: Awaitable[None]) -> None:
+    def _start(self, work: Awaitable[None]) -> asyncio.Task[None]:
         task = asyncio.ensure_future(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return task
 
     async def _monitor(self, member: Member) -> None:
         loop = asyncio.get_running_loop()
         responded = loop.time()
-        while True:
+        while self._pending or loop.time() - self._last_call < IDLE_SECONDS:
             late = loop.call_later(PROBE_LATE_SECONDS, self._suspect, member)
             try:
                 async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
@@ -180,6 +185,9 @@ class Connection:
                 in_use = member is self._current
                 async with asyncio.timeout(PROBE_INTERVAL_SECONDS if in_use else STANDBY_INTERVAL_SECONDS):
                     await self._suspected.wait()
+        for monitor in self._monitors.values():
+            monitor.cancel()
+        self._monitors, self._errors, self._current, self._healthy = {}, {}, None, False
 
     def _reconnect(self, member: Member) -> None:
         """Replace a channel: TCP and gRPC's name resolver back off for minutes after a long outage."""
