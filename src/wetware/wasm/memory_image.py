@@ -19,6 +19,7 @@ import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.linux import memfd_create
 from wetware.wasm.memories import ANONYMOUS, READ_WRITE, map_pages, protect, unmap
 from wetware.wasm.written_pages import PAGE, HeldFile
 
@@ -261,7 +262,7 @@ def joined(parts: Iterable[Part]) -> Iterator[Part]:
 
 def _written(parts: Iterable[Part]) -> list[Run]:
     """The runs of parts in a new file, to which they are written."""
-    file = HeldFile(os.memfd_create("ww-memory", os.MFD_CLOEXEC))
+    file = HeldFile(memfd_create("ww-memory"))
     found = list(joined(parts))
     runs, offset = [], 0
     for first in range(0, len(found), _AT_ONCE):

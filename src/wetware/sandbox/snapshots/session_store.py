@@ -35,6 +35,7 @@ from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.linux import memfd_create
 from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, laid_over
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, take_at_rest
@@ -354,7 +355,7 @@ def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limit
 
 
 def _file_with(content: bytes) -> HeldFile:
-    file = HeldFile(os.memfd_create("ww-session", os.MFD_CLOEXEC))
+    file = HeldFile(memfd_create("ww-session"))
     with open(file.descriptor, "wb", closefd=False) as opened:
         opened.write(content)
     return file

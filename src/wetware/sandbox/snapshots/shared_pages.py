@@ -23,6 +23,7 @@ from collections import OrderedDict
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.linux import memfd_create
 from wetware.wasm.memory_image import Run
 from wetware.wasm.written_pages import PAGE, HeldFile
 
@@ -57,7 +58,7 @@ class SharedPages:
         known = {pack: offsets for pack, (owner, offsets) in self._packs.items() if owner == account}
         # the packs with the most of them: a session is to have few files
         packs = sorted(known, key=lambda pack: -sum(digest in known[pack] for _, digest, _ in pages))
-        own, content = HeldFile(os.memfd_create("ww-memory", os.MFD_CLOEXEC)), bytearray()
+        own, content = HeldFile(memfd_create("ww-memory")), bytearray()
         places = {own: dict[bytes, int](), **{pack: known[pack] for pack in packs[:MOST_USED]}}
         found: list[Run] = []
         for begin, digest, page in pages:

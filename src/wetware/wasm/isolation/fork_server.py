@@ -26,6 +26,7 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.isolation.records import LIVES, RECORD
+from wetware.wasm.linux import pidfd_open
 from wetware.wasm.quick_asyncio import import_without_tls
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ def main() -> None:
             own.close()
             numbers[pid] = count
             with contextlib.suppress(OSError), theirs:
-                process = os.pidfd_open(pid)
+                process = pidfd_open(pid)
                 socket.send_fds(node, [RECORD.pack(count, pid, LIVES)], [theirs.fileno(), process])
                 os.close(process)
     for pid in numbers:

@@ -26,6 +26,7 @@ from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
 from wetware.wasm.isolation.messages import Directory, MessageError, Stream, Task, message, reason_of
 from wetware.wasm.isolation.stream_server import StreamServer
+from wetware.wasm.linux import pidfd_send_signal
 from wetware.wasm.streams.inputs import CLOSED, BytesInput
 from wetware.wasm.streams.outputs import NULL, FileOutput
 
@@ -78,7 +79,7 @@ class Worker:
 
     def signal(self, number: int) -> None:
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(self._pidfd, number)
+            pidfd_send_signal(self._pidfd, number)
 
     def cpu_ns(self) -> int:
         """The worker's processor time in nanoseconds; 0 where the worker is gone."""

@@ -13,13 +13,13 @@ Rules that hold here:
 
 from __future__ import annotations
 
-import fcntl
 import os
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
+from wetware.wasm.linux import memfd_create, seal_size
 from wetware.wasm.memory_image import MemoryImage, Part, Run, laid_over
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, files_of
@@ -82,10 +82,10 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
 # --- in the node
 def new_file(limits: Limits) -> HeldFile:
     """The file for the state of a guest with these limits. Raises `OSError`."""
-    file = os.memfd_create("ww-rested", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+    file = memfd_create("ww-rested", sealable=True)
     held = HeldFile(file)
     os.ftruncate(file, min(limits.memory, layout.MOST_MEMORY) + _MOST)
-    fcntl.fcntl(file, fcntl.F_ADD_SEALS, fcntl.F_SEAL_GROW | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_SEAL)
+    seal_size(file)
     return held
 
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import platform
 import socket
 import subprocess
 import sys
@@ -26,6 +27,7 @@ from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.installation import check_installation
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
 from wetware.wasm.isolation.records import LIVES, RECORD
+from wetware.wasm.linux import pidfd_open
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,7 +63,7 @@ class Workers:
     def __init__(
         self, on_end: Callable[[IsolatedGuest, ExitReason], None], memory: NodeMemory, *, interpreted: bool
     ) -> None:
-        if not hasattr(os, "pidfd_open"):
+        if platform.system() != "Linux":
             raise LocalError("processes of their own for guests need Linux; spawn without isolation")
         self._on_end = on_end
         self._memory = memory
@@ -248,7 +250,7 @@ class _ForkServer:
         """End the fork server, and wait for its end."""
         self._let_go()
         ended = asyncio.Event()
-        process = os.pidfd_open(self._process.pid)
+        process = pidfd_open(self._process.pid)
         self._loop.add_reader(process, ended.set)
         try:
             with contextlib.suppress(TimeoutError):

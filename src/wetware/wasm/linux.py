@@ -1,0 +1,52 @@
+"""Linux system calls that Python lacks if it was built against an old C library, as conda's is."""
+
+from __future__ import annotations
+
+import ctypes
+import fcntl
+import os
+import platform
+from typing import Final
+
+__all__ = ["memfd_create", "pidfd_open", "pidfd_send_signal", "seal_size"]
+
+_MEMFD_CREATE: Final = {"x86_64": 319, "aarch64": 279}
+_PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # the same on all architectures
+_MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
+_F_ADD_SEALS: Final = 1033
+_F_SEAL_SEAL, _F_SEAL_SHRINK, _F_SEAL_GROW = 1, 2, 4
+
+_libc: Final = ctypes.CDLL(None, use_errno=True)
+
+
+def _syscall(*arguments: int | bytes) -> int:
+    result: int = _libc.syscall(
+        *(ctypes.c_long(each) if isinstance(each, int) else each for each in arguments)
+    )
+    if result < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+    return result
+
+
+def memfd_create(name: str, *, sealable: bool = False) -> int:
+    """Create an anonymous file in memory, and return its descriptor. Raises `OSError`."""
+    flags = _MFD_CLOEXEC | (_MFD_ALLOW_SEALING if sealable else 0)
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name, flags)
+    return _syscall(_MEMFD_CREATE.get(platform.machine(), -1), name.encode(), flags)  # -1 gives ENOSYS
+
+
+def seal_size(descriptor: int) -> None:
+    """Fix the size of a sealable file in memory. Raises `OSError`."""
+    fcntl.fcntl(descriptor, _F_ADD_SEALS, _F_SEAL_GROW | _F_SEAL_SHRINK | _F_SEAL_SEAL)
+
+
+def pidfd_open(pid: int) -> int:
+    """Return a descriptor that refers to a process. Raises `OSError`."""
+    return _syscall(_PIDFD_OPEN, pid, 0)
+
+
+def pidfd_send_signal(descriptor: int, signal: int) -> None:
+    """Send a signal to the process behind a descriptor. Raises `OSError`."""
+    _syscall(_PIDFD_SEND_SIGNAL, descriptor, signal, 0, 0)
