@@ -37,3 +37,16 @@ async def test_an_agent_and_its_tool(asynchronous):
     first, second, third = [each.content for each in result["messages"] if each.type == "tool"]
     assert (first, second) == ("", "x is 2.5\n5.0")
     assert third.endswith("ZeroDivisionError: division by zero")
+
+
+def test_a_langchain_tool_can_be_handed_over():
+    from langchain_core.tools import tool
+
+    from wetware.agents.langchain import python_tool
+
+    @tool
+    def subtract(left: int, right: int) -> int:
+        """Subtract two numbers."""
+        return left - right
+
+    assert python_tool(functions={"subtract": subtract}).invoke({"source": "subtract(5, right=3)"}) == "2"

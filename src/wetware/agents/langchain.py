@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final, Unpack
 
-from langchain_core.tools import StructuredTool
+from langchain_core.tools import BaseTool, StructuredTool
 
 from wetware.agents.session import Session, told
 
@@ -25,10 +25,24 @@ _DESCRIPTION: Final = (
 )
 
 
+def _as_function(tool: Callable[..., Any] | BaseTool) -> Callable[..., Any]:
+    """Wrap a LangChain tool, which takes one mapping, as a function with the tool's parameters."""
+    if not isinstance(tool, BaseTool):
+        return tool
+
+    async def call(*args: Any, **named: Any) -> Any:
+        positional = dict(zip(tool.args, args, strict=False))
+        if len(positional) < len(args) or positional.keys() & named.keys():
+            raise ValueError(f"invalid arguments for {tool.name}: it takes {', '.join(tool.args) or 'none'}")
+        return await tool.ainvoke(positional | named)
+
+    return call
+
+
 def python_tool(
     *,
     called: str = "run_python",
-    functions: Mapping[str, Callable[..., Any]] | None = None,
+    functions: Mapping[str, Callable[..., Any] | BaseTool] | None = None,
     keep: str | None = None,
     **spec: Unpack[RunSpec],
 ) -> StructuredTool:
@@ -36,14 +50,14 @@ def python_tool(
 
     Args:
         called: the tool's name for the model.
-        functions: functions of this program that the source may call, by name.
+        functions: functions (plain or async) and LangChain tools that the source may call, by name.
         keep: a name under which the session outlives this program: see `Node.interpreter`.
         **spec: what the source is given: see `RunSpec`.
     """
     session = Session(keep=keep, **spec)
     description = _DESCRIPTION
     if functions:
-        session.define(functions)
+        session.define({name: _as_function(each) for name, each in functions.items()})
         description += f" It may call {', '.join(functions)}."
 
     def run(source: str) -> str:

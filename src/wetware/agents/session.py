@@ -7,6 +7,8 @@ session as plain functions, without `await`.
 from __future__ import annotations
 
 import asyncio
+import inspect
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
 from wetware.blocking import do
@@ -19,8 +21,9 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
 
-__all__ = ["Session", "told"]
+__all__ = ["Session", "failure", "shortened", "told"]
 
+MAX_PROMPT_CHARACTERS: Final = 50_000
 _CALL: Final = "_call_tool"
 _DEFINE: Final = f"""
 def _tool(name):
@@ -38,7 +41,7 @@ for _name in _names:
 
 
 class Session:
-    """An interpreter that stays, in the node of `wetware.run`.
+    """A persistent interpreter in the node of `wetware.run`, which is restarted if it ends.
 
     Args:
         idle, keep: as for `Node.interpreter`; without `keep`, a session ends after an hour without a snippet.
@@ -49,31 +52,63 @@ class Session:
         self, *, idle: float | str = 3600.0, keep: str | None = None, **spec: Unpack[RunSpec]
     ) -> None:
         self._tools: dict[str, Callable[..., Any]] = {}
+        self._setup: dict[str, dict[str, Any]] = {}
         capabilities = {**(spec.pop("capabilities", None) or {}), _CALL: self._call}
-        given: Any = {**spec, "capabilities": capabilities}
+        self._options: dict[str, Any] = {**spec, "idle": idle, "keep": keep, "capabilities": capabilities}
+        self._turn = asyncio.Lock()
+        self._closed = False
+        self._python = do(self._start)
 
-        async def begin(node: Node) -> Interpreter:
-            return await node.interpreter(idle=idle, keep=keep, **given).__aenter__()
+    async def _start(self, node: Node) -> Interpreter:
+        return await node.interpreter(**self._options).__aenter__()
 
-        self._python = do(begin)
+    async def _restart(self, node: Node) -> str:
+        """Replace an interpreter that has ended, and return the notice for the model."""
+        reason = self._python.ended
+        await self._python.close()
+        self._python = await self._start(node)
+        for source, values in self._setup.items():
+            await self._python.run(source, values=values)
+        state = "are as they were last saved" if self._options["keep"] else "from earlier code are gone"
+        return f"The interpreter {reason} and was restarted: variables, imports and files {state}.\n"
 
     async def _call(self, name: str, args: list[Any], named: dict[str, Any]) -> Any:
         tool = self._tools.get(name)
         if tool is None:
             raise LookupError(f"there is no tool {name!r}")
-        return await asyncio.to_thread(tool, *args, **named)
+        return await asyncio.to_thread(_call_to_end, tool, args, named)
 
     def define(self, tools: Mapping[str, Callable[..., Any]]) -> None:
-        """Let snippets call these functions by their names. Arguments and results are plain data."""
+        """Let snippets call these functions, also async ones. Arguments and results are plain data."""
         self._tools.update(tools)
-        self.run(_DEFINE, values={"_names": list(tools)})
+        self.set_up(_DEFINE, {"_names": list(self._tools)})
+
+    def set_up(self, source: str, values: Mapping[str, Any] | None = None) -> None:
+        """Run a snippet now, and again in each interpreter that replaces this one."""
+        self.run(source, values=values)
+        self._setup.setdefault(source, {}).update(values or {})
 
     def run(self, source: str, **given: Any) -> Result:
-        """Run a snippet, as `Interpreter.run`."""
-        return do(lambda _node: self._python.run(source, **given))
+        """Run a snippet, as `Interpreter.run`.
+
+        An interpreter that has ended, before or by this snippet, is replaced, and `stderr` says so.
+        """
+        return do(lambda node: self._run(node, source, given))
+
+    async def _run(self, node: Node, source: str, given: dict[str, Any]) -> Result:
+        async with self._turn:  # else parallel calls would each start an interpreter
+            before = await self._restart(node) if self._has_ended else ""
+            result = await self._python.run(source, **given)
+            after = await self._restart(node) if self._has_ended else ""
+        return replace(result, stderr_bytes=before.encode() + result.stderr_bytes + after.encode())
+
+    @property
+    def _has_ended(self) -> bool:
+        return not self._closed and not self._python.alive
 
     def close(self) -> None:
         """End the session."""
+        self._closed = True
         do(lambda _node: self._python.close())
 
     def __enter__(self) -> Self:
@@ -83,9 +118,28 @@ class Session:
         self.close()
 
 
-def told(result: Result) -> str:
-    """The text a model is told of a result: output, value, and why it ended, if not by itself."""
+def _call_to_end(tool: Callable[..., Any], args: list[Any], named: dict[str, Any]) -> Any:
+    """Call a tool in this thread. An async one gets a loop of its own, so that it cannot block the node's."""
+    result = tool(*args, **named)
+    return asyncio.run(result) if inspect.iscoroutine(result) else result
+
+
+def shortened(text: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
+    """Cut the middle out of a text that is too long for a prompt, and say how much is missing."""
+    if len(text) <= max_length:
+        return text
+    half = max_length // 2
+    return f"{text[:half]}\n[... {len(text) - 2 * half} characters omitted ...]\n{text[len(text) - half :]}"
+
+
+def failure(result: Result) -> str:
+    """Return standard error, followed by the exit reason unless a traceback explains it."""
+    explained = result.ok or (result.exit_code == 1 and result.stderr)
+    return f"{result.stderr.rstrip()}\n{'' if explained else result.reason}".strip()
+
+
+def told(result: Result, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
+    """Describe a result for a model: output, errors and value, cut to about `max_length` characters."""
     value = result.value_repr if result.value is None else repr(result.value)
-    end = "" if result.ok or result.stderr else str(result.reason)
-    parts = (part.rstrip() for part in (result.stdout, result.stderr, value, end))
-    return "\n".join(filter(None, parts))
+    parts = [part for part in (result.stdout.rstrip(), failure(result), value.rstrip()) if part]
+    return "\n".join(shortened(part, max_length // len(parts)) for part in parts)

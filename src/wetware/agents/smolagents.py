@@ -19,7 +19,7 @@ from smolagents.local_python_executor import (  # type: ignore[import-untyped]  
     PythonExecutor,
 )
 
-from wetware.agents.session import Session
+from wetware.agents.session import Session, failure, shortened
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -66,24 +66,26 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # as above
 
         self._session.define({**tools, _FINAL: answer} if _FINAL in tools else dict(tools))
         if _FINAL in tools:
-            self._session.run(_END)
+            self._session.set_up(_END)
 
     def send_variables(self, variables: Mapping[str, Any]) -> None:
         """Set variables of the agent's code."""
         if variables:
-            self._session.run("", values=variables)
+            self._session.set_up("", variables)
 
     def __call__(self, code_action: str) -> CodeOutput:
         """Run a step. Raises `InterpreterError` with what went wrong, for the model to read."""
         self._answers.clear()
         result = self._session.run(code_action)
-        self.state["_print_outputs"] = result.stdout
+        # standard error has warnings, and the notice of a restart
+        logs = shortened(result.stdout + result.stderr if result.ok else result.stdout)
+        self.state["_print_outputs"] = logs
         if self._answers:
-            return CodeOutput(output=self._answers[0], logs=result.stdout, is_final_answer=True)
+            return CodeOutput(output=self._answers[0], logs=logs, is_final_answer=True)
         if not result.ok:
-            raise InterpreterError(result.stderr.strip() or str(result.reason))
+            raise InterpreterError(shortened(failure(result)))
         output = result.value_repr or None if result.value is None else result.value
-        return CodeOutput(output=output, logs=result.stdout, is_final_answer=False)
+        return CodeOutput(output=output, logs=logs, is_final_answer=False)
 
     def cleanup(self) -> None:
         """End the session: the agent is done."""

@@ -83,11 +83,26 @@ class _Sessions:
         self._kept: OrderedDict[str, Interpreter] = OrderedDict()
         self._gone: OrderedDict[str, str] = OrderedDict()  # why, until the client is told
         self._starting = asyncio.Lock()
+        self._running: set[asyncio.Task[Result]] = set()
 
     async def of(self, name: str) -> tuple[Interpreter, str]:
         """The interpreter of a session; and, if it is a new one, the reason for which the last one ended."""
         async with self._starting:  # without the lock, two calls with a new name would start two interpreters
             return await uninterrupted(self._found_or_started(name))
+
+    async def run(self, python: Interpreter, source: str, **inputs: Any) -> Result:
+        """Run a snippet in a task of its own, which a cancelled call cancels exactly once.
+
+        anyio repeats a cancellation in every turn of the loop. A call that waited for the interruption would
+        keep the loop spinning and starve the interpreter, which is killed if it does not answer in time.
+        """
+        task = asyncio.create_task(python.run(source, **inputs))
+        self._running.add(task)
+        task.add_done_callback(self._running.discard)
+        try:
+            return await asyncio.shield(task)
+        finally:
+            task.cancel()
 
     async def _found_or_started(self, name: str) -> tuple[Interpreter, str]:
         python = self._kept.pop(name, None)
@@ -111,6 +126,8 @@ class _Sessions:
             self._gone.popitem(last=False)
 
     async def close(self) -> None:
+        if self._running:
+            await asyncio.wait(self._running)
         while self._kept:
             await self._kept.popitem()[1].__aexit__()
 
@@ -153,7 +170,7 @@ def server(
                 result = await node.run(source, **given)
                 return _answer(result, _described(result))
             python, gone = await sessions.of(session)
-            result = await python.run(source, stdin=stdin, files=files)
+            result = await sessions.run(python, source, stdin=stdin, files=files)
             answer = _described(result)
         except WetwareError as error:  # of any other, the package tells the model nothing
             raise ToolError(str(error)) from error
