@@ -222,7 +222,7 @@ def fork(*, session: str, name: str, blobs: Path | None) -> Named:
     """Keep SESSION under NAME, too: what goes on under one of the names changes nothing under the other."""
     with _kept(blobs) as kept:
         found = kept.find(session)
-        kept.put(found.cid, name, found.expires, new=True)
+        kept.put(found.cid, name, found.expires, new=True, forked=True)
         return Named(name, str(found.cid))
 
 

@@ -71,7 +71,9 @@ class KeptInterpreter(Interpreter):
             self._held = await asyncio.to_thread(kept.lock, self._name)
         try:
             try:
-                self._start: Any = (await asyncio.to_thread(kept.find, self._name)).cid
+                found = await asyncio.to_thread(kept.find, self._name)
+                self._start: Any = found.cid
+                self._renewed = found.forked
                 given: Any = {name: what for name, what in self._whole.items() if name not in FOR_BEGINNING}
                 self._spec = given
             except NoSessionError:

@@ -2,6 +2,7 @@
 
     ROOT/sessions/DIGEST        a name, its account, the CID of the session, and when it expires
     ROOT/sessions/DIGEST.lock   held by whoever goes on with that name, and will save it again
+    ROOT/sessions.sweep         the time at which to look for expired sessions next
 
 Rules that hold here:
 
@@ -39,6 +40,9 @@ __all__ = ["KeptSession", "KeptSessions", "NoSessionError", "SessionLock"]
 
 _FOLDER: Final = "sessions"
 _LONGEST: Final = 200
+_NEXT_SWEEP: Final = "sessions.sweep"
+_SWEEP_INTERVAL_SECONDS: Final = 3600.0
+"""The maximum time between sweeps: earlier versions save sessions without scheduling one."""
 
 
 class NoSessionError(LocalError):
@@ -55,6 +59,7 @@ class KeptSession:
         size: the bytes of all files of the blob, which it may share with others.
         saved: the time at which it got the name, in seconds since 1970.
         expires: the time at which it is to be removed, likewise; 0 for never.
+        forked: whether it is a fork that has not run yet, and so needs new random seeds.
     """
 
     name: str
@@ -62,6 +67,7 @@ class KeptSession:
     size: int
     saved: float
     expires: float = 0.0
+    forked: bool = False
 
 
 class SessionLock:
@@ -111,7 +117,8 @@ class KeptSessions:
             stored = self._store.stored(cid)
             if stored is None:
                 return None
-            return KeptSession(str(found["name"]), cid, stored.size, path.stat().st_mtime, expires)
+            saved, forked = path.stat().st_mtime, bool(found.get("forked"))
+            return KeptSession(str(found["name"]), cid, stored.size, saved, expires, forked)
         except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
             return None
 
@@ -128,16 +135,28 @@ class KeptSessions:
         """The session of this name, or with this CID. Raises `NoSessionError`."""
         session = self._read(self._path(name))
         if session is None:
-            session = next((each for each in self.all() if str(each.cid) == name), None)
+            with contextlib.suppress(LocalError):  # only a CID is worth reading all records for
+                session = self._with_cid(BlobCid.parse(name))
         if session is None:
             raise NoSessionError(f"no saved session is called {name!r}")
         return session
+
+    def _with_cid(self, cid: BlobCid) -> KeptSession | None:
+        """Return the latest session with this CID, without reading the manifests of the others."""
+        wanted, found = str(cid).encode(), []
+        for path in self._paths():
+            with contextlib.suppress(OSError):
+                if wanted in path.read_bytes() and (each := self._read(path)) and each.cid == cid:
+                    found.append(each)
+        return max(found, key=lambda session: session.saved, default=None)
 
     def _paths(self) -> list[Path]:
         with os.scandir(self._folder) as entries:
             return [self._folder / entry.name for entry in entries if "." not in entry.name]
 
-    def put(self, cid: BlobCid, name: str = "", expires: float = 0.0, *, new: bool = False) -> None:
+    def put(
+        self, cid: BlobCid, name: str = "", expires: float = 0.0, *, new: bool = False, forked: bool = False
+    ) -> None:
         """Give a session whose blob is in the store a name; what had it before is let go.
 
         Args:
@@ -145,6 +164,7 @@ class KeptSessions:
             name: the name; by default the CID.
             expires: the time at which the session is to be removed, in seconds since 1970; 0 for never.
             new: whether no session may have the name yet.
+            forked: whether the session gets new random seeds when it is resumed under this name.
 
         Raises:
             LocalError: a session has this name, or the name cannot be one.
@@ -157,20 +177,41 @@ class KeptSessions:
                 raise LocalError(f"there is a session {name!r} already: remove it, or choose another name")
             self._store.hold(cid, Hold(self._owner, "session", private=True), self._most)
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
+            if forked:
+                content["forked"] = True
+            if 0 < expires < self._next_sweep():
+                self._schedule_sweep(expires)
             write_private(path, json.dumps(content).encode(), replace=True)
             if before is not None and before.cid != cid:
                 self._let_go(before.cid)
             self._remove_expired()
 
+    def _next_sweep(self) -> float:
+        """Return the time before which no session expires; 0 if it is unknown."""
+        try:
+            return float((self._store.root / _NEXT_SWEEP).read_bytes())
+        except (OSError, ValueError):
+            return 0.0
+
+    def _schedule_sweep(self, moment: float) -> None:
+        write_private(self._store.root / _NEXT_SWEEP, str(moment).encode(), replace=True)
+
     def _remove_expired(self) -> None:
-        """Remove what has expired, whoever had it."""
+        """Remove the expired sessions of all accounts, if one may have expired."""
+        if time.time() < self._next_sweep():
+            return
+        earliest = time.time() + _SWEEP_INTERVAL_SECONDS
         for path in self._paths():
             with contextlib.suppress(OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
                 found = json.loads(path.read_bytes())
-                if 0 < float(found.get("expires", 0)) <= time.time():
+                expires = float(found.get("expires", 0))
+                if expires > time.time():
+                    earliest = min(earliest, expires)
+                elif expires > 0:
                     path.unlink()
                     owner = KeptSessions(self._store, found["owner"])
                     owner._let_go(BlobCid.parse(found["cid"]))
+        self._schedule_sweep(earliest)
 
     def remove(self, name: str) -> BlobCid | None:
         """Take a name away, and remove the session if it was the last one; then returns its CID.
@@ -184,7 +225,7 @@ class KeptSessions:
 
     def _let_go(self, cid: BlobCid) -> bool:
         """Remove a session without a name; False for one that has another."""
-        if any(each.cid == cid for each in self.all()):
+        if self._with_cid(cid) is not None:
             return False
         self._store.discard(cid, lambda hold: hold.owner == self._owner and hold.kind != "named")
         return True
