@@ -101,3 +101,13 @@ def test_a_job_keeps_what_it_has_shown():
     assert (large["reason"].which, large["value"], "display" in large) == ("value", "a", False)
     with pytest.raises(LocalError, match="a later version"):
         results.unpack(kept.replace(b'"form":2', b'"form":9'))
+
+
+async def test_bundles_follow_ipython(node):
+    source = """class Film:
+    def _repr_mimebundle_(self, include, exclude): return {"image/gif": b"GIF", "a/b": {1}, "text/html": "b"}
+    def _repr_json_(self): return {"a": 1}
+display({"text/html": "raw"}, raw=True)
+Film()"""
+    shown = {"image/gif": b"GIF", "text/html": "b", "application/json": '{"a": 1}'}
+    assert (await node.run(source)).display == ({"text/html": "raw"}, shown)

@@ -180,7 +180,7 @@ def test_what_was_changed_is_told_once(tree):
 def test_it_is_saved_and_put_back_as_a_whole(tree, memory):
     tree.put("sub/a", b"1")
     tree.symlink("sub/a", 3, "link")
-    for folder in ("empty", "x.db.lock"):  # SQLite's lock would hold for ever
+    for folder in ("empty", "x.db.lock"):  # an open transaction needs its lock after the restore
         tree.change("path_create_directory", 3, folder)
     write(tree, "tmp/b", b"2")
     tree.set_times_at(3, 1, "sub/a", 5, 7, 1 | 4)
@@ -189,5 +189,9 @@ def test_it_is_saved_and_put_back_as_a_whole(tree, memory):
     other.mount("tmp", other.new_folder(Space()))
     other.restore(saved)
     assert other.saved() == saved
-    assert (read(other, "link"), read(other, "tmp/b"), names(other)) == (b"1", b"2", ["sub", "link", "empty"])
+    assert (read(other, "link"), read(other, "tmp/b"), names(other)) == (
+        b"1",
+        b"2",
+        ["sub", "link", "empty", "x.db.lock"],
+    )
     assert (other.stat_at(3, 1, "sub/a").modified, other.changed()) == (7, {})

@@ -10,11 +10,15 @@ from __future__ import annotations
 
 import base64
 import builtins
+import contextlib
 import json
 import sys
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
 
 __all__ = ["display", "install", "keep", "restore", "show", "taken"]
 
@@ -25,8 +29,12 @@ _FORMS: Final = {
     "_repr_jpeg_": "image/jpeg",
     "_repr_markdown_": "text/markdown",
     "_repr_latex_": "text/latex",
+    "_repr_json_": "application/json",
+    "_repr_javascript_": "application/javascript",
+    "_repr_pdf_": "application/pdf",
 }
-_BINARY: Final = ("image/png", "image/jpeg")
+_BUNDLE: Final = "_repr_mimebundle_"
+_BINARY: Final = ("image/png", "image/jpeg", "image/gif", "image/webp", "application/pdf")
 _shown: Final[list[dict[str, str | bytes]]] = []
 
 
@@ -34,29 +42,54 @@ def _as_sent(media_type: str, content: Any) -> str | bytes:
     """Text or bytes, whichever the type has: IPython takes images in base64, too, and JSON as data."""
     if media_type in _BINARY:
         return base64.b64decode(content) if isinstance(content, str) else bytes(content)
+    if isinstance(content, bytes | bytearray | memoryview):
+        is_text = media_type.startswith("text/") or media_type.endswith(("xml", "json"))
+        return bytes(content).decode() if is_text else bytes(content)
     return content if isinstance(content, str) else json.dumps(content)
 
 
-def _forms(value: object) -> dict[str, str | bytes]:
+@contextlib.contextmanager
+def _reporting(origin: str) -> Iterator[None]:
+    """Report an exception on standard error and continue, so that the other forms are still shown."""
+    try:
+        yield
+    except NotImplementedError:  # IPython's way to say that there is no such form
+        pass
+    except Exception as error:  # noqa: BLE001 - whatever a class of the snippet's raises
+        print(f"{origin} has failed: {type(error).__name__}: {error}", file=sys.stderr)  # noqa: T201 - as above
+
+
+def _add(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) -> None:
+    for media_type, content in bundle.items():
+        if content is not None and media_type != "text/plain":
+            with _reporting(origin):
+                forms.setdefault(str(media_type), _as_sent(str(media_type), content))
+
+
+def _forms(value: Any) -> dict[str, str | bytes]:
     """The forms of a value besides plain text, by media type."""
     forms: dict[str, str | bytes] = {}
-    for method in ("_repr_mimebundle_", *_FORMS):
-        function = getattr(type(value), method, None)
-        if not callable(function):
+    for method in (_BUNDLE, *_FORMS):
+        if not callable(getattr(type(value), method, None)) or _FORMS.get(method) in forms:
             continue
-        try:
-            found = function(value)
+        origin = f"{type(value).__name__}.{method}"
+        with _reporting(origin):
+            function = getattr(value, method)
+            found = _call_bundle(function) if method == _BUNDLE else function()
             if isinstance(found, tuple):  # its second part says how to show it
                 found = found[0]
-            if not isinstance(found, dict):
-                found = {_FORMS.get(method, "text/plain"): found}
-            for media_type, content in found.items():
-                if content is not None and media_type != "text/plain":
-                    forms.setdefault(str(media_type), _as_sent(media_type, content))
-        except Exception as error:  # noqa: BLE001 - whatever a class of the snippet's raises
-            said = f"{type(value).__name__}.{method} has failed: {type(error).__name__}: {error}"
-            print(said, file=sys.stderr)  # noqa: T201 - for whoever runs the snippet
+            _add(forms, (found or {}) if method == _BUNDLE else {_FORMS[method]: found}, origin)
     return forms
+
+
+def _call_bundle(method: Callable[..., Any]) -> Any:
+    """Call `_repr_mimebundle_` with IPython's keywords, or without them if it does not take them."""
+    try:
+        return method(include=None, exclude=None)
+    except TypeError as error:
+        if "unexpected keyword argument" not in str(error):
+            raise
+    return method()
 
 
 def keep(value: object) -> bool:
@@ -66,11 +99,22 @@ def keep(value: object) -> bool:
     return bool(forms)
 
 
-def display(*values: object, **_options: object) -> None:
-    """Print values, and show them in the result's `display`: the function of that name in notebooks."""
+def display(*values: Any, raw: bool = False, **_options: object) -> None:
+    """Print values, and show them in the result's `display`: the function of that name in notebooks.
+
+    With `raw`, each value is a mapping from media types to content.
+    """
     for value in values:
-        print(repr(value))  # noqa: T201 - as notebooks without pictures do
-        keep(value)
+        if not raw:
+            print(repr(value))  # noqa: T201 - as notebooks without pictures do
+            keep(value)
+            continue
+        if "text/plain" in value:
+            print(value["text/plain"])  # noqa: T201 - as above
+        forms: dict[str, str | bytes] = {}
+        _add(forms, value, "display")
+        if forms:
+            _shown.append(forms)
 
 
 def show(value: object, *_arguments: object, **_options: object) -> None:

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
         def forget_directories(self) -> None: ...
         def prepare_rest(self) -> str: ...
         def disown(self) -> None: ...
+        def disk_space(self, path: str) -> str: ...
 
     _host = _Host()
 else:
@@ -49,6 +50,7 @@ __all__ = [
     "WRITABLE",
     "changed_files",
     "code",
+    "disk_space",
     "disown",
     "end",
     "exchange",
@@ -201,6 +203,12 @@ def prepare_rest() -> list[tuple[int, str, bool, bool]]:
     it gets in a process that goes on from there.
     """
     return [(inode, path, reads, writes) for inode, path, reads, writes in json.loads(_host.prepare_rest())]
+
+
+def disk_space(path: str) -> list[int] | None:
+    """Return the total and the free bytes of the file system at a real path; None if they are unknown."""
+    sizes: list[int] | None = json.loads(_host.disk_space(path))
+    return sizes
 
 
 def disown() -> None:

@@ -35,6 +35,7 @@ from wetware.base import plain_data, snippet_request
 from wetware.errors import LocalError
 from wetware.guest import display, host, moving
 from wetware.guest.interruption import Interruption
+from wetware.guest.plain_values import to_plain
 from wetware.guest.runner import preload
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, open_output
@@ -53,6 +54,8 @@ _VALUE: Final = "__value__"
 _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _WAITS: Final = inspect.CO_COROUTINE
 _MAX_REPR: Final = 10_000
+_BYTES_PER_ITEM: Final = 8
+"""The estimated size of an array's element as plain data."""
 
 _begun: Final[list[_SnippetRunner]] = []
 
@@ -118,8 +121,16 @@ class _SnippetRunner:
             size = len(plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
             display.keep(value)
-            return {"repr": _text_of(value)}
+            return {"repr": _text_of(value), **self._converted(value)}
         return {"value": value} if size <= self._max_value else {"repr": _text_of(value), "too_large": size}
+
+    def _converted(self, value: object) -> dict[str, Any]:
+        """Return the reply's field for the plain form of a value; empty if it has none, or a large one."""
+        with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
+            plain = to_plain(value, self._max_value // _BYTES_PER_ITEM)
+            if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
+                return {"value": plain}
+        return {}
 
     def _evaluate(self, codes: list[CodeType], names: dict[str, Any]) -> Any:
         """The value of the last part. Context variables stay, and with them the contexts of `decimal`."""

@@ -61,6 +61,7 @@ class Caller(Waker, Protocol):
         handles: the resources of a component.
         keep: the program's own state for this process: linkers, or a call's arguments.
         for_host: whether memory that the engine asks for now is the host's own, and not counted.
+        memory_bytes, most_memory: the size of all its memories, and the limit on that, in bytes.
     """
 
     block: int
@@ -91,6 +92,8 @@ class Caller(Waker, Protocol):
     keep: Any
     on_rest: OnRest | None
     for_host: bool
+    memory_bytes: int
+    most_memory: int
 
     @property
     def has_files(self) -> bool:
@@ -136,14 +139,12 @@ class Guest(Caller, Protocol):
     Attributes:
         context: the store's context, for the engine.
         future: the call that is polled; 0 where the process rests between two calls.
-        memory_bytes: the size of all its memories, in bytes.
         refused_memory: whether the process was refused more memory.
         application: the application to serve (`guest/runner/guest.wit`); empty where the program is run.
     """
 
     context: int
     future: int
-    memory_bytes: int
     refused_memory: bool
     application: str
 

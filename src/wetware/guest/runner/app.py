@@ -75,6 +75,8 @@ class _Kept(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
     def __init__(self) -> None:
         # `os` itself is frozen and does not tell where the library is
         library = os.path.dirname(os.path.dirname(json.__file__))  # noqa: PTH120 - as above
+        self.library = library
+        self.adapted: dict[str, Callable[[ModuleType], None]] = {}
         self.modules = _collect(library, "", 1)
         if "decimal" not in self.modules:
             raise RuntimeError(f"there is no standard library in {library}")
@@ -101,7 +103,13 @@ class _Kept(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
 
     def exec_module(self, module: ModuleType) -> None:
         assert module.__spec__ is not None
-        exec(self.get_code(module.__spec__.name), module.__dict__)  # noqa: S102 - this is what importing is
+        name = module.__spec__.name
+        code = self.get_code(name)
+        # as modules that were imported during the build have it; `_strptime` fails without it
+        module.__file__ = f"{self.library}/{code.co_filename}"
+        exec(code, module.__dict__)  # noqa: S102 - this is what importing is
+        if name in self.adapted:
+            self.adapted[name](module)
 
 
 KEPT = _Kept()
@@ -140,6 +148,7 @@ from wetware.guest.runner import (  # noqa: E402
     lasting,
     os_functions,
     preload,
+    time_format,
 )
 from wetware.guest.runner.adapted import ADAPTED  # noqa: E402
 from wetware.guest.runner.ending import end_program  # noqa: E402
@@ -157,6 +166,8 @@ loop.install()
 watch_warnings()
 key_derivation.install()
 os_functions.install()
+time_format.install()
+KEPT.adapted.update(os_functions.ADAPTED)
 
 
 class _Program(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):

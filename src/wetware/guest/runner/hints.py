@@ -193,6 +193,21 @@ _NATIVE = {
     *("shapely", "tensorflow", "torch"),
 }
 """Packages that do nothing without their native code, as far as they are asked for often."""
+_NEEDS_NATIVE = {
+    **dict.fromkeys(("bokeh", "imageio", "python-pptx", "wordcloud"), "pillow"),
+    **dict.fromkeys(("gensim", "librosa", "statsmodels"), "scipy"),
+    "geopandas": "shapely",
+    "python-docx": "lxml",
+    "seaborn": "matplotlib",
+}
+"""Packages that cannot be installed without one of `_NATIVE`."""
+_REMOVED = {
+    *("aifc", "asynchat", "asyncore", "audioop", "cgi", "cgitb", "chunk", "crypt", "distutils", "imghdr"),
+    *("imp", "lib2to3", "mailcap", "msilib", "nis", "nntplib", "ossaudiodev", "pipes", "smtpd", "sndhdr"),
+    *("spwd", "sunau", "telnetlib", "uu", "xdrlib"),
+}
+"""Former standard modules. A package of the same name in the index is unrelated code."""
+_TOO_LARGE = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
 def address(reader: str) -> None:
@@ -275,11 +290,15 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
         return "a sandbox has wetware.guest alone: what runs programs is outside of it"
     if top in sys.stdlib_module_names:
         return f"the interpreter of guests has no {top}: what it does needs a machine, or code of one"
+    if top in _REMOVED:
+        return f"{top} was removed from the standard library before Python 3.14, which runs here"
     return _missing_package(top, _PACKAGES.get(top, top), files)
 
 
 def _missing_package(module: str, package: str, files: Collection[str]) -> str:
     audience = _audience(files)
+    if (needed := _NEEDS_NATIVE.get(package)) in _NATIVE:
+        return f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
     if package in _NATIVE:
         way = {
             "agent": "cannot be had here",
@@ -340,6 +359,15 @@ def _threads(error: BaseException, files: Collection[str]) -> str | None:
 def _signals(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "module 'signal' has no attribute" in str(error)
     return _said(_SIGNAL, files) if missing else None
+
+
+def _word_size(error: BaseException, _files: Collection[str]) -> str | None:
+    if not isinstance(error, OverflowError) or not _TOO_LARGE.search(str(error)):
+        return None
+    return (
+        f"lengths and indices have 32 bits here (sys.maxsize is {sys.maxsize}): for a larger range, use "
+        "arithmetic or random.randrange(start, stop) instead of len(), random.choice() or random.sample()"
+    )
 
 
 def _scrypt(error: BaseException, files: Collection[str]) -> str | None:
@@ -429,6 +457,7 @@ _RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
     _processes,
     _signals,
     _scrypt,
+    _word_size,
     _input,
     _network,
     _database,

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import errno
+import importlib
 import os
 import stat
+import sys
 from typing import Any, Final
 
-__all__ = ["install"]
+from wetware.guest import host
+
+__all__ = ["ADAPTED", "install"]
 
 ITSELF: Final = "./."
 """The path by which the host opens a file once more, seen from the file itself (`wasi2/filesystem.py`)."""
+_BLOCK_BYTES: Final = 512
 
 
 def _duplicate(fd: int, /) -> int:
@@ -24,7 +29,7 @@ def _duplicate(fd: int, /) -> int:
 
 
 def _user() -> int:
-    """`os.getuid`: the owner of all files that a program sees."""
+    """Return the id of the user and of the group that own all files of a program."""
     return 0
 
 
@@ -32,15 +37,44 @@ _mask = 0o022
 
 
 def _umask(mask: int, /) -> int:
-    """`os.umask`, which changes nothing: files of a program have no permissions."""
+    """`os.umask`, which changes nothing: permission bits are fixed (`libc_corrections.py`)."""
     global _mask
     before, _mask = _mask, mask & 0o777
     return before
+
+
+def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
+    """`os.statvfs`: report the space of a granted directory's disk, or of the files in memory."""
+    sizes = host.disk_space(os.path.realpath(os.fsdecode(path), strict=True))
+    if sizes is None:
+        raise OSError(errno.ENOTSUP, "the size of this directory's disk is not available", path)
+    total, free = (size // _BLOCK_BYTES for size in sizes)
+    return os.statvfs_result((_BLOCK_BYTES, _BLOCK_BYTES, total, free, free, 0, 0, 0, 0, 255))
+
+
+def _default_user(module: Any) -> None:
+    """Give `getpass.getuser` a name for user 0: there is no password database to look it up in."""
+    from_environment = module.getuser
+
+    def getuser() -> str:
+        try:
+            return str(from_environment())
+        except OSError:
+            return "root"
+
+    module.getuser = getuser
+
+
+ADAPTED: Final = {"getpass": _default_user}
+"""Changes to standard modules that are applied when they are imported, by module name."""
 
 
 def install() -> None:
     """Add the functions to `os`."""
     system: Any = os
     system.dup = _duplicate
-    system.getuid = _user
+    system.getuid = system.geteuid = system.getgid = system.getegid = _user
+    system.statvfs = _statvfs
+    if "shutil" in sys.modules:  # it defines `disk_usage` only if it finds `os.statvfs` at its import
+        importlib.reload(sys.modules["shutil"])
     system.umask = _umask

@@ -14,6 +14,7 @@ Source: wasi-libc, `libc-bottom-half/sources/file.c`, `file_utils.h`, `preopens.
 
 from __future__ import annotations
 
+import stat
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.loading.module import read_module
@@ -40,7 +41,9 @@ USE_NETWORK: Final = {
     "resolve-addresses": 0,
 }
 """The host's functions that take the network, and the place of that among their parameters."""
-CORRECTED: Final = frozenset({"lseek", "write"})
+HASH_AT: Final = "[method]descriptor.metadata-hash-at"
+"""The host's function from which `stat` takes `st_ino`; its second parameter says whether to follow links."""
+CORRECTED: Final = frozenset({"lseek", "write", "stat", "lstat", "fstat", "fstatat"})
 USERS: Final = frozenset({"env", "libc.so"})
 """The module names under which other modules import the library."""
 
@@ -49,6 +52,9 @@ _GET_FLAGS, _SET_FLAGS = 3, 4
 _IO_ERROR: Final = 29
 _INVALID: Final = 28
 _CURRENT: Final = 1
+_NO_FOLLOW: Final = 1
+_MODE: Final = 24
+"""The offset of `st_mode` in `struct stat`."""
 
 _MODULE: Final = f"""
     (import "env" "memory" (memory 0))
@@ -59,7 +65,40 @@ _MODULE: Final = f"""
     (import "libc" "fsync" (func $fsync (param i32) (result i32)))
     (import "libc" "__errno_location" (func $errno (result i32)))
     (import "libc" "{FORGETS}" (func $forget))
+    (import "libc" "stat" (func $stat (param i32 i32) (result i32)))
+    (import "libc" "lstat" (func $lstat (param i32 i32) (result i32)))
+    (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
+    (import "libc" "fstatat" (func $fstatat (param i32 i32 i32 i32) (result i32)))
     (global $disowning (mut i32) (i32.const 0))
+
+    ;; `stat` asks for the inode of a link, not of its target. Then `samefile` would be false for the two,
+    ;; and `shutil.copy(link, target)` would empty the file.
+    (global $following (mut i32) (i32.const 0))
+
+    ;; WASI has no permission bits. Without the usual ones, archives would have members that cannot be read.
+    (func $with_mode (param $failed i32) (param $found i32) (result i32)
+      (local $mode i32) (local $type i32)
+      (global.set $following (i32.const 0))
+      (if (i32.eqz (local.get $failed)) (then
+        (local.set $mode (i32.load offset={_MODE} (local.get $found)))
+        (local.set $type (i32.and (local.get $mode) (i32.const {0o170000})))
+        (i32.store offset={_MODE} (local.get $found) (i32.or (local.get $mode)
+          (select (i32.const {0o755})
+            (select (i32.const {0o777}) (i32.const {0o644})
+              (i32.eq (local.get $type) (i32.const {stat.S_IFLNK})))
+            (i32.eq (local.get $type) (i32.const {stat.S_IFDIR})))))))
+      (local.get $failed))
+    (func (export "stat") (param i32 i32) (result i32)
+      (global.set $following (i32.const 1))
+      (call $with_mode (call $stat (local.get 0) (local.get 1)) (local.get 1)))
+    (func (export "lstat") (param i32 i32) (result i32)
+      (call $with_mode (call $lstat (local.get 0) (local.get 1)) (local.get 1)))
+    (func (export "fstat") (param i32 i32) (result i32)
+      (call $with_mode (call $fstat (local.get 0) (local.get 1)) (local.get 1)))
+    (func (export "fstatat") (param i32 i32 i32 i32) (result i32)
+      (global.set $following (i32.eqz (i32.and (local.get 3) (i32.const {_NO_FOLLOW}))))
+      (call $with_mode
+        (call $fstatat (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 2)))
 
     (func (export "{DISOWN}")
       (global.set $disowning (i32.const 1))
@@ -127,6 +166,8 @@ def corrections(libc: Buffer) -> str:
             continue
         if each.name in USE_NETWORK:
             given[USE_NETWORK[each.name]] = "(call $network)"
+        if each.name == HASH_AT:
+            given[1] = f"(i32.or {given[1]} (global.get $following))"
         call = f"(call $host{number} {' '.join(given)})"
         if each.name.startswith(DROP):
             call = f"(if (i32.eqz (global.get $disowning)) (then {call}))"
@@ -136,4 +177,4 @@ def corrections(libc: Buffer) -> str:
 
 def is_corrected(name: str) -> bool:
     """Whether a function that the library imports goes through the corrections."""
-    return name.startswith(DROP) or name in USE_NETWORK
+    return name.startswith(DROP) or name in USE_NETWORK or name == HASH_AT

@@ -9,7 +9,7 @@ import contextlib
 import os
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_store import Stat
@@ -17,12 +17,28 @@ from wetware.wasm.wasi2.file_store import Stat
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "Space", "folder_of", "time_zones"]
+__all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "Saved", "Space", "folder_of", "time_zones"]
 
 _DEVICE: Final = 1 << 40
 """The device number of all files in memory, which no disk has."""
 MODIFIED: Final = 315_532_800 * 1_000_000_000
 """The time of all files that come with a program: 1980-01-01, as in archives."""
+
+
+class Saved(NamedTuple):
+    """A saved file.
+
+    Attributes:
+        path: the path, without a slash at its beginning.
+        inode: the number by which programs tell files apart.
+        modified: the time of the last change in nanoseconds.
+        content: the bytes; the target of a symbolic link as text; None for a folder.
+    """
+
+    path: str
+    inode: int
+    modified: int
+    content: bytes | str | None
 
 
 class Space:

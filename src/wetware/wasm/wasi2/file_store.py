@@ -16,6 +16,7 @@ Rules that hold here:
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import struct
 import time
@@ -41,6 +42,9 @@ __all__ = ["TRANSFER", "FileError", "FileStore", "FileStores", "Stat"]
 TRANSFER: Final = 256 * 1024
 MAX_PATH: Final = 4096
 
+_LOCK: Final = ".lock"
+_MAX_LOCKS: Final = 1024
+_DATABASE: Final = b"SQLite format 3\0"
 _FIRST: Final = 3  # the descriptor of the first granted directory
 _OUT: Final = 0  # results, up to 64 bytes
 _PATH: Final = 4096
@@ -238,6 +242,8 @@ class FileStore:
         "_exports",
         "_free",
         "_functions",
+        "_locks",
+        "_paths",
         "_quick",
         "_seen",
         "_store",
@@ -260,6 +266,8 @@ class FileStore:
         self._free = limit - _FIRST - len(directories)
         self._quick: QuickStat | None = QuickStat(directories)
         self._agrees = False
+        self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
+        self._locks: set[tuple[int, str]] = set()  # SQLite's lock directories that this process holds
         self.refused = 0
         self.roots = range(_FIRST, _FIRST + len(directories))
         self._values = ctypes.create_string_buffer(16 * 9)
@@ -321,11 +329,14 @@ class FileStore:
         rights = (abi.RIGHT_FD_READ if read else 0) | (abi.RIGHT_FD_WRITE if write else 0)
         self._call("path_open", directory, lookup, *self._put_path(path), flags, rights, rights, 0, _OUT)
         self._free -= 1
-        return self._number()
+        number = self._number()
+        self._paths[number] = directory, path
+        return number
 
     def close(self, descriptor: int) -> None:
         if descriptor not in self.roots:
             self._free += 1
+            self._paths.pop(descriptor, None)
             self._call("fd_close", descriptor)
 
     def stat(self, descriptor: int) -> Stat:
@@ -436,6 +447,19 @@ class FileStore:
     def change(self, name: str, directory: int, path: str) -> None:
         """Call `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         self._call(name, directory, *self._put_path(path))
+        self._locks.discard((directory, path))
+        if name == "path_create_directory" and self._is_database_lock(directory, path):
+            self._locks.add((directory, path))
+
+    def _is_database_lock(self, directory: int, path: str) -> bool:
+        """Whether a new directory is the lock of an open database: on WASI, SQLite creates `NAME.lock`."""
+        if not path.endswith(_LOCK) or directory not in self.roots or len(self._locks) >= _MAX_LOCKS:
+            return False
+        for descriptor, opened in self._paths.items():
+            if opened == (directory, path.removesuffix(_LOCK)):
+                with contextlib.suppress(FileError):
+                    return self.read(descriptor, len(_DATABASE), 0) in (_DATABASE, b"")
+        return False
 
     def read_link(self, directory: int, path: str) -> str:
         self._call("path_readlink", directory, *self._put_path(path), _DATA, MAX_PATH, _OUT)
@@ -452,6 +476,9 @@ class FileStore:
 
     def release(self) -> None:
         """Delete the store: the process has ended."""
+        while self._locks:  # else a process that ends in a transaction would lock its database for ever
+            with contextlib.suppress(FileError):
+                self.change("path_remove_directory", *self._locks.pop())
         if self._quick is not None:
             self._quick.close()
         if self._store:

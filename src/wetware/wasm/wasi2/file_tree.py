@@ -15,12 +15,12 @@ from __future__ import annotations
 
 import posixpath
 import time
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import HEAD
-from wetware.wasm.wasi2.file_nodes import Node, Space
+from wetware.wasm.wasi2.file_nodes import Node, Saved, Space
 from wetware.wasm.wasi2.file_store import MAX_PATH, TRANSFER, FileError
 
 if TYPE_CHECKING:
@@ -41,27 +41,9 @@ MAX_LINKS: Final = 40
 _ROOT: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
-_LOCK: Final = ".lock"
-"""The suffix of SQLite's lock folders, which are not saved: a restored lock would never be released."""
 
 _NAMELESS: Final = "tmp/.open-"
 """The beginning of the paths of saved files that have no name, and are open."""
-
-
-class Saved(NamedTuple):
-    """A saved file.
-
-    Attributes:
-        path: the path, without a slash at its beginning.
-        inode: the number by which programs tell files apart.
-        modified: the time of the last change in nanoseconds.
-        content: the bytes; the target of a symbolic link as text; None for a folder.
-    """
-
-    path: str
-    inode: int
-    modified: int
-    content: bytes | str | None
 
 
 class _Open:
@@ -150,8 +132,7 @@ class FileTree:
             top = f"{place.strip('/')}/".lstrip("/")
             for path, node in self._walk(top, self._open[number].node) if writable else ():
                 if node.is_folder:
-                    if not path.endswith(_LOCK):
-                        found.append(Saved(path, node.inode, node.modified, None))
+                    found.append(Saved(path, node.inode, node.modified, None))
                 else:
                     is_link = node.kind == abi.FILETYPE_SYMBOLIC_LINK
                     content = node.content if is_link else bytes(node.content)
@@ -174,6 +155,10 @@ class FileTree:
         self._told = {
             path: (node.inode, node.version) for path, node in self._walk("", self._top) if path in self._told
         }
+
+    def space_at(self, path: str) -> Space:
+        """Return the space that a path belongs to. Raises `FileError`."""
+        return self._found(_ROOT, path, 1).space
 
     def path_of(self, descriptor: int) -> str:
         """The path of an open file, as `saved` names it; empty for a file that is not of this tree."""
@@ -310,6 +295,10 @@ class FileTree:
         node = above.pop()
         return above, "", node
 
+    def _find_entry(self, at: int, path: str) -> tuple[list[Node], str, Node | None]:
+        """As `_find`, without following a last link: else `rmdir("link/")` would remove the link's target."""
+        return self._find(at, path.rstrip("/"), follow=False)
+
     def _found(self, at: int, path: str, lookup: int) -> Node:
         node = self._find(at, path, follow=bool(lookup))[2]
         if node is None:
@@ -322,6 +311,8 @@ class FileTree:
         if len(self._open) > OPEN_FILES:
             raise FileError(abi.EMFILE)
         above, name, node = self._find(directory, path, follow=bool(lookup))
+        if flags & _CREATE and name and path.endswith("/"):  # else "backup/" would become a file
+            raise FileError(abi.EISDIR)
         if node is None:
             if not flags & _CREATE:
                 raise FileError(abi.ENOENT)
@@ -450,7 +441,7 @@ class FileTree:
 
     def change(self, name: str, directory: int, path: str) -> None:
         """Do as `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
-        above, last, node = self._find(directory, path, follow=False)
+        above, last, node = self._find_entry(directory, path)
         if name == "path_create_directory":
             if node is not None:
                 raise FileError(abi.EEXIST)
@@ -459,8 +450,8 @@ class FileTree:
         if node is None:
             raise FileError(abi.ENOENT)
         if name == "path_unlink_file":
-            if node.is_folder:
-                raise FileError(abi.EISDIR)
+            if node.is_folder or path.endswith("/"):
+                raise FileError(abi.EISDIR if node.is_folder else abi.ENOTDIR)
         elif not node.is_folder:
             raise FileError(abi.ENOTDIR)
         elif node.content:
@@ -471,12 +462,14 @@ class FileTree:
         self._remove(above[-1], last)
 
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
-        above, name, node = self._find(directory, path, follow=False)
-        there, last, replaced = self._find(other, new, follow=False)
+        above, name, node = self._find_entry(directory, path)
+        there, last, replaced = self._find_entry(other, new)
         if node is None:
             raise FileError(abi.ENOENT)
         if not name or not last:
             raise FileError(abi.EBUSY)
+        if "/" in (path[-1:], new[-1:]) and not node.is_folder:
+            raise FileError(abi.ENOTDIR)
         if node is replaced:
             return
         if node.space is not there[-1].space or node.space is not above[-1].space:
@@ -505,9 +498,7 @@ class FileTree:
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         node = self._found(directory, path, lookup)
-        above, name, there = self._find(other, new, follow=False)
-        if there is not None:
-            raise FileError(abi.EEXIST)
+        above, name = self._new_name(other, new)
         if node.is_folder:
             raise FileError(abi.EPERM)
         if node.space is not above[-1].space:
@@ -520,10 +511,15 @@ class FileTree:
         self._changes += 1
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        above, name, node = self._find(directory, path, follow=False)
-        if node is not None:
-            raise FileError(abi.EEXIST)
+        above, name = self._new_name(directory, path)
         self._add(above[-1], name, abi.FILETYPE_SYMBOLIC_LINK, target)
+
+    def _new_name(self, directory: int, path: str) -> tuple[list[Node], str]:
+        """Return the folders above a new link, and its name."""
+        above, name, node = self._find_entry(directory, path)
+        if node is not None or path.endswith("/"):
+            raise FileError(abi.ENOENT if node is None else abi.EEXIST)
+        return above, name
 
     def release(self) -> None:
         """Free the files: the process has ended."""

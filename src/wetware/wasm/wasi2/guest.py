@@ -7,6 +7,8 @@ by one.
 from __future__ import annotations
 
 import json
+import posixpath
+import shutil
 import time
 from typing import TYPE_CHECKING, Any, Final
 
@@ -240,6 +242,32 @@ def _prepare_rest(caller: Caller) -> str:
     return json.dumps(found)
 
 
+def _disk_space(caller: Caller, path: str) -> str:
+    inside = f"{path.rstrip('/')}/"
+    granted = {
+        place: each.host
+        for each in (caller.wasi.directories if caller.wasi is not None else ())
+        if inside.startswith(place := f"{posixpath.normpath('/' + each.guest.lstrip('/')).rstrip('/')}/")
+    }
+    if granted:
+        try:
+            usage = shutil.disk_usage(granted[max(granted, key=len)])
+        except OSError:  # an isolated process may not make this system call
+            return "null"
+        return json.dumps([usage.total, usage.free])
+    tree = tree_of(caller)
+    try:
+        space = None if tree is None else tree.space_at(path)
+    except FileError:
+        space = None
+    if space is None:
+        return "null"
+    free = max(0, caller.most_memory - caller.memory_bytes) if space.writable else 0
+    if space.size is not None:
+        free = min(free, space.size - space.used)
+    return json.dumps([space.used + free, free])
+
+
 def _disown(_caller: Caller) -> None:
     """Do nothing: an interpreter without this function of its own keeps what it has open."""
 
@@ -272,4 +300,5 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "forget-directories": ComponentFunction(_forget_directories),
     "prepare-rest": ComponentFunction(_prepare_rest, text, takes=parameters()),
     "disown": ComponentFunction(_disown),
+    "disk-space": ComponentFunction(_disk_space, text, takes=parameters("string")),
 }

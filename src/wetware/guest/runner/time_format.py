@@ -1,0 +1,62 @@
+"""`time.strftime` with the directives and flags of glibc.
+
+The C library of WASI returns an empty string for the whole format if it does not know one directive.
+`datetime` and pandas format through `time.strftime`, so they get this behaviour, too.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from functools import partial
+from typing import Any, Final
+
+__all__ = ["install"]
+
+_strftime: Final = time.strftime
+_DIRECTIVE: Final = re.compile(r"%([-_0^#]*)([0-9]{0,4})[EO]?(.?)", re.DOTALL)
+_PORTABLE: Final = re.compile(r"(?:[^%]|%[aAbBcdDeFHIjmMpSTuUVwWxXyYzZ%])*+")
+"""Formats that the C library handles as glibc does."""
+_TEXTS: Final = "aAbBcDFhnpPrRtTxXzZ%"
+_NUMBERS: Final = {
+    **dict.fromkeys("CdgHImMSUVWy", (2, "0")),
+    **dict.fromkeys("ekl", (2, " ")),
+    **dict.fromkeys("GuwY", (1, "0")),
+    "j": (3, "0"),
+    "s": (1, " "),
+}
+"""The default width and padding of each numeric directive."""
+_SUBSTITUTES: Final = {"k": "H", "l": "I", "P": "p"}
+
+
+def _expand(moment: Any, match: re.Match[str]) -> str:
+    flags, digits, letter = match.groups()
+    width = int(digits or 0)
+    padding = flags.replace("^", "").replace("#", "")[-1:]
+    if not letter or (letter not in _NUMBERS and letter not in _TEXTS):
+        return match[0]  # glibc copies unknown directives
+    text = _strftime(f"%{_SUBSTITUTES.get(letter, letter)}", moment)
+    if letter in _NUMBERS:
+        digit_count, fill = _NUMBERS[letter]
+        text = str(int(text))
+        if padding == "-":
+            return text.rjust(width)
+        return text.rjust(max(width, digit_count), {"_": " ", "0": "0"}.get(padding, fill))
+    if letter == "P" or ("#" in flags and letter in "pZ"):
+        text = text.lower()
+    elif "^" in flags or ("#" in flags and letter in "aAbBh"):
+        text = text.upper()
+    return text.rjust(width, "0" if padding == "0" else " ")
+
+
+def strftime(format_: Any, /, *moment: Any) -> str:
+    """Format a time tuple, by default the local time."""
+    if not isinstance(format_, str) or len(moment) > 1 or _PORTABLE.fullmatch(format_):
+        return _strftime(format_, *moment)
+    return _DIRECTIVE.sub(partial(_expand, moment[0] if moment else time.localtime()), format_)
+
+
+def install() -> None:
+    """Replace `time.strftime`."""
+    # not a plain function: as an attribute of a class, that would become a method, unlike the built-in
+    time.strftime = staticmethod(strftime)
