@@ -43,6 +43,7 @@ FINISHED = (
     "src/wetware/pool/relay.py",
     "src/wetware/pool/site.py",
     "src/wetware/process",
+    "src/wetware/raft/core",
     "src/wetware/services/http",
     "src/wetware/services/outbound",
     "src/wetware/services/tcp",

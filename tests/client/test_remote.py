@@ -91,7 +91,7 @@ async def test_the_arguments_of_the_original(there, c_program):
 
 
 async def test_a_view_that_was_not_granted_cannot_be_handed_on(there, here):
-    with pytest.raises(LocalError, match="granted no view"):
+    with pytest.raises(LocalError, match="cannot grant a view"):
         await there.spawn(SLEEP, view=True)
     assert here.ps() == []
 
@@ -100,7 +100,7 @@ async def test_an_operating_system_process_of_its_own(there, here):
     process = await there.spawn(SLEEP, isolation="process")
     assert here.find(process.pid).isolated
     assert not here.find((await there.spawn(SLEEP)).pid).isolated
-    with pytest.raises(LocalError, match="no isolation of kind"):
+    with pytest.raises(LocalError, match="invalid isolation"):
         await there.spawn(SLEEP, isolation="yes")
 
 
@@ -157,7 +157,7 @@ async def test_a_pipe_loses_nothing(there, c_program):
     await process.stdout.read(1)
     await process.kill()  # while it waits for the reader
     assert await process.wait() == KILLED
-    with pytest.raises(RemoteError, match="no reader"):
+    with pytest.raises(RemoteError, match="cannot pipe its output"):
         await there.spawn(c_program("flood"), args=["1"], stdout="pipe", detached=True)
 
 

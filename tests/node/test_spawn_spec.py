@@ -47,13 +47,13 @@ async def test_a_name_is_no_directory_of_this_machine(node):
     [
         ({"args": "abc"}, "the arguments are one string, 'abc'"),
         ({"env": ["LANG=C"]}, "give a mapping of names to values"),
-        ({"dirs": "data"}, r"give dirs=\[Dir\('data', '/data'\)\]"),
-        ({"dirs": ["data"]}, r"give dirs=\[Dir\('data', '/data'\)\]"),
+        ({"dirs": "data"}, r"use dirs=\[Dir\('data', '/data'\)\]"),
+        ({"dirs": ["data"]}, r"use dirs=\[Dir\('data', '/data'\)\]"),
         ({"dirs": 3}, "the directories are 3"),
-        ({"dirs": [Dir("/", "/data"), Dir("/tmp", "/data")]}, "two directories are to be found at /data"),
+        ({"dirs": [Dir("/", "/data"), Dir("/tmp", "/data")]}, "two directories are mounted at /data"),
         ({"limits": "64MiB"}, "the limits are '64MiB'"),
-        ({"executor": "al"}, "no executor of kind 'al'"),
-        ({"capabilities": ["http"]}, "give a mapping of names to them"),
+        ({"executor": "al"}, "invalid executor 'al'"),
+        ({"capabilities": ["http"]}, "give a mapping of names to capabilities"),
         ({"link": 3}, "3 is no process of this node"),
     ],
 )

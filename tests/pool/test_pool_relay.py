@@ -59,7 +59,7 @@ async def talk(program, *requests, http=True):
 async def test_a_lost_request():
     [told] = await talk(Program(), REQUEST)
     assert told.startswith(b"HTTP/1.1 502 Bad Gateway\r\n")
-    assert told.endswith(b"which may have been done: the node died\n")
+    assert told.endswith(b"which may have been processed: the node died\n")
     answers = await talk(Program(b"HTTP/1.1 200 OK\r\n\r\n"), REQUEST, REQUEST)
     assert (answers[0][:15], answers[1][:12]) == (b"HTTP/1.1 200 OK", b"HTTP/1.1 502")
     for switched in (True, False):  # bytes that are no HTTP get no answer of ours

@@ -148,7 +148,9 @@ class Relay:
                 async with asyncio.timeout(CONNECT_SECONDS):
                     program = await self._connect()
             except (TimeoutError, WetwareError) as error:
-                await self._refuse(client, 503, f"no node serves this at the moment: {error}".rstrip(": "))
+                await self._refuse(
+                    client, 503, f"no node is serving this application: {error}".rstrip(": ")
+                )
                 return
             try:
                 await self._pass(client, program)
@@ -172,7 +174,7 @@ class Relay:
         except ProgramLostError as error:
             if not (self._http and passing.unanswered):
                 raise
-            why = f"the program was lost while it had this request, which may have been done: {error}"
+            why = f"the application was lost during this request, which may have been processed: {error}"
             await self._refuse(client, 502, why)
         finally:
             up.cancel()

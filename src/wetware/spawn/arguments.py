@@ -58,25 +58,25 @@ def _dirs(given: Any) -> None:
     for directory in given:
         if isinstance(directory, str | Path):
             raise LocalError(
-                f"a directory has a name in the program: give dirs=[Dir({str(directory)!r}, '/data')]"
+                f"a directory needs a path in the program: use dirs=[Dir({str(directory)!r}, '/data')]"
             )
     if (pair := two_at_one_path(given)) is not None:
-        raise LocalError(f"two directories are to be found at {pair[0].guest}; give each its own path")
+        raise LocalError(f"two directories are mounted at {pair[0].guest}; give each its own path")
 
 
 def _limits(given: Any) -> None:
     if isinstance(given, str | int | float):
-        raise LocalError(f"the limits are {given!r}; give Limits(memory='64MiB'), for one")
+        raise LocalError(f"the limits are {given!r}; pass a Limits object, such as Limits(memory='64MiB')")
 
 
 def _executor(given: Any) -> None:
     if given not in (False, True, "all"):
-        raise LocalError(f"no executor of kind {given!r}; choose True or 'all'")
+        raise LocalError(f"invalid executor {given!r}; choose True or 'all'")
 
 
 def _capabilities(given: Any) -> None:
     if not isinstance(given, Mapping):
-        raise LocalError(f"the capabilities are {given!r}; give a mapping of names to them")
+        raise LocalError(f"the capabilities are {given!r}; give a mapping of names to capabilities")
 
 
 _CHECKS: Final[Mapping[str, Callable[[Any], None]]] = {

@@ -71,7 +71,7 @@ class SpawnSpec(TypedDict, total=False):
 def is_isolated(isolation: str) -> bool:
     """Whether a process is to have an operating-system process to itself. Raises `LocalError`."""
     if isolation not in ("shared", "process"):
-        raise LocalError(f"no isolation of kind {isolation!r}; choose 'shared' or 'process'")
+        raise LocalError(f"invalid isolation {isolation!r}; choose 'shared' or 'process'")
     return isolation == "process"
 
 

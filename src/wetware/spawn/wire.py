@@ -96,19 +96,19 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
     elif stdin == "pipe":
         request.stdin = SpawnRequest.Input.PIPE
     elif stdin != "closed":
-        raise LocalError(f"no stdin of kind {stdin!r} here; choose 'closed', 'pipe', or give bytes")
+        raise LocalError(f"unsupported stdin {stdin!r}; choose 'closed', 'pipe', or give bytes")
     request.isolated = is_isolated(given.get("isolation", "shared"))
     if executor := given.get("executor"):
         held = spawner.executor
         request.session.exec = held if executor == "all" else held.narrowed().executor
     if given.get("view"):
         if not own.view:
-            raise LocalError("this spawner was granted no view of the cluster, and so it can hand on none")
+            raise LocalError("cannot grant a view of the cluster: this spawner was not granted one")
         request.session.view = own.view
     if cap_store := given.get("cap_store"):
         request.session.cap_store = own.cap_store if cap_store is True else cap_store
         if not request.session.cap_store:
-            raise LocalError("no capability store was granted to this program, and so it can hand on none")
+            raise LocalError("cannot grant a capability store: this program was not granted one")
     if capabilities := given.get("capabilities"):
         extras = request.session.init_extra(len(capabilities))
         for extra, (key, held) in zip(extras, capabilities.items(), strict=True):
@@ -122,7 +122,7 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
 def _output(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
     kinds = [name for name in _OUTPUTS if inherits or name != "inherit"]
     if kind not in kinds:
-        raise LocalError(f"no output of kind {kind!r} here; choose {' or '.join(map(repr, kinds))}")
+        raise LocalError(f"unsupported output {kind!r}; choose {' or '.join(map(repr, kinds))}")
     return _OUTPUTS[kind]
 
 
@@ -140,7 +140,9 @@ def _differing(limits: Limits) -> Limits_Fields:
         value = getattr(limits, name)
         if value is not None and value != getattr(default, name):
             if not value:
-                raise LocalError(f"another node cannot be asked for a limit of 0 on {name}; ask for more")
+                raise LocalError(
+                    f"a limit of 0 on {name} is not supported for a remote process; use a positive value"
+                )
             asked[name] = value
     return cast("Limits_Fields", asked)
 
@@ -182,7 +184,7 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
         arguments["stdin"] = bytes(request.stdin_content)
     for name, asked in (("stdout", request.stdout), ("stderr", request.stderr)):
         if asked == SpawnRequest.Output.PIPE and request.detached:
-            raise LocalError("a detached process has no reader to wait for; have its output captured")
+            raise LocalError("a detached process cannot pipe its output; capture it instead")
         kind = next((kind for kind, output in _OUTPUTS.items() if output == asked), "null")
         arguments[name] = inherited[name] if kind == "inherit" else kind
     return arguments

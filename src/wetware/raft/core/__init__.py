@@ -1,6 +1,7 @@
-"""The consensus core: no clock, no chance, no I/O; standard library only, so that it also runs inside guests.
+"""The Raft consensus core: no clock, randomness or I/O.
 
-Start at `RawNode`; the rules for handling what it gives out stand in `ready`.
+It uses only the standard library, so it also runs in guests. Start reading at `RawNode`.
+The rules for handling its output are in `ready`.
 """
 
 from wetware.raft.core.config import NO_LIMIT, Config, ReadMode

@@ -1,17 +1,17 @@
-"""The handling of messages by a candidate or pre-candidate: it counts votes, and yields to a leader.
+"""Message handling for a candidate or pre-candidate: count votes, and yield to a leader.
 
-Rules that hold here:
+Invariants:
 
-1. Only answers to the present candidacy count: late answers to the pre-vote say nothing about the vote.
-2. A won pre-vote leads to the vote, a won vote to office; a lost one leads back to following, in the same
-   term (thesis 3.4, 9.6).
-3. A candidate takes office only when its own vote is stored, even if the others suffice: else it could lead,
-   crash, forget, be given the same votes again, and lead a second time in one term with another log
-   (`tests/raft/test_own_vote.py`).
-4. A refusal may say what is committed (`election`, rule 6); that is taken up where the logs match there.
-5. A leader of this term has been elected by others: the candidate follows it.
+1. Only responses to the current campaign count: a late pre-vote response says nothing about the vote.
+2. Winning the pre-vote starts the election, and winning the election makes the node leader. Losing either
+   makes it a follower in the same term (thesis 3.4, 9.6).
+3. A candidate becomes leader only once its own vote is persisted, even if the other votes suffice. Otherwise
+   it could lead, crash, forget its vote, win the same votes again, and lead twice in one term with different
+   logs (`tests/raft/test_own_vote.py`).
+4. A rejection may carry a commit index (`election`, rule 6), which is adopted if the logs match there.
+5. A candidate that hears from a leader of its term becomes its follower.
 
-Held by test_core_election, in tests/raft/.
+Tested by test_core_election in tests/raft/.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def _pre_vote_answer(raft: RaftState, message: Message) -> None:
 def _count(raft: RaftState, message: Message) -> None:
     log = raft.log
     if message.reject and message.commit > log.committed and log.matches(message.commit, message.log_term):
-        # What is committed now may change who has a vote: apply that first, and campaign again.
+        # The newly committed entries may change the voters: apply them first, then campaign again.
         log.commit_to(message.commit)
         raft.become_follower(raft.term, NOBODY)
         return

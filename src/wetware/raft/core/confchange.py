@@ -1,19 +1,18 @@
-"""Membership as a value, and the changes from one membership to the next.
+"""Immutable group memberships, and the changes between them.
 
-Rules that hold here:
+Invariants:
 
-1. A change gives a new membership or an error, and never touches the old one.
+1. A change returns a new membership or raises an error, and never modifies the old one.
 2. A single step changes at most one voter, so that the majorities before and after it share a node (thesis
    4.1).
 3. Several voters change through a joint membership, whose decisions need a majority of both halves (thesis
    4.3). It is entered from a simple one only, and left before the next change begins.
-4. A voter of the outgoing half that is to be a learner stays a voter there (`learners_next`) until the
-   joint membership is left: it cannot be a voter and a learner at once.
+4. A voter of the outgoing half that is to be a learner stays a voter there (`learners_next`) until the joint
+   membership is left: it cannot be a voter and a learner at once.
 5. There is always a voter in the incoming half: a membership without one could never change again.
-6. Within one change later parts override earlier ones; what is asked twice, or of a node that is absent, is
-   harmless.
+6. Within one change later parts override earlier ones; duplicates, and changes to absent nodes, are harmless.
 
-Held by test_core_quorum and test_core_membership, in tests/raft/.
+Tested by test_core_quorum and test_core_membership in tests/raft/.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ __all__ = [
 
 
 class Misfit(enum.Enum):
-    """Why a change does not fit."""
+    """Why a membership change is invalid."""
 
     NO_VOTER = "it would leave no voter"
     MANY_VOTERS = "it changes more than one voter in a single step; use a joint transition"
@@ -54,7 +53,7 @@ class Misfit(enum.Enum):
 
 
 class MisfitError(ConfChangeError):
-    """A change that does not fit the present membership.
+    """A change is invalid for the current membership.
 
     Attributes:
         misfit: the reason.
@@ -82,15 +81,15 @@ class Membership:
         return bool(self.outgoing)
 
     def all_voters(self) -> frozenset[int]:
-        """Give the voters of both halves."""
+        """Return the voters of both halves."""
         return self.voters | self.outgoing
 
     def ids(self) -> frozenset[int]:
-        """Give all members."""
+        """Return all members."""
         return self.voters | self.outgoing | self.learners
 
     def conf_state(self) -> ConfState:
-        """Give the membership in the form in which it is stored and sent."""
+        """Return the membership in the form in which it is stored and sent."""
         return ConfState(
             voters=tuple(sorted(self.voters)),
             voters_outgoing=tuple(sorted(self.outgoing)),
@@ -116,7 +115,9 @@ class Membership:
         if made.learners & made.all_voters():
             raise ProtocolError(f"the membership {state} names a node as voter and as learner")
         if not made.learners_next <= made.outgoing - made.voters:
-            raise ProtocolError(f"the membership {state} names a future learner that is no outgoing voter")
+            raise ProtocolError(
+                f"the membership {state} names a future learner that is not an outgoing voter"
+            )
         if made.auto_leave and not made.joint:
             raise ProtocolError(f"the membership {state} would leave a joint membership and has none")
         if NOBODY in made.ids():
@@ -128,7 +129,7 @@ EMPTY_MEMBERSHIP = Membership()
 
 
 def apply(membership: Membership, change: ConfChange) -> Membership:
-    """Give the membership after a change (which says itself whether it is simple, enters or leaves).
+    """Return the membership after a change (which says itself whether it is simple, enters or leaves).
 
     Raises:
         MisfitError: the change does not fit the membership.
@@ -141,13 +142,13 @@ def apply(membership: Membership, change: ConfChange) -> Membership:
 
 
 def check(membership: Membership, change: ConfChange, *, pending: bool) -> Misfit | None:
-    """Tell why a leader must not append a change; None: it may.
+    """Return why a leader must not append a change, or None if it may.
 
-    A leader that lets only one unapplied change into its log, and checks each against the membership that
-    it has applied, never sees a committed change fail.
+    A leader that lets only one unapplied change into its log, and checks each against the membership that it
+    has applied, never sees a committed change fail.
 
     Args:
-        membership: the membership that is in force.
+        membership: the membership that is in effect.
         change: the change.
         pending: whether the log may hold another change that is not applied yet.
     """

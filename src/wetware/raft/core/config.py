@@ -1,13 +1,12 @@
-"""The settings of one node of a Raft group: timeouts in ticks, limits in bytes, and the safety nets.
+"""The settings of one Raft node: timeouts in ticks, limits in bytes, and safety options.
 
-Rules that hold here:
+Invariants:
 
 1. The core counts ticks and reads no clock: the caller of `RawNode.tick` decides how long a tick is.
 2. Everything that a client or a peer can make grow has a limit here.
-3. The defaults are those of a production cluster. Each departure from them is a keyword with its reason
-   beside it.
+3. The defaults suit a production cluster. Each option documents when to change it.
 
-Held by test_core_rawnode, in tests/raft/.
+Tested by test_core_rawnode in tests/raft/.
 """
 
 from __future__ import annotations
@@ -25,49 +24,52 @@ NO_LIMIT = 2**63
 
 
 class ReadMode(enum.Enum):
-    """How a leader makes sure that it still leads before it answers a read (thesis 6.4)."""
+    """How a leader confirms its leadership before it serves a read (thesis 6.4)."""
 
     SAFE = "safe"
-    """A round of heartbeats for each batch of reads: right whatever clocks do."""
+    """One round of heartbeats per batch of reads. Correct regardless of clock drift."""
     LEASE = "lease"
-    """No message where a quorum answered within `Config.lease_tick`. Right while no clock runs at twice
-    another's pace (with the default). Needs `check_quorum`. Without a lease a read falls back to a round."""
+    """No messages if a quorum responded within `Config.lease_tick`.
+
+    With the default lease, this is correct as long as no clock runs twice as fast as another. Requires
+    `check_quorum`. Without a valid lease, a read falls back to a round of heartbeats.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Config:
-    """The settings of one node; checked when made.
+    """The settings of one node, validated on construction.
 
     Attributes:
-        id: this node's id: positive, below 2**64 - 2, never used by another node of the group (nor by one
-            removed).
-        election_tick: ticks without word from a leader before a follower campaigns; each node draws its own
-            timeout from [election_tick, 2 * election_tick - 1] anew for every term (thesis 3.4).
-        heartbeat_tick: ticks between a leader's heartbeats.
-        applied: the last index that the state machine has applied already (restart); zero: what the
-            storage's snapshot covers.
-        async_storage_writes: `Ready` carries messages to an append and an apply thread instead of being
-            persisted in place; `advance` is then not called.
-        max_size_per_message: bytes of entries in one append; one entry always fits.
-        max_committed_size_per_ready: bytes of committed entries handed out and not yet acknowledged as
-            applied; zero: as `max_size_per_message`. One entry always fits.
-        max_uncommitted_size: bytes of data that a leader takes without having committed it; an empty queue
-            always takes one proposal.
-        max_inflight_messages: appends under way to one follower.
-        max_inflight_bytes: bytes of data under way to one follower; zero: no limit.
-        max_pending_reads: reads that wait for a leader's confirmation.
-        pre_vote: ask before raising the term, so that a node that comes back disturbs nobody (thesis 9.6).
-        check_quorum: a leader that hears from no quorum for an election timeout steps down, and nobody
-            votes while it hears a leader (thesis 6.2, 4.2.3).
+        id: this node's id: positive, below 2**64 - 2, and never used by another current or former member.
+        election_tick: the ticks without a message from the leader before a follower campaigns. Each node
+            picks a random timeout in [election_tick, 2 * election_tick - 1] for every term (thesis 3.4).
+        heartbeat_tick: the ticks between a leader's heartbeats.
+        applied: on restart, the last index that the state machine has already applied; zero for the index of
+            the storage's snapshot.
+        async_storage_writes: if true, `Ready` carries messages for an append thread and an apply thread
+            instead of being persisted synchronously, and `advance` is not called.
+        max_size_per_message: the maximum bytes of entries in one append. A single entry always fits.
+        max_committed_size_per_ready: the maximum bytes of committed entries that are handed out but not yet
+            acknowledged as applied; zero for `max_size_per_message`. A single entry always fits.
+        max_uncommitted_size: the maximum bytes of uncommitted data that a leader accepts. An empty queue
+            always accepts one proposal.
+        max_inflight_messages: the maximum number of in-flight appends per follower.
+        max_inflight_bytes: the maximum bytes of in-flight data per follower; zero for no limit.
+        max_pending_reads: the maximum number of reads waiting for the leader's confirmation.
+        pre_vote: poll the voters before incrementing the term, so that a rejoining node does not disrupt the
+            group (thesis 9.6).
+        check_quorum: a leader steps down if it hears from no quorum for an election timeout, and followers do
+            not vote while they hear a leader (thesis 6.2, 4.2.3).
         read_mode: see `ReadMode`.
-        lease_tick: how long a quorum's answer keeps the lease (thesis 6.4.1), counted from when the
-            question was sent; zero: half of `election_tick`. At most `election_tick - 2`.
-        announce_commits: a leader tells its followers at once how far is committed; if not, they learn it
-            from its next append or heartbeat, or when `RawNode.announce_commit` is called.
-        forward_proposals: a follower sends proposals on to the leader instead of refusing them.
-        validate_conf_changes: a leader refuses membership changes that do not fit. Turn it off only where
-            whoever applies them can refuse them in the same way on every node.
-        step_down_on_removal: a leader that applied its own removal or demotion becomes a follower.
+        lease_tick: the lease duration, counted from when the acknowledged heartbeat was sent (thesis 6.4.1);
+            zero for half of `election_tick`. At most `election_tick - 2`.
+        announce_commits: the leader sends a new commit index immediately. Otherwise followers learn it from
+            the next append or heartbeat, or when `RawNode.announce_commit` is called.
+        forward_proposals: a follower forwards proposals to the leader instead of refusing them.
+        validate_conf_changes: the leader refuses invalid membership changes. Disable this only if the
+            application rejects them identically on every node.
+        step_down_on_removal: a leader that applies its own removal or demotion becomes a follower.
     """
 
     id: int
@@ -92,7 +94,7 @@ class Config:
 
     def __post_init__(self) -> None:
         if not 0 < self.id < APPLY_THREAD:
-            raise LocalError(f"{self.id} is no node id: it must be positive and below 2**64 - 2")
+            raise LocalError(f"invalid node id {self.id}: it must be positive and below 2**64 - 2")
         if self.heartbeat_tick < 1:
             raise LocalError(f"heartbeat_tick must be at least 1, not {self.heartbeat_tick}")
         if self.election_tick <= self.heartbeat_tick:
@@ -123,7 +125,7 @@ class Config:
 
     @property
     def lease(self) -> int:
-        """Ticks that a quorum's answer keeps the lease."""
+        """The lease duration in ticks."""
         return self.lease_tick or min(self.election_tick // 2, self.election_tick - 2)
 
     @property

@@ -1,19 +1,20 @@
-"""Elections: who may campaign, how votes are asked for, and to whom they are given.
+"""Elections: when a node may campaign, and how votes are requested and granted.
 
-Rules that hold here:
+Invariants:
 
-1. A candidate votes for itself, but that vote counts only once it is stored, like any other (thesis 3.8).
-2. A vote is given to a candidate whose log is at least as up to date (3.6.1), and to one only in each term.
-3. A pre-candidate asks whether it would get the votes, without raising its term (9.6). Granting a pre-vote
-   promises nothing: it resets no timer and is not stored.
-4. Who has committed but unapplied membership changes does not campaign: it may not be a voter any more, or
-   need other votes.
-5. A learner votes when it is asked: the candidate may know of its promotion before it does itself (4.2.1).
-6. Who knows that it is no voter any more and refuses a vote says what it knows to be committed: where a
-   leader took itself out of a group of two, the other may hold that change without knowing that it is
-   committed, need the vote of the one that left, and never get it for that one's longer log.
+1. A candidate votes for itself, but like any other vote, that counts only once it is persisted (thesis 3.8).
+2. A node votes for at most one candidate per term, and only if that candidate's log is at least as up to date
+   as its own (3.6.1).
+3. A pre-candidate asks whether it would win, without incrementing its term (9.6). Granting a pre-vote is not
+   binding: it resets no timer and is not persisted.
+4. A node with committed but unapplied membership changes does not campaign: it may no longer be a voter, or
+   may need different votes.
+5. A learner votes if asked, because the candidate may learn of its promotion first (4.2.1).
+6. A former voter that rejects a vote request includes its commit index. Otherwise, after a leader removes
+   itself from a group of two, the other node could be stuck: not knowing that the removal is committed, it
+   needs the former leader's vote, which is refused because of that node's longer log.
 
-Held by test_core_election and test_last_voter, in tests/raft/.
+Tested by test_core_election and test_last_voter in tests/raft/.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
 __all__ = ["TRANSFER", "answer", "campaign", "campaign_if_fit"]
 
 TRANSFER = b"transfer"
-"""The context of a vote request that the leader itself asked for."""
+"""The context of a vote request that is part of a leadership transfer."""
 
 
 def campaign_if_fit(raft: RaftState, *, transfer: bool = False) -> None:
@@ -43,7 +44,7 @@ def campaign_if_fit(raft: RaftState, *, transfer: bool = False) -> None:
 
 
 def campaign(raft: RaftState, context: bytes = b"") -> None:
-    """Raise the term and ask for votes in it."""
+    """Increment the term and request votes."""
     raft.reset(raft.term + 1)
     raft.vote = raft.id
     raft.role = Role.CANDIDATE
@@ -67,7 +68,7 @@ def _ask(raft: RaftState, request: MessageType, response: MessageType, term: int
     log = raft.log
     for voter in sorted(raft.tracker.membership.all_voters()):
         if voter == raft.id:
-            # Comes back when term and vote are stored.
+            # delivered back to this node once term and vote are persisted
             raft.send(Message(response, to=voter, term=term))
         else:
             raft.send(
@@ -92,8 +93,8 @@ def answer(raft: RaftState, message: Message) -> None:
         or (pre_vote and message.term > raft.term)
     )
     if free and raft.log.is_up_to_date(message.index, message.log_term):
-        # A granted pre-vote carries the term that was asked for: this node's own may be lower, and would be
-        # ignored.
+        # A granted pre-vote carries the requested term. This node's own term may be lower, and the response
+        # would be ignored.
         raft.send(Message(response, to=message.from_, term=message.term))
         if not pre_vote:
             raft.election_elapsed = 0

@@ -1,13 +1,13 @@
-"""The errors of the consensus core, by whose fault they are.
+"""The errors of the consensus core.
 
-Rules that hold here:
+Invariants:
 
-1. Every class is of the house's family (`wetware.errors`), so that the first level says whose fault it was.
-2. A `DroppedError` means that nothing happened: no entry was appended, no message queued. Trying again is
-   always safe.
-3. A `ProtocolError` is raised before the state is changed by what the message carried.
+1. Every class derives from `wetware.errors`, whose first level identifies the side at fault.
+2. A `DroppedError` means that nothing happened: no entry was appended, no message queued. Retrying is always
+   safe.
+3. A `ProtocolError` is raised before the message's content changes any state.
 
-Held by test_core_rawnode, in tests/raft/.
+Tested by test_core_rawnode in tests/raft/.
 """
 
 from __future__ import annotations
@@ -31,27 +31,27 @@ __all__ = [
 
 
 class DroppedError(WetwareError):
-    """A proposal or a read was not taken: it is in no log and in no queue, and may be tried again."""
+    """A proposal or read was not accepted. It is not in any log or queue, so it is safe to retry."""
 
 
 class NoLeaderError(DroppedError, BrokenError):
-    """No leader is known at present: wait for an election to end, then try again."""
+    """No leader is currently known. Retry after the election."""
 
 
 class RefusedError(DroppedError, LocalError):
-    """This node may not take the request now: it hands over leadership, was removed, or does not forward."""
+    """The request was refused: this node is transferring leadership, was removed, or does not forward."""
 
 
 class OverloadedError(DroppedError, LimitError):
-    """Too much is under way already: wait until some of it has been committed or answered."""
+    """Too many requests are in flight. Retry once some have been committed or answered."""
 
 
 class ConfChangeError(LocalError):
-    """The membership change does not fit the present membership, for example since no voter would be left."""
+    """The change is invalid for the current membership, for example because it would leave no voter."""
 
 
 class PeerNotFoundError(RemoteError):
-    """An answer came from a node that is no member (any more); it was ignored."""
+    """A response came from a node that is not a member, and was ignored."""
 
 
 class ProtocolError(RemoteError):
@@ -63,11 +63,11 @@ class LostEntriesError(ProtocolError):
 
 
 class CompactedError(LocalError):
-    """The log index asked for was compacted away; only a snapshot can serve it."""
+    """The requested log index was compacted, and is only available through a snapshot."""
 
 
 class UnavailableError(LocalError):
-    """The log index asked for does not exist (yet)."""
+    """The requested log index does not exist yet."""
 
 
 class SnapshotOutOfDateError(LocalError):
@@ -75,4 +75,4 @@ class SnapshotOutOfDateError(LocalError):
 
 
 class SnapshotUnavailableError(LocalError):
-    """No snapshot can be given at this moment; the core will ask again."""
+    """No snapshot is available right now. The core will retry."""

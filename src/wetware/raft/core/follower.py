@@ -1,13 +1,13 @@
-"""The handling of messages by a follower: it believes its leader, and forwards what only a leader can do.
+"""Message handling for a follower: replicate the leader's log, and forward requests to the leader.
 
-Rules that hold here:
+Invariants:
 
 1. Any message from the leader of this term resets the election timer.
-2. An append is answered with how far the logs match; a rejected one with a hint that skips whole terms
+2. An append is answered with the last matching index; a rejected one with a hint that skips whole terms
    (thesis 3.5).
-3. Requests that come without a leader are refused to the caller, or dropped if they were forwarded.
+3. Requests that arrive while no leader is known are refused to the caller, or dropped if they were forwarded.
 
-Held by test_core_replication, in tests/raft/.
+Tested by test_core_replication in tests/raft/.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def append(raft: RaftState, message: Message) -> None:
     log = raft.log
     answer = Message(MessageType.APP_RESP, to=message.from_)
     if message.index < log.committed:
-        answer.index = log.committed  # an old message: all it could bring is here
+        answer.index = log.committed  # a stale message: all its entries are already here
     elif log.maybe_append(message.index, message.log_term, message.entries, message.commit):
         answer.index = message.index + len(message.entries)
     else:
@@ -69,7 +69,7 @@ def append(raft: RaftState, message: Message) -> None:
 
 
 def heartbeat(raft: RaftState, message: Message) -> None:
-    """Learn the commit index and answer, with the leader's context.
+    """Update the commit index, and respond with the leader's context.
 
     Raises:
         ProtocolError: the leader counts entries as acknowledged that are not here.
@@ -79,7 +79,7 @@ def heartbeat(raft: RaftState, message: Message) -> None:
 
 
 def install(raft: RaftState, message: Message) -> None:
-    """Install a snapshot, unless the log reaches as far, and answer how far the log reaches.
+    """Install a snapshot unless the log already covers it, and respond with the resulting index.
 
     Raises:
         ProtocolError: there is no snapshot in the message, or its membership contradicts itself.
@@ -120,7 +120,7 @@ def _transfer(raft: RaftState, message: Message) -> None:
 
 
 def _timeout_now(raft: RaftState, _message: Message) -> None:
-    # The leader asks for it, so nobody is disturbed and no pre-vote is needed (thesis 3.10).
+    # The leader requested this election, so it disrupts nothing and needs no pre-vote (thesis 3.10).
     election.campaign_if_fit(raft, transfer=True)
 
 

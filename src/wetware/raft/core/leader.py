@@ -1,17 +1,18 @@
-"""The handling of messages by a leader: it takes proposals, keeps its office, and hands it over when asked.
+"""Message handling for a leader: accept proposals, maintain leadership, and transfer it on request.
 
-Rules that hold here:
+Invariants:
 
-1. A new leader opens its term with an entry of its own: only then can it tell what is committed (thesis
-   3.6.2, 6.4).
-2. At most one membership change that is not applied is in the log behind it (4.3). A new leader cannot know
-   whether its log's tail holds one, so it waits until all of that is applied.
+1. A new leader starts its term by appending an empty entry. Only once that commits does it know the commit
+   index (thesis 3.6.2, 6.4).
+2. The log contains at most one unapplied membership change (4.3). A new leader does not know whether its
+   log's tail contains one, so it accepts none until that tail is applied.
 3. A leader that hears from no quorum for an election timeout steps down (6.2).
-4. While it hands over, it takes no proposals; it gives up after an election timeout (3.10).
-5. A joint membership with `auto_leave` is left as soon as it is applied; tried again with every applied
-   entry until it is in the log.
+4. During a leadership transfer it accepts no proposals. It aborts the transfer after an election timeout
+   (3.10).
+5. A joint membership with `auto_leave` is left as soon as it is applied. The proposal is retried after every
+   applied entry until it is in the log.
 
-Held by test_core_replication, test_core_reads, test_core_transfer and test_core_membership, in tests/raft/.
+Tested by test_core_replication, test_core_reads, test_core_transfer and test_core_membership in tests/raft/.
 """
 
 from __future__ import annotations
@@ -81,15 +82,15 @@ def _check_quorum(raft: RaftState) -> None:
 
 
 def _broadcast_heartbeat(raft: RaftState) -> None:
-    """Send a heartbeat to every follower, with the round for the reads that wait."""
+    """Send a heartbeat to every follower, tagged with the round of any pending reads."""
     context = b""
     if raft.reads.waiting or raft.config.read_mode is ReadMode.LEASE:
         context = raft.reads.heartbeat_context(raft.now)
     for node_id, progress in raft.tracker.progress.items():
         if node_id == raft.id:
             continue
-        # No further than the follower is known to hold: behind that, its log may differ, and it would commit
-        # the wrong entries.
+        # Cap the commit index at the follower's match index. Beyond that its log may differ, and it would
+        # commit the wrong entries.
         commit = min(progress.match, raft.log.committed)
         raft.send(Message(MessageType.HEARTBEAT, to=node_id, commit=commit, context=context))
         progress.sent_commit = commit
@@ -134,7 +135,7 @@ def _admit(raft: RaftState, change: ConfChange, pending_index: int, *, local: bo
 
 
 def leave_joint_if_due(raft: RaftState) -> None:
-    """Propose the step out of a joint membership that ends by itself, once it is applied."""
+    """Propose leaving a joint membership with `auto_leave`, once it is applied."""
     membership = raft.tracker.membership
     if not membership.auto_leave or raft.log.applied < raft.pending_conf_index:
         return
@@ -142,7 +143,7 @@ def leave_joint_if_due(raft: RaftState) -> None:
     try:
         _propose(raft, Message(MessageType.PROP, from_=raft.id, entries=[leave]))
     except RefusedError:
-        return  # while leadership is handed over: the next leader does it, or this one after giving up
+        return  # during a transfer: the next leader does it, or this one after aborting
 
 
 # --- answers ----------------------------------------------------------------------------------------------
@@ -190,7 +191,7 @@ def _read_index(raft: RaftState, message: Message) -> None:
     if raft.log.matches(raft.log.committed, raft.term):
         _begin_read(raft, requester, context)
     else:
-        # What earlier leaders committed is not known to be committed yet; the own first entry will tell.
+        # The commit index is not reliable until this leader's first entry commits.
         raft.reads.postpone(requester, context)
 
 
@@ -222,7 +223,7 @@ def _transfer(raft: RaftState, message: Message) -> None:
     progress = raft.tracker.progress.get(transferee)
     if progress is None or progress.learner or transferee in (raft.id, raft.transferee):
         if transferee == raft.id:
-            raft.transferee = NOBODY  # it stays: what was begun is off
+            raft.transferee = NOBODY  # transfer to itself: abort the pending transfer
         return
     raft.election_elapsed = 0  # the attempt has one election timeout
     raft.transferee = transferee

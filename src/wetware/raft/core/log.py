@@ -1,6 +1,6 @@
-"""The log as the algorithm sees it: storage and the unstable tail as one, with the marks that move along it.
+"""The Raft log: stable storage and the unstable tail combined, with the commit and apply indexes.
 
-Rules that hold here:
+Invariants:
 
 1. applied <= applying <= committed <= last_index. None of them ever moves back; `last_index` may (a tail is
    replaced).
@@ -13,10 +13,10 @@ Rules that hold here:
 Marks, from left to right::
 
       first_index            applied   applying     committed          last_index
-     ─────┼──────────────────────┼──────────┼────────────┼──────┼────────────┤
+      ─────┼──────────────────────┼──────────┼────────────┼──────┼────────────┤
       compacted     storage                              unstable.offset
 
-Held by test_core_log and test_core_replication, in tests/raft/.
+Tested by test_core_log and test_core_replication in tests/raft/.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ class Log:
 
     Args:
         storage: the stable part of the log.
-        max_applying_size: the most bytes of entries that were handed out for applying and not acknowledged.
+        max_applying_size: the maximum bytes of entries that were handed out for applying and not
+            acknowledged.
     """
 
     __slots__ = (
@@ -63,19 +64,19 @@ class Log:
         self._applying_size = 0
         self._paused = False
         self.last_index = storage.last_index()
-        # What storage compacted away was applied before, so it was committed.
+        # Compacted entries were applied, so they were committed.
         self.committed = self.applying = self.applied = storage.first_index() - 1
         self.unstable = Unstable(self.last_index + 1)
 
     # --- reading ------------------------------------------------------------------------------------------
 
     def first_index(self) -> int:
-        """Give the index of the first entry that is not compacted."""
+        """Return the index of the first entry that is not compacted."""
         snapshot = self.unstable.snapshot
         return snapshot.index + 1 if snapshot is not None else self._storage.first_index()
 
     def term(self, index: int) -> int:
-        """Give the term of the entry at `index`.
+        """Return the term of the entry at `index`.
 
         Raises:
             CompactedError, UnavailableError: as `Storage.term`.
@@ -91,23 +92,23 @@ class Log:
         return self._storage.term(index)
 
     def last_term(self) -> int:
-        """Give the term of the last entry."""
+        """Return the term of the last entry."""
         return self.term(self.last_index)
 
     def matches(self, index: int, term: int) -> bool:
-        """Tell whether the entry at `index` has that term: then both logs agree up to it (thesis 3.5)."""
+        """Return whether the entry at `index` has this term, so both logs agree up to it (thesis 3.5)."""
         try:
             return self.term(index) == term
         except (CompactedError, UnavailableError):
             return False
 
     def is_up_to_date(self, index: int, term: int) -> bool:
-        """Tell whether a log that ends so is at least as up to date: later term, or longer (thesis 3.6.1)."""
+        """Return whether a log with this last entry is at least as up to date as ours (thesis 3.6.1)."""
         last_term = self.last_term()
         return term > last_term or (term == last_term and index >= self.last_index)
 
     def entries(self, low: int, max_size: int) -> Sequence[Entry]:
-        """Give the entries from `low` on, at least one if there is one, at most `max_size` bytes.
+        """Return the entries from `low` on, at least one if there is one, at most `max_size` bytes.
 
         Raises:
             CompactedError: `low` was compacted away.
@@ -117,7 +118,7 @@ class Log:
         return self.slice(low, self.last_index + 1, max_size)
 
     def slice(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
-        """Give the entries low … high - 1, cut to `max_size` bytes but to no fewer than one.
+        """Return the entries low … high - 1, cut to `max_size` bytes but to no fewer than one.
 
         Raises:
             CompactedError: `low` was compacted away.
@@ -144,11 +145,11 @@ class Log:
             low += len(page)
 
     def find_conflict_by_term(self, index: int, term: int) -> tuple[int, int]:
-        """Give the largest index up to `index` whose entry has a term of at most `term`, and that term.
+        """Return the largest index up to `index` whose entry has a term of at most `term`, and that term.
 
-        It is the fast way back after a rejected append: everything behind it is known to differ, so one
-        exchange skips whole terms (thesis 3.5, end). Where the entry was compacted the term is 0 (unknown).
-        The search halves, since terms never fall along a log.
+        After a rejected append, all later entries are known to differ, so one round trip can skip whole terms
+        (thesis 3.5, end). The term is 0 (unknown) if the entry was compacted. This is a binary search, since
+        terms never decrease along a log.
         """
         if index > self.last_index:
             return index, 0
@@ -167,7 +168,7 @@ class Log:
         return low, self.term(low)
 
     def snapshot(self) -> Snapshot:
-        """Give a snapshot for a follower: the one that waits to be stored, else storage's.
+        """Return a snapshot for a follower: the one that waits to be stored, else storage's.
 
         Raises:
             SnapshotUnavailableError: not at this moment.
@@ -177,7 +178,7 @@ class Log:
     # --- appending and committing -------------------------------------------------------------------------
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Put entries behind the log or in place of its tail; none of what is committed may be touched."""
+        """Append entries, or replace the log's tail with them. Committed entries must not be replaced."""
         if not entries:
             return
         first = entries[0].index
@@ -189,8 +190,8 @@ class Log:
     def maybe_append(self, index: int, term: int, entries: Sequence[Entry], commit: int) -> bool:
         """Append what a leader sent, if the entry before it matches (thesis figure 3.1, AppendEntries).
 
-        Entries that are there already stay: a repeated or late message never cuts the log. Only from the
-        first one on that differs is the tail replaced.
+        Matching entries are kept, so a duplicate or late message never truncates the log. The tail is
+        replaced only from the first conflicting entry.
 
         Raises:
             ProtocolError: a committed entry differs, or the entries are not consecutive; nothing was changed.
@@ -207,7 +208,7 @@ class Log:
         return True
 
     def _first_new(self, entries: Sequence[Entry]) -> int:
-        """Give the position of the first entry that the log lacks or has with another term."""
+        """Return the position of the first entry that the log lacks or has with another term."""
         last_index = self.last_index
         for position, entry in enumerate(entries):
             if entry.index > last_index or not self.matches(entry.index, entry.term):
@@ -250,7 +251,7 @@ class Log:
         self.committed = state.commit
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Put a snapshot in place of the whole log."""
+        """Replace the whole log with a snapshot."""
         self.unstable.restore(snapshot)
         self.committed = snapshot.index
         self.last_index = snapshot.index
@@ -258,28 +259,28 @@ class Log:
     # --- storing ------------------------------------------------------------------------------------------
 
     def has_next_unstable(self) -> bool:
-        """Tell whether entries wait to be handed out for storing."""
+        """Return whether entries wait to be handed out for storing."""
         unstable = self.unstable
         return unstable.in_progress < unstable.offset + len(unstable.entries)
 
     def has_unstable(self) -> bool:
-        """Tell whether entries are not known to be stored, handed out or not."""
+        """Return whether entries are not known to be stored, handed out or not."""
         return bool(self.unstable.entries)
 
     def next_unstable(self) -> Sequence[Entry]:
-        """Give the entries that are to be stored."""
+        """Return the entries that are to be stored."""
         return self.unstable.next_entries()
 
     def next_snapshot(self) -> Snapshot | None:
-        """Give the snapshot that is to be stored."""
+        """Return the snapshot that is to be stored."""
         return self.unstable.next_snapshot()
 
     def accept_unstable(self) -> None:
-        """Note that all unstable entries and the snapshot were handed out for storing."""
+        """Record that all unstable entries and the snapshot were handed out for storing."""
         self.unstable.accept()
 
     def stored_to(self, index: int, term: int) -> None:
-        """Note that storage holds the log up to that entry."""
+        """Record that storage holds the log up to that entry."""
         self.unstable.stored_to(index, term)
 
     # --- applying -----------------------------------------------------------------------------------------
@@ -289,7 +290,7 @@ class Log:
         return self.committed if allow_unstable else min(self.committed, self.unstable.offset - 1)
 
     def has_next(self, *, allow_unstable: bool) -> bool:
-        """Tell whether anything waits to be handed out, for storing or for applying."""
+        """Return whether anything waits to be handed out, for storing or for applying."""
         return (
             self.has_next_unstable()
             or self.has_next_committed(allow_unstable=allow_unstable)
@@ -297,34 +298,34 @@ class Log:
         )
 
     def has_next_committed(self, *, allow_unstable: bool) -> bool:
-        """Tell whether `next_committed` would give entries."""
+        """Return whether `next_committed` would give entries."""
         if self.applying >= self.committed or self._paused or self.unstable.snapshot is not None:
             return False
         return self.applying < self._appliable(allow_unstable=allow_unstable)
 
     def next_committed(self, *, allow_unstable: bool) -> Sequence[Entry]:
-        """Give the committed entries that are to be applied next, within the limit on what is under way."""
+        """Return the committed entries that are to be applied next, within the limit on what is under way."""
         if not self.has_next_committed(allow_unstable=allow_unstable):
             return ()
         high = self._appliable(allow_unstable=allow_unstable) + 1
         return self.slice(self.applying + 1, high, self._max_applying_size - self._applying_size)
 
     def accept_committed(self, index: int, size: int, *, allow_unstable: bool) -> None:
-        """Note that the entries up to `index`, of `size` bytes, were handed out for applying."""
+        """Record that the entries up to `index`, of `size` bytes, were handed out for applying."""
         if index > self.committed:
             raise InternalError(
                 f"entry {index} was handed out for applying, but {self.committed} is committed"
             )
         self.applying = index
         self._applying_size += size
-        # Where the limit cut the batch, wait for an acknowledgement even if it was not used up: the next
-        # entry did not fit.
+        # If the limit truncated the batch, wait for an acknowledgement even if some allowance remains: the
+        # next entry did not fit.
         self._paused = self._applying_size >= self._max_applying_size or index < self._appliable(
             allow_unstable=allow_unstable
         )
 
     def applied_to(self, index: int, size: int = 0) -> None:
-        """Note that the state machine holds everything up to `index`, `size` bytes more than before.
+        """Record that the state machine holds everything up to `index`, `size` bytes more than before.
 
         Raises:
             LocalError: the entry was never committed, or lies before the last applied one.
@@ -339,5 +340,5 @@ class Log:
         self._paused = self._applying_size >= self._max_applying_size
 
     def applied_snapshot(self, snapshot: Snapshot) -> None:
-        """Note that a snapshot is stored and installed."""
+        """Record that a snapshot is stored and installed."""
         self.unstable.snapshot_stored(snapshot.index)

@@ -1,20 +1,20 @@
-"""The records that the core takes and gives: entries, messages, hard state, snapshots, membership.
+"""The core's data types: entries, messages, hard state, snapshots and membership.
 
-Rules that hold here:
+Invariants:
 
 1. Records carry no behaviour beyond their own encoding; nothing here knows a role or a rule of Raft.
-2. All but `Message` are immutable and may be shared freely between log, messages and storage. A `Message`
-   belongs to whoever holds it: the core writes to it only until it leaves in a `Ready`, and never to one
-   that was stepped in.
-3. Node ids are positive integers below 2**64 - 2. Zero is "nobody", the two highest are the local storage
-   threads.
+2. All but `Message` are immutable and may be shared freely between log, messages and storage. A `Message` has
+   one owner at a time: the core writes to it only until it leaves in a `Ready`, and never to one that was
+   passed to `step`.
+3. Node ids are positive integers below 2**64 - 2. Zero means "no node", and the two highest are the local
+   storage threads.
 4. Zero in `term`, `index` and `commit` means "not set"; the log begins at index 1 and terms begin at 1.
 
 Sources: Ongaro, "Consensus: Bridging Theory and Practice" (2014), figure 3.1 (the two calls), 4.3 (joint
 membership), 5.1 (snapshots), 6.4 (reads), 3.10 (leadership transfer), 9.6 (pre-vote). The numbers of the
-message and entry types are those of etcd's raft, so that its transcripts and ours speak of the same things.
+message and entry types are those of etcd's raft, so that its transcripts and ours are comparable.
 
-Held by test_core_quorum (the encoding of changes), in tests/raft/.
+Tested by test_core_quorum (the encoding of changes) in tests/raft/.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ ENTRY_OVERHEAD = 24
 
 
 def is_local_target(node_id: int) -> bool:
-    """Tell whether `node_id` addresses a storage thread of this very node."""
+    """Return whether `node_id` addresses a storage thread of this very node."""
     return node_id >= APPLY_THREAD
 
 
@@ -94,8 +94,8 @@ class EntryType(enum.IntEnum):
 class Entry(NamedTuple):
     """One entry of the log.
 
-    `term` and `index` are zero in a proposal until a leader gives them. Data without bytes is either the
-    entry with which a leader opens its term, or (in a `CONF_CHANGE_V2`) the step out of a joint membership.
+    `term` and `index` are zero in a proposal until a leader assigns them. An entry without data is either a
+    new leader's first entry, or (as a `CONF_CHANGE_V2`) the request to leave a joint membership.
     """
 
     term: int = 0
@@ -115,7 +115,7 @@ def payload_size(entries: Sequence[Entry]) -> int:
 
 
 def limit_size(entries: Sequence[Entry], max_size: int) -> Sequence[Entry]:
-    """Cut `entries` to the longest head of at most `max_size` bytes; the first entry always stays."""
+    """Return the longest prefix of `entries` within `max_size` bytes, but at least one entry."""
     size = 0
     for count, entry in enumerate(entries):
         size += len(entry.data) + ENTRY_OVERHEAD
@@ -149,7 +149,7 @@ class HardState(NamedTuple):
 
 
 class SoftState(NamedTuple):
-    """The state that callers want to know and nobody needs to store."""
+    """The volatile state, which is useful to callers but need not be persisted."""
 
     lead: int = NOBODY
     role: Role = Role.FOLLOWER
@@ -172,11 +172,10 @@ class Snapshot(NamedTuple):
 
     @classmethod
     def founding(cls, voters: Sequence[int], learners: Sequence[int] = (), data: bytes = b"") -> Snapshot:
-        """The beginning of a new cluster: every *founding* member puts this very one into its empty storage.
+        """Create the initial snapshot of a new cluster, which every founding member must store identically.
 
-        A node that joins a cluster later must start with an empty storage instead: a joiner with a
-        beginning of its own would hold another entry at the same index and term, which log matching can
-        never repair.
+        A node that joins later must start with empty storage instead. With its own initial snapshot, it would
+        hold different state at the same index and term, which log matching can never repair.
         """
         return cls(1, 1, ConfState(voters=tuple(sorted(voters)), learners=tuple(sorted(learners))), data)
 
@@ -231,10 +230,10 @@ LOCAL = frozenset(
 """The types that never cross the network."""
 
 FORWARDED = frozenset({MessageType.PROP, MessageType.READ_INDEX, MessageType.TRANSFER_LEADER})
-"""The types that a follower sends on to its leader, with the first sender's id."""
+"""The types that a follower forwards to its leader, keeping the original sender's id."""
 
 TERMLESS = frozenset({MessageType.PROP, MessageType.READ_INDEX})
-"""The types that carry no term: a request forwarded to the leader, whoever that is by then."""
+"""The types that carry no term: requests that are forwarded to whichever node is leader."""
 
 RESPONSES = frozenset(
     {
@@ -300,10 +299,10 @@ class ChangeType(enum.IntEnum):
 
 
 class Transition(enum.IntEnum):
-    """The way of a change: with or without a joint membership, and who ends that (thesis 4.3).
+    """How a change is made: directly or through a joint membership, and how that is left (thesis 4.3).
 
-    `AUTO` takes the single step where at most one voter changes, and a joint membership that ends by itself
-    otherwise.
+    `AUTO` makes the change directly if at most one voter changes. Otherwise it uses a joint membership that
+    is left automatically.
     """
 
     AUTO = 0
@@ -312,7 +311,7 @@ class Transition(enum.IntEnum):
 
 
 class Change(NamedTuple):
-    """One node's part in a membership change; a node id of zero makes it void."""
+    """One node's part in a membership change. A node id of zero makes it a no-op."""
 
     type: ChangeType
     node_id: int
@@ -324,10 +323,9 @@ _MAX_CHANGES = 0xFFFF
 
 
 class ConfChange(NamedTuple):
-    """A membership change; without changes and with `Transition.AUTO` the step out of a joint membership.
+    """A membership change. With no changes and `Transition.AUTO`, it leaves a joint membership.
 
-    `context` is the application's own: it travels with the entry (an address, a ticket) and the core never
-    looks at it.
+    `context` is opaque application data, such as an address, that is stored with the entry.
     """
 
     changes: tuple[Change, ...] = ()
@@ -388,7 +386,7 @@ class ConfChange(NamedTuple):
         for change in self.changes:
             if not 0 <= change.node_id < APPLY_THREAD:
                 raise ConfChangeError(
-                    f"{change.node_id} is no node id: it must be positive and below 2**64 - 2"
+                    f"invalid node id {change.node_id}: it must be positive and below 2**64 - 2"
                 )
             parts.append(_CHANGE.pack(change.type, change.node_id))
         parts.append(self.context)
@@ -399,7 +397,7 @@ class ConfChange(NamedTuple):
         """Read what `encode` wrote.
 
         Raises:
-            ProtocolError: the bytes are no membership change.
+            ProtocolError: the bytes are not a valid membership change.
         """
         if not data:
             return cls()

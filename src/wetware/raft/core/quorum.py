@@ -1,13 +1,13 @@
-"""Majorities, and joint majorities: the only place that counts heads.
+"""Simple and joint majorities. All quorum decisions are made here.
 
-Rules that hold here:
+Invariants:
 
 1. A majority of n voters is n // 2 + 1 of them; two majorities of the same voters share one (thesis 3.3).
 2. A joint decision needs a majority of each half (thesis 4.3). An absent half is an empty set of voters,
    which agrees to everything: so a simple membership is the joint one with an empty outgoing half.
-3. Nobody decides for a voter that did not answer.
+3. A voter that has not responded counts neither for nor against.
 
-Held by test_core_quorum (against a naive model), in tests/raft/.
+Tested by test_core_quorum (against a naive model) in tests/raft/.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ EVERYTHING = 2**64 - 1
 
 
 class Vote(enum.Enum):
-    """How a vote stands."""
+    """The outcome of a vote so far."""
 
     PENDING = "pending"
     LOST = "lost"
@@ -33,7 +33,7 @@ class Vote(enum.Enum):
 
 
 def majority_index(voters: Collection[int], index_of: Callable[[int], int]) -> int:
-    """Give the highest index that a majority of `voters` has reached.
+    """Return the highest index that a majority of `voters` has reached.
 
     Args:
         voters: the ids of the voters.
@@ -46,7 +46,7 @@ def majority_index(voters: Collection[int], index_of: Callable[[int], int]) -> i
 
 
 def joint_index(incoming: Collection[int], outgoing: Collection[int], index_of: Callable[[int], int]) -> int:
-    """Give the highest index that a majority of each half has reached."""
+    """Return the highest index that a majority of each half has reached."""
     index = majority_index(incoming, index_of)
     return min(index, majority_index(outgoing, index_of)) if outgoing else index
 
@@ -69,7 +69,7 @@ def majority_vote(voters: Collection[int], votes: Mapping[int, bool]) -> Vote:
 
 
 def joint_vote(incoming: Collection[int], outgoing: Collection[int], votes: Mapping[int, bool]) -> Vote:
-    """Tell how a vote stands that must be won in each half: lost as soon as it is lost in one."""
+    """Return the outcome of a vote that must be won in both halves. It is lost if either half rejects it."""
     halves = (majority_vote(incoming, votes), majority_vote(outgoing, votes))
     if halves[0] is halves[1]:
         return halves[0]

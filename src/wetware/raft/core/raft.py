@@ -1,23 +1,23 @@
-"""One node of a Raft group: the effect of time, messages and membership changes, whatever the node's role.
+"""One Raft node: the role-independent handling of ticks, messages and membership changes.
 
-Rules that hold here:
+Invariants:
 
-1. A message of a higher term ends whatever this node was in the lower one; a message of a lower term
-   changes nothing but may be answered, so that its sender learns the term (thesis 3.3).
-2. Pre-votes do not touch terms: a request is not yet a candidacy, and its grant carries the term that is
-   asked for (9.6).
-3. While a follower hears a leader it does not vote, whatever the term (with `check_quorum`; 4.2.3, 6.4.1) —
-   unless the leader itself asked for the election (3.10).
-4. Acknowledgements and votes are promises about stable storage: they leave only after what they promise is
-   stored (3.8). Where reads go by lease, so are answers to heartbeats: a node must remember its term, so that
-   it knows after a restart that it may have promised silence.
-5. In each term a node votes for at most one candidate, and the vote is stored with the term.
-6. A timeout is drawn anew at each change of term or role, in [election_tick, 2 * election_tick - 1] (3.4).
+1. A message with a higher term moves this node to that term as a follower. A message with a lower term
+   changes nothing, but may be answered so that its sender learns the current term (thesis 3.3).
+2. Pre-votes do not change terms. A granted pre-vote carries the term that was requested (9.6).
+3. With `check_quorum`, a follower that hears a leader does not vote, whatever the term (4.2.3, 6.4.1), unless
+   the election is a leadership transfer (3.10).
+4. Acknowledgements and votes are sent only after the state that they promise is persisted (3.8). With lease
+   reads, this also applies to heartbeat responses: a node must remember its term, so that it knows after a
+   restart that it may have promised not to vote.
+5. A node votes for at most one candidate per term, and persists the vote with the term.
+6. The election timeout is randomized at each change of term or role, in [election_tick, 2 * election_tick -
+   1] (3.4).
 
-The state is in `state`. What a role does with a message stands in `leader`, `candidate` and `follower`; those
-modules hold functions on that state.
+The state is in `state`. The modules `leader`, `candidate` and `follower` contain each role's message
+handlers, as functions on that state.
 
-Held by test_core_election and test_core_membership, in tests/raft/.
+Tested by test_core_election and test_core_membership in tests/raft/.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ class Raft(RaftState):
             election.campaign_if_fit(self)
 
     def _step_higher_term(self, message: Message) -> bool:
-        """Move to the message's term where it obliges to; tell whether the message is to be heard at all."""
+        """Advance to the message's term if required. Return whether to process the message."""
         kind = message.type
         if kind in _VOTE_REQUESTS and message.context != election.TRANSFER and self.hears_leader():
             return False
@@ -104,17 +104,17 @@ class Raft(RaftState):
         return True
 
     def _step_lower_term(self, message: Message) -> None:
-        """Answer a message of a lower term where its sender would else never catch up, and drop it."""
+        """Drop a message with a lower term, but respond if its sender would otherwise never catch up."""
         kind = message.type
         if kind is MessageType.APP or kind is MessageType.HEARTBEAT:
-            # A leader of a lower term, while this node raised its own and stays unheard by voters that hear
-            # that leader: the answer makes it step down, so that one election brings both together.
-            # Elsewhere a vote request did so already.
+            # This node has incremented its term, but voters that still hear the old leader ignore it. The
+            # response makes that leader step down, so one election reunites them. Without `check_quorum` or
+            # `pre_vote`, a vote request already has that effect.
             if self.config.check_quorum or self.config.pre_vote:
                 self.send(Message(MessageType.APP_RESP, to=message.from_))
         elif kind is MessageType.PRE_VOTE:
-            # Terms may have moved on while pre-candidates wait: without an answer two of them could wait
-            # for ever.
+            # Terms may have advanced while pre-candidates wait. Without a response, two of them could wait
+            # forever.
             self.send(Message(MessageType.PRE_VOTE_RESP, to=message.from_, term=self.term, reject=True))
         elif kind is MessageType.STORAGE_APPEND_RESP and message.snapshot is not None:
             # Entries acknowledged under a lower term may have been replaced since; a snapshot holds
@@ -141,7 +141,7 @@ class Raft(RaftState):
     # --- membership ---------------------------------------------------------------------------------------
 
     def apply_conf_change(self, change: ConfChange) -> ConfState:
-        """Put a committed change into force; see `RawNode.apply_conf_change`."""
+        """Apply a committed membership change; see `RawNode.apply_conf_change`."""
         self.paused_followers = frozenset()
         if not self.config.announce_commits:
             # a node that this change removes would never learn of it otherwise
@@ -150,7 +150,7 @@ class Raft(RaftState):
         return self.tracker.conf_state()
 
     def switch(self, membership: Membership) -> None:
-        """Put a membership into force, and send new followers what they lack."""
+        """Switch to a membership, and send new followers their missing entries."""
         self.tracker.switch(membership, self.log.last_index)
         if self.role is not Role.LEADER:
             return

@@ -1,22 +1,20 @@
-"""The interface of the core: give it messages, ticks and requests; take out one `Ready` after another.
+"""The public interface of the core: feed it messages, ticks and requests, and process each `Ready`.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing here waits, sends, stores or draws: the clock is `tick`, the dice are the `randbelow` that is
-   passed in.
-2. Not reentrant and not thread-safe: one owner calls it, from one thread.
-3. An error from any method leaves the node as it was, but for what a higher term in a message obliged it to.
-4. Whatever is asked becomes visible in a later `Ready`. Nothing asked is certain until it comes back
-   committed: a leader may lose its office, and its log's tail, at any time.
-5. After a pause of the whole process, deliver the ticks that are due before anything else: leases are
-   counted in ticks.
+1. Nothing here blocks, sends or stores. Time comes from `tick`, and randomness from the given `randbelow`.
+2. A node is neither reentrant nor thread-safe.
+3. A method that raises leaves the node unchanged, except that a message's higher term is still adopted.
+4. The effects of a request appear in a later `Ready`. A proposal is not guaranteed until it is committed: a
+   leader can lose its leadership, and its log's tail, at any time.
+5. After the whole process was paused, deliver the overdue ticks first, because leases are counted in ticks.
 
-The rules for handling a `Ready` stand in `ready`.
+The rules for handling a `Ready` are in `ready`.
 
-Sources: thesis chapter 3 (the algorithm), 4 (membership), 6 (clients); the shape (step, tick, ready,
-advance) is that of etcd's RawNode.
+Sources: thesis chapters 3 (the algorithm), 4 (membership) and 6 (clients). The interface (step, tick, ready,
+advance) follows etcd's RawNode.
 
-Held by test_core_rawnode, in tests/raft/.
+Tested by test_core_rawnode in tests/raft/.
 """
 
 from __future__ import annotations
@@ -65,9 +63,10 @@ __all__ = ["Proposed", "RawNode", "Status"]
 
 
 class Proposed(NamedTuple):
-    """Where a leader put a proposal. It is committed once an entry of this very term comes back at `index`.
+    """The log position that a leader assigned to a proposal.
 
-    Another term at that index means that it was lost.
+    The proposal is committed once an entry with this term is committed at `index`. A different term at that
+    index means that it was lost.
     """
 
     term: int
@@ -106,8 +105,9 @@ class RawNode:
 
     Args:
         config: the settings of the node.
-        storage: the stable log, with which the node begins.
-        randbelow: gives a random integer in [0, n); the only source of chance. Seed it for reproducible runs.
+        storage: the stable log, from which the node starts.
+        randbelow: returns a random integer in [0, n); the only source of randomness. Seed it for reproducible
+            runs.
 
     Raises:
         LocalError: the storage contradicts itself or the configuration.
@@ -137,7 +137,7 @@ class RawNode:
 
     @property
     def lead(self) -> int:
-        """The leader's id; zero where none is known."""
+        """The leader's id; zero if none is known."""
         return self._raft.lead
 
     @property
@@ -208,16 +208,16 @@ class RawNode:
         self._raft.tick()
 
     def step(self, message: Message) -> None:
-        """Take in a message from a peer, or an answer from one of this node's storage threads.
+        """Process a message from a peer, or a response from one of this node's storage threads.
 
-        The transport must have checked that `message.from_` is the peer it came from (but for the types in
-        `FORWARDED`, which name whoever asked first): a peer that may claim to be this node, or one of its
+        The transport must have checked that `message.from_` is the peer it came from (except for the types in
+        `FORWARDED`, which carry the original sender). A peer that can claim to be this node, or one of its
         threads, could forge acknowledgements.
 
         Raises:
-            PeerNotFoundError: an answer from a node that is no member.
+            PeerNotFoundError: a response came from a node that is not a member.
             ProtocolError: the message contradicts the protocol.
-            DroppedError: a forwarded proposal could not be taken.
+            DroppedError: a forwarded proposal was not accepted.
         """
         kind = message.type
         if message.to != self._raft.id:
@@ -230,7 +230,7 @@ class RawNode:
                     f"a message of the type {kind.name} came from node {message.from_} without a term"
                 )
             if kind in RESPONSES and message.from_ not in self._raft.tracker.progress:
-                raise PeerNotFoundError(f"node {message.from_} is no member; its {kind.name} was ignored")
+                raise PeerNotFoundError(f"node {message.from_} is not a member; its {kind.name} was ignored")
         self._raft.step(message)
 
     def campaign(self) -> None:
@@ -238,35 +238,37 @@ class RawNode:
         self._raft.step(Message(MessageType.HUP))
 
     def propose(self, *payloads: bytes) -> Proposed | None:
-        """Propose one entry for each payload, next to each other in the log; many at a time are far cheaper.
+        """Propose one entry per payload, at consecutive indexes. Batching is much cheaper than single calls.
 
         Returns:
-            Where the *first* one went, if this node leads; None where they were forwarded to the leader
-            (whether they arrive, nobody tells).
+            The position of the first entry if this node is the leader. None if the entries were forwarded to
+            the leader, in which case delivery is not confirmed.
 
         Raises:
             NoLeaderError: no leader is known.
-            RefusedError: a handover of leadership is under way, this node was removed, or it does not
-            forward. OverloadedError: too much data is uncommitted. LocalError: no payload.
+            RefusedError: a leadership transfer is in progress, or this node was removed or does not forward.
+            OverloadedError: too much data is uncommitted.
+            LocalError: no payload was given.
         """
         return self._propose(
             [tuple.__new__(Entry, (0, 0, EntryType.NORMAL, payload)) for payload in payloads]
         )
 
     def propose_conf_change(self, change: ConfChange, *, v1: bool = False) -> Proposed | None:
-        """Propose a membership change; at most one is under way at a time.
+        """Propose a membership change. At most one can be in progress at a time.
 
-        One that comes while another is unapplied, or that does not fit a joint membership, turns into an
-        empty entry, as it must where it was forwarded: see `conf_change_misfit` for a check beforehand.
-        What counts is what comes back committed.
+        If another change is still unapplied, or this one is invalid for a joint membership, it is replaced by
+        an empty entry, because a forwarded proposal cannot be refused. Use `conf_change_misfit` to check
+        first. Only the committed entry is authoritative.
 
         Args:
             change: the change.
-            v1: write it as an entry of type `CONF_CHANGE`, which holds a single change only.
+            v1: write it as an entry of type `CONF_CHANGE`, which holds only a single change.
 
         Raises:
-            ConfChangeError: no voter would be left (in a leader; one that was forwarded turns into an empty
-            entry). NoLeaderError, RefusedError, OverloadedError: as `propose`.
+            ConfChangeError: no voter would be left. Only a leader raises this; a forwarded change becomes an
+                empty entry.
+            NoLeaderError, RefusedError, OverloadedError: as for `propose`.
         """
         if v1 and (len(change.changes) != 1 or change.enters_joint):
             raise LocalError("an entry of the first kind holds exactly one change and no transition")
@@ -284,40 +286,40 @@ class RawNode:
         return proposed if raft.role is Role.LEADER else None
 
     def apply_conf_change(self, change: ConfChange) -> ConfState:
-        """Put a committed membership change into force; call it for each such entry when it is applied.
+        """Apply a committed membership change. Call this for each such entry as it is applied.
 
-        Where the application refuses a committed change (on every node alike), it does not call this.
+        To reject a committed change, the application skips this call, identically on every node.
 
         Returns:
             The new membership, to be stored with the next snapshot.
 
         Raises:
-            ConfChangeError: the change does not fit; only possible without `Config.validate_conf_changes`.
+            ConfChangeError: the change is invalid; only possible without `Config.validate_conf_changes`.
                 Nothing was changed.
         """
         return self._raft.apply_conf_change(change)
 
     def read_index(self, context: bytes) -> None:
-        """Ask for a linearizable read; a `ReadState` with this context comes in a later `Ready`, or never.
+        """Request a linearizable read. A `ReadState` with this context may appear in a later `Ready`.
 
-        It never comes if the leader changes, or messages get lost on a follower's way to it: ask again
-        after a timeout, with another context.
+        It is lost if the leader changes or a forwarded message is dropped. Retry after a timeout, with a new
+        context.
 
         Raises:
             NoLeaderError: no leader is known.
-            OverloadedError: too many reads wait.
+            OverloadedError: too many reads are pending.
         """
         message = Message(MessageType.READ_INDEX, from_=self._raft.id, entries=[Entry(data=context)])
         self._raft.step(message)
 
     def transfer_leader(self, transferee: int) -> None:
-        """Ask the leader to hand over to a voter; it gives up after an election timeout."""
+        """Ask the leader to transfer leadership to a voter. It aborts after an election timeout."""
         self._raft.step(Message(MessageType.TRANSFER_LEADER, from_=transferee))
 
     def forget_leader(self) -> None:
-        """Make a follower forget its leader until the next word from it, so that it may vote at once.
+        """Make a follower forget its leader until the next message from it, so that it can vote immediately.
 
-        Without effect where reads go by lease, since leases count on followers that do not vote.
+        No effect with lease reads, because leases rely on followers not voting.
         """
         self._raft.step(Message(MessageType.FORGET_LEADER))
 
@@ -350,17 +352,17 @@ class RawNode:
         self.pause_followers(node_ids)
 
     def report_unreachable(self, node_id: int) -> None:
-        """Tell that the last message to a node was not delivered, so that it is probed instead of flooded."""
+        """Report that a message to a node was not delivered, so that it is probed instead of flooded."""
         self._raft.step(Message(MessageType.UNREACHABLE, from_=node_id))
 
     def report_snapshot(self, node_id: int, *, ok: bool) -> None:
-        """Tell whether the snapshot for a node was delivered; until then nothing else is sent to it."""
+        """Report whether a snapshot was delivered. Until then, nothing else is sent to that node."""
         self._raft.step(Message(MessageType.SNAP_STATUS, from_=node_id, reject=not ok))
 
     # --- what comes out -----------------------------------------------------------------------------------
 
     def has_ready(self) -> bool:
-        """Tell whether `ready` would hold anything."""
+        """Return whether `ready` would hold anything."""
         raft = self._raft
         return bool(
             raft.messages
@@ -372,7 +374,7 @@ class RawNode:
         )
 
     def _hard_state_changed(self) -> bool:
-        """Tell whether there is a hard state to store; asked at every step, so nothing is made for it."""
+        """Return whether the hard state needs storing. This runs at every step, so it avoids allocation."""
         raft, stored = self._raft, self._hard_state
         return raft.log.committed != stored.commit or raft.term != stored.term or raft.vote != stored.vote
 
@@ -381,7 +383,7 @@ class RawNode:
         return raft.lead != told.lead or raft.role is not told.role
 
     def ready(self) -> Ready:
-        """Take out the work that has piled up (possibly none); see the rules in `ready`.
+        """Return the pending work, which may be empty. See the rules in `ready`.
 
         Raises:
             LocalError: the last one was not followed by `advance` (without asynchronous storage writes).
@@ -439,10 +441,10 @@ class RawNode:
         return ready
 
     def advance(self) -> None:
-        """Tell that the last `Ready` has been dealt with: stored, sent, applied.
+        """Report that the last `Ready` has been stored, sent and applied.
 
         Raises:
-            LocalError: there is none under way, or storage writes are asynchronous.
+            LocalError: no `Ready` is outstanding, or storage writes are asynchronous.
         """
         if not self._advancing:
             raise LocalError(

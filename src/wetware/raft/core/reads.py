@@ -1,23 +1,22 @@
-"""Linearizable reads without writing to the log: the proof, afterwards, that a leader still led.
+"""Linearizable reads without log writes (ReadIndex and leases): the leader confirms that it still leads.
 
-Rules that hold here:
+Invariants:
 
-1. A read may be answered from the commit index that the leader had when the request came, once a quorum has
-   confirmed that it led at a moment *after* that (thesis 6.4). The leader must have committed an entry of
-   its own term before: until then its commit index may be too low.
-2. The proof is a round: heartbeats with its number, answered by a quorum. A read belongs to a round whose
-   heartbeats had not left yet; it is confirmed by that round or any later one. Reads that come before the
-   heartbeats leave share the round.
-3. The lease is a proof kept: whoever answered a heartbeat sent at tick t helps nobody else to office for an
-   election timeout after t. So a leader whose heartbeats of tick t were answered by a quorum leads until
-   then, if clocks run about alike (thesis 6.4.1).
-4. A leader that told another to campaign holds no lease for the rest of its term: that election is exempt
-   from rule 3.
-5. What waits is bounded by `Config.max_pending_reads`.
+1. A read is served at the leader's commit index from when the request arrived, once a quorum has confirmed
+   its leadership *after* that time (thesis 6.4). The leader must first commit an entry of its own term, or
+   its commit index may be too low.
+2. Leadership is confirmed by a round: numbered heartbeats that a quorum acknowledges. A read joins a round
+   whose heartbeats have not been sent yet, and is confirmed by that round or any later one.
+3. A lease caches that confirmation. A follower that acknowledges a heartbeat sent at tick t votes for no
+   other node for an election timeout after t. So if a quorum acknowledges it, the leader remains leader until
+   then, provided that clocks run at similar rates (thesis 6.4.1).
+4. A leader that started a leadership transfer holds no lease for the rest of its term, because that election
+   is exempt from rule 3.
+5. Pending reads are bounded by `Config.max_pending_reads`.
 
-The heartbeat carries (round, tick) as its context and the answer returns it; nobody else looks inside.
+A heartbeat carries (round, tick) as an opaque context, which the response echoes.
 
-Held by test_core_reads, in tests/raft/.
+Tested by test_core_reads in tests/raft/.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class Reads:
 
     Args:
         self_id: the id of the leader.
-        max_pending: the most reads that may wait.
+        max_pending: the maximum number of pending reads.
     """
 
     __slots__ = (
@@ -111,7 +110,7 @@ class Reads:
         return postponed
 
     def add(self, index: int, requester: int, context: bytes) -> bool:
-        """Let a read wait for a round; tell whether a new round must be sent for it.
+        """Queue a read for confirmation. Return whether a new round of heartbeats must be sent.
 
         Raises:
             OverloadedError: too many reads wait.
@@ -125,7 +124,7 @@ class Reads:
         return new
 
     def sent(self) -> None:
-        """Note that the heartbeats have left: later reads need another round."""
+        """Record that the heartbeats have left: later reads need another round."""
         self._open = False
 
     @property
@@ -134,7 +133,7 @@ class Reads:
         return bool(self._pending)
 
     def heartbeat_context(self, tick: int) -> bytes:
-        """Give the context for heartbeats sent at `tick`."""
+        """Return the context for heartbeats sent at `tick`."""
         return _CONTEXT.pack(self.round, tick)
 
     def answered(self, node_id: int, context: bytes, now: int) -> None:
@@ -161,7 +160,7 @@ class Reads:
         return done
 
     def has_lease(self, membership: Membership, now: int, lease: int) -> bool:
-        """Tell whether a quorum answered heartbeats sent within the last `lease` ticks."""
+        """Return whether a quorum answered heartbeats sent within the last `lease` ticks."""
         if self.lease_void or lease < 1:
             return False
         never = -1 - lease

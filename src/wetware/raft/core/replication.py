@@ -1,22 +1,22 @@
-"""Replication: how a leader sends its log to the others, and when it may call an entry committed.
+"""Replication: how a leader sends its log to followers, and when an entry is committed.
 
-Rules that hold here:
+Invariants:
 
-1. A leader only appends to its log, and commits only entries of its own term by counting; older ones are
-   committed with them (thesis 3.6.2, figure 3.7).
-2. Each follower is sent what it lacks, as fast as its `Progress` allows; one whose next entry was compacted
-   gets a snapshot, if it was heard from lately.
-3. The leader's own acknowledgement comes through storage like any other: it counts itself only for what its
-   own disk holds (10.2.1).
-4. A commit index that a follower may be told at once is sent at once: it saves the follower's clients a
-   heartbeat's wait. With `announce_commits` turned off it travels with what is sent anyway, and otherwise
-   when `announce_commit` is called: where one entry follows the other this saves every second message.
-5. A paused follower (`RawNode.pause_followers`) is sent no new entries until it is resumed, is notified of a
-   commit, or has answered a heartbeat: so it lags by a heartbeat at the most.
-6. What is proposed and not committed is bounded by `max_uncommitted_size`; data without bytes always fits,
-   for a leader must be able to open its term and to leave a joint membership.
+1. A leader only appends to its log. It commits only entries of its own term by counting replicas; older
+   entries are committed along with them (thesis 3.6.2, figure 3.7).
+2. Each follower is sent its missing entries as fast as its `Progress` allows. If its next entry was compacted
+   and it was recently active, it gets a snapshot.
+3. The leader acknowledges its own entries through storage, so it counts itself only for what is on its disk
+   (10.2.1).
+4. A new commit index is sent immediately, which saves a follower's clients from waiting for a heartbeat. With
+   `announce_commits` off, it is piggybacked on other messages or sent by `announce_commit`, which halves the
+   number of messages for back-to-back entries.
+5. A paused follower (`RawNode.pause_followers`) gets no new entries until it is resumed, is notified of a
+   commit, or answers a heartbeat, so it lags by at most one heartbeat.
+6. Uncommitted data is bounded by `max_uncommitted_size`. Empty entries are always accepted, because a leader
+   must be able to start its term and to leave a joint membership.
 
-Held by test_core_replication, test_core_flow and test_core_snapshot, in tests/raft/.
+Tested by test_core_replication, test_core_flow and test_core_snapshot in tests/raft/.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ __all__ = [
 
 
 def append(raft: RaftState, entries: Sequence[Entry]) -> None:
-    """Put entries behind the leader's log, in its term.
+    """Append entries to the leader's log, in its term.
 
     Raises:
         OverloadedError: too many bytes are uncommitted; nothing was appended.
@@ -78,7 +78,7 @@ def append(raft: RaftState, entries: Sequence[Entry]) -> None:
 
 
 def maybe_commit(raft: RaftState) -> bool:
-    """Commit what a quorum holds, if that reaches into this term; tell whether anything was committed."""
+    """Commit the highest quorum-replicated index if it is in this term. Return whether it advanced."""
     return raft.log.maybe_commit(raft.tracker.committed(), raft.term)
 
 
@@ -99,12 +99,12 @@ def pause_followers(raft: RaftState, node_ids: Collection[int]) -> None:
 
 
 def send_append(raft: RaftState, to: int, *, if_empty: bool = True) -> bool:
-    """Send a follower what it lacks: entries from `next` on, or a snapshot. Tell whether anything was sent.
+    """Send a follower its missing entries, or a snapshot. Return whether anything was sent.
 
     Args:
         raft: the leader.
         to: the follower.
-        if_empty: also where there are no entries, for the sake of the commit index.
+        if_empty: send even without entries, to convey the commit index.
     """
     progress = raft.tracker.progress[to]
     log = raft.log
@@ -114,8 +114,8 @@ def send_append(raft: RaftState, to: int, *, if_empty: bool = True) -> bool:
     entries: Sequence[Entry] = ()
     try:
         term = log.term(before)
-        # While the window is full an append without entries still goes out (prompted by an answered
-        # heartbeat): if all in flight was lost, its answer is what reopens the window.
+        # Even with a full window, a heartbeat response triggers an empty append. If all in-flight appends
+        # were lost, only its response can reopen the window.
         if progress.state is not FlowState.REPLICATE or not progress.inflights.full:
             entries = log.entries(progress.next, raft.config.max_size_per_message)
     except (CompactedError, UnavailableError):
@@ -138,17 +138,15 @@ def _send_snapshot(raft: RaftState, to: int, progress: Progress) -> bool:
         return False
     state = snapshot.conf_state
     if to not in state.voters + state.voters_outgoing + state.learners:
-        return False  # made before it joined, so it would be ignored; the next answered heartbeat asks again
+        # it predates the follower joining and would be ignored; retried after the next heartbeat
+        return False
     progress.become_snapshot(snapshot.index)
     raft.send(Message(MessageType.SNAP, to=to, snapshot=snapshot))
     return True
 
 
 class AppendResult(NamedTuple):
-    """The effect of an answer to an append.
-
-    Whether the follower's log has grown, whether entries were committed.
-    """
+    """The effect of an append response: whether the follower advanced, and whether entries committed."""
 
     progressed: bool = False
     committed: bool = False
@@ -170,7 +168,7 @@ def append_answer(raft: RaftState, message: Message) -> AppendResult:
         raise ProtocolError(
             f"node {message.from_} acknowledged entry {index}, but the log ends at {raft.log.last_index}"
         )
-    # An answer without progress still shows that a probed follower can follow.
+    # Even without progress, a response shows that a probed follower can accept appends.
     if not progress.acknowledged(index) and not (
         progress.match == index and progress.state is FlowState.PROBE
     ):
@@ -207,10 +205,10 @@ def announce_commit(raft: RaftState, index: int, node_ids: Collection[int] | Non
 
 
 def _rejected(raft: RaftState, message: Message, progress: Progress) -> None:
-    """Step back as far as the follower's hint and the own log allow (thesis 3.5, end).
+    """Move `next` back as far as the follower's hint and the leader's log allow (thesis 3.5, end).
 
-    The follower says: at `reject_hint` my term is `log_term`, and behind it everything differs from yours
-    at the rejected index. So the logs can match at most where the own term is no larger than that.
+    The follower reports that its term at `reject_hint` is `log_term`, and that its later entries conflict.
+    The logs can therefore only match at an index where the leader's term is not greater than that.
     """
     probe = message.reject_hint
     if message.log_term:
@@ -222,17 +220,17 @@ def _rejected(raft: RaftState, message: Message, progress: Progress) -> None:
 
 
 def heartbeat_answer(raft: RaftState, message: Message) -> None:
-    """Take in the answer to a heartbeat: the follower lives, so that whatever it lacks may be tried again."""
+    """Handle a heartbeat response: the follower is alive, so retry sending its missing entries."""
     progress = raft.tracker.progress[message.from_]
     progress.active = True
     progress.flow_paused = False
-    # A probed follower has to be asked even if it lacks nothing: only its answer lets the stream begin again.
+    # Probe even a follower that lacks nothing: only its response resumes replication.
     if progress.match < raft.log.last_index or progress.state is FlowState.PROBE:
         send_append(raft, message.from_)
 
 
 def snapshot_status(raft: RaftState, message: Message) -> None:
-    """Take in the transport's word on a snapshot, and wait for the follower's before sending more."""
+    """Handle the transport's snapshot report, and wait for the follower's response before sending more."""
     progress = raft.tracker.progress[message.from_]
     if progress.state is not FlowState.SNAPSHOT:
         return

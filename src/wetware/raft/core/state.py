@@ -40,13 +40,14 @@ _PROMISES = frozenset({MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.
 class RaftState:
     """One node's state; see `RawNode` for the arguments and the interface.
 
-    Attributes (those that explain themselves left out):
-        messages, after_append: what waits to be sent; the latter until what was handed out before is stored.
+    Selected attributes:
+        messages, after_append: outgoing messages; the latter are held until earlier writes are persisted.
         now: ticks since the start.
-        election_timeout: ticks without word from a leader, as drawn for this term.
-        transferee: to whom a leader is handing over; zero: nobody.
-        paused_followers: followers that are not sent what is new for now.
-        pending_conf_index: no membership change behind this index is in the log.
+        election_timeout: ticks without a message from the leader before campaigning, randomized for this
+            term.
+        transferee: the target of a leadership transfer; zero for none.
+        paused_followers: followers that temporarily get no new entries.
+        pending_conf_index: no membership change after this index is in the log.
         uncommitted_size: bytes of data that this leader took and that are not applied yet.
     """
 
@@ -94,7 +95,7 @@ class RaftState:
         self.term, self.vote = hard_state.term, hard_state.vote
         if config.applied:
             self.log.applied_to(config.applied)
-        # A node that restarts forgot whom it heard last, but a leader may still count on its silence.
+        # A restarted node has forgotten its last leader, whose lease may still rely on this node not voting.
         restarted_under_lease = hard_state.term > 0 and config.read_mode is ReadMode.LEASE
         self._vote_after = config.election_tick if restarted_under_lease else 0
         self.become_follower(self.term, NOBODY)
@@ -102,11 +103,11 @@ class RaftState:
     # --- what it is ---------------------------------------------------------------------------------------
 
     def hard_state(self) -> HardState:
-        """Give the hard state, which has to be stored."""
+        """Return the hard state, which has to be stored."""
         return HardState(self.term, self.vote, self.log.committed)
 
     def soft_state(self) -> SoftState:
-        """Give leader and role."""
+        """Return leader and role."""
         return SoftState(self.lead, self.role)
 
     def promotable(self) -> bool:
@@ -126,7 +127,7 @@ class RaftState:
     # --- terms and roles ----------------------------------------------------------------------------------
 
     def reset(self, term: int) -> None:
-        """Begin a role afresh, in this term or a new one."""
+        """Reset the role-specific state, in this term or a new one."""
         if self.term != term:
             self.term = term
             self.vote = NOBODY
@@ -143,7 +144,7 @@ class RaftState:
         self.reads = Reads(self.id, self.config.max_pending_reads)
 
     def become_follower(self, term: int, lead: int) -> None:
-        """Follow `lead` (perhaps nobody) in `term`."""
+        """Become a follower of `lead` (zero if unknown) in `term`."""
         self.reset(term)
         self.lead = lead
         self.role = Role.FOLLOWER
@@ -164,7 +165,7 @@ class RaftState:
             self.messages.append(message)
 
     def sent(self) -> None:
-        """Note that the queues were handed out."""
+        """Record that the queues were handed out."""
         self.messages = []
         self.after_append = []
         self.read_states = []
@@ -177,7 +178,7 @@ class RaftState:
         return check(self.tracker.membership, change, pending=pending_index > self.log.applied)
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Put a leader's snapshot in place of a follower's log, if it brings anything.
+        """Replace a follower's log with the leader's snapshot, if that is ahead of the log.
 
         Raises:
             ProtocolError: the membership in the snapshot contradicts itself.

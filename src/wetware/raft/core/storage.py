@@ -1,17 +1,16 @@
 """The interface through which the core reads the durable log, and a log in memory.
 
-Rules that hold here:
+Invariants:
 
-1. The core only reads. Whoever drives it writes, in this order for each `Ready`: hard state, snapshot,
-   entries.
-2. A storage holds one snapshot, at index s (zero for none), and the entries s' + 1 … last without gaps,
-   where s' is at least s or equal to the index it was compacted to. `first_index` is s' + 1; the term at s'
-   is known too.
-3. Writing entries at an index that exists replaces it *and drops everything behind it* (thesis figure 3.1,
+1. The core only reads. Its caller writes, in this order for each `Ready`: hard state, snapshot, entries.
+2. A storage holds one snapshot, at index s (zero for none), and the entries s' + 1 … last without gaps, where
+   s' is at least s or equal to the index it was compacted to. `first_index` is s' + 1; the term at s' is
+   known too.
+3. Writing entries at an index that exists replaces it *and drops everything after it* (thesis figure 3.1,
    AppendEntries, step 3).
-4. What a storage has once acknowledged it never loses; the core counts on it (thesis 3.8, "persisted state").
+4. A storage must never lose acknowledged data (thesis 3.8, "persisted state").
 
-Held by test_core_log, in tests/raft/.
+Tested by test_core_log in tests/raft/.
 """
 
 from __future__ import annotations
@@ -44,15 +43,15 @@ class Storage(Protocol):
     """The stable part of the log, as the core sees it."""
 
     def initial_state(self) -> tuple[HardState, ConfState]:
-        """Give what was stored last: hard state, and the membership at the applied index.
+        """Return the stored hard state, and the membership at the applied index.
 
-        (At the snapshot's, where nothing was applied since.) Both are empty in a node that never was part
-        of a cluster.
+        If nothing was applied since the snapshot, that is the snapshot's membership. Both are empty on a node
+        that has never been part of a cluster.
         """
         ...
 
     def entries(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
-        """Give the entries low … high - 1, cut to `max_size` bytes (see `limit_size`), at least one.
+        """Return the entries low … high - 1, cut to `max_size` bytes (see `limit_size`), at least one.
 
         Raises:
             CompactedError: `low` was compacted away.
@@ -61,7 +60,7 @@ class Storage(Protocol):
         ...
 
     def term(self, index: int) -> int:
-        """Give the term of the entry at `index`, from `first_index() - 1` on.
+        """Return the term of the entry at `index`, from `first_index() - 1` on.
 
         Raises:
             CompactedError: `index` was compacted away.
@@ -70,15 +69,15 @@ class Storage(Protocol):
         ...
 
     def first_index(self) -> int:
-        """Give the index of the first entry that `entries` can serve (also where there is none yet)."""
+        """Return the index of the first entry that `entries` can serve (also where there is none yet)."""
         ...
 
     def last_index(self) -> int:
-        """Give the index of the last entry, or of the snapshot where there is none."""
+        """Return the index of the last entry, or of the snapshot where there is none."""
         ...
 
     def snapshot(self) -> Snapshot:
-        """Give a snapshot for a follower that is too far behind.
+        """Return a snapshot for a follower that is too far behind.
 
         It should be *recent*, best made on demand at the applied index: a follower that is not in its
         `conf_state` ignores it.
@@ -150,10 +149,10 @@ class MemoryStorage:
         self.hard_state = hard_state
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Store consecutive entries in place of what was at their indexes and behind; skip compacted ones.
+        """Store consecutive entries, truncating the log from their first index. Skips compacted entries.
 
         Raises:
-            LocalError: there would be a gap behind the last entry.
+            LocalError: there would be a gap after the last entry.
         """
         if not entries:
             return

@@ -28,11 +28,11 @@ __all__ = ["append_message", "append_response", "apply_message", "apply_response
 
 
 def append_response(raft: RaftState, snapshot: Snapshot | None) -> Message | None:
-    """The acknowledgement that the log is stored as far as it reaches now.
+    """Build the acknowledgement that the log is stored up to its current end.
 
-    It always names the last entry of the *present* term's log, even if that was handed out before: an older
-    acknowledgement, of a log since overwritten and rewritten with the same last entry, is dropped for its
-    lower term.
+    It always carries the current term and last entry, even if that entry was handed out earlier. An older
+    acknowledgement, for a log that was since overwritten and then rewritten with the same last entry, is
+    dropped because of its lower term.
     """
     stored = not raft.log.has_unstable()
     if stored and snapshot is None:
@@ -57,7 +57,7 @@ def append_message(
     snapshot: Snapshot | None,
     responses: Sequence[Message],
 ) -> Message:
-    """Have entries, a hard state and a snapshot stored; the responses are sent once they are."""
+    """Build the request to store entries, hard state and a snapshot, and then send the responses."""
     term, vote, commit = hard_state or EMPTY_HARD_STATE
     return Message(
         MessageType.STORAGE_APPEND,
@@ -73,7 +73,7 @@ def append_message(
 
 
 def apply_message(node_id: int, committed: Sequence[Entry]) -> Message:
-    """Have committed entries applied."""
+    """Build the request to apply committed entries."""
     return Message(
         MessageType.STORAGE_APPLY,
         to=APPLY_THREAD,

@@ -1,19 +1,19 @@
 """The tail of the log that stable storage has not acknowledged yet.
 
-Rules that hold here:
+Invariants:
 
-1. `entries[i]` has the index `offset + i`; storage holds the log up to `offset - 1`, and perhaps a tail
-   that these replace.
+1. `entries[i]` has the index `offset + i`; storage holds the log up to `offset - 1`, and perhaps a tail that
+   these replace.
 2. A snapshot that is not stored yet lies before all entries: its index is `offset - 1` or smaller.
-3. What was handed out for storing is *in progress*: it stays here until it is acknowledged, but is not
-   handed out again.
+3. What was handed out for storing is *in progress*: it stays here until it is acknowledged, but is not handed
+   out again.
 4. An acknowledgement counts only for an entry that is still here with the same term. One for an entry that
-   was overwritten in the meantime says nothing about what stands there now.
+   was overwritten in the meantime says nothing about its replacement.
 
-Source: thesis 3.5 and 10.2.1; the leader may commit an entry that is not on its own disk, so the two ends
-of the log move apart.
+Source: thesis 3.5 and 10.2.1; the leader may commit an entry that is not on its own disk, so the two ends of
+the log move apart.
 
-Held by test_core_log, in tests/raft/.
+Tested by test_core_log in tests/raft/.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class Unstable:
     """Entries, and perhaps a snapshot, on their way to stable storage.
 
     Args:
-        offset: the index behind the last one in storage.
+        offset: the index after the last one in storage.
     """
 
     __slots__ = ("entries", "in_progress", "offset", "snapshot", "snapshot_in_progress")
@@ -47,7 +47,7 @@ class Unstable:
         self.snapshot_in_progress = False
 
     def term(self, index: int) -> int | None:
-        """Give the term at `index`; None where it is not known here."""
+        """Return the term at `index`, or None if it is not in the unstable tail."""
         position = index - self.offset
         if position >= 0:
             return self.entries[position].term if position < len(self.entries) else None
@@ -56,7 +56,7 @@ class Unstable:
         return None
 
     def slice(self, low: int, high: int) -> list[Entry]:
-        """Give the entries low … high - 1, all of which must be here."""
+        """Return the entries low … high - 1, all of which must be here."""
         if not self.offset <= low <= high <= self.offset + len(self.entries):
             raise InternalError(
                 f"entries {low}…{high} were asked of a tail {self.offset}…+{len(self.entries)}"
@@ -64,15 +64,15 @@ class Unstable:
         return self.entries[low - self.offset : high - self.offset]
 
     def next_entries(self) -> list[Entry]:
-        """Give the entries that were not handed out yet."""
+        """Return the entries that were not handed out yet."""
         return self.entries[self.in_progress - self.offset :]
 
     def next_snapshot(self) -> Snapshot | None:
-        """Give the snapshot, if there is one that was not handed out yet."""
+        """Return the snapshot, if there is one that was not handed out yet."""
         return None if self.snapshot_in_progress else self.snapshot
 
     def accept(self) -> None:
-        """Note that everything was handed out for storing."""
+        """Record that everything was handed out for storing."""
         self.in_progress = self.offset + len(self.entries)
         self.snapshot_in_progress = self.snapshot is not None
 
@@ -100,7 +100,7 @@ class Unstable:
         self.snapshot_in_progress = False
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Put entries behind the tail, or in place of everything from the first entry's index on."""
+        """Append entries, replacing any from the first entry's index onward."""
         first = entries[0].index
         if first <= self.offset:
             self.entries = list(entries)

@@ -1,15 +1,14 @@
-"""The window of appends that are under way to one follower.
+"""Flow control: the window of in-flight appends to one follower.
 
-Rules that hold here:
+Invariants:
 
-1. It is full when it holds `max_messages` appends or `max_bytes` bytes (zero: no limit on bytes). The
-   append that crosses the byte limit still goes in, so that any append can be sent when nothing else is
-   under way.
+1. It is full when it holds `max_messages` appends or `max_bytes` bytes (zero: no limit on bytes). The append
+   that crosses the byte limit still goes in, so that any append can be sent when nothing else is in flight.
 2. Appends are acknowledged in the order of their last index; an acknowledgement frees all up to it.
 
 Source: thesis 10.2.1 (pipelining needs a bound on what may have to be sent again).
 
-Held by test_core_quorum, in tests/raft/.
+Tested by test_core_quorum in tests/raft/.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class Inflights:
         self._bytes += size
 
     def free_to(self, index: int) -> None:
-        """Note that everything up to `index` arrived."""
+        """Record that everything up to `index` arrived."""
         window = self._window
         while window and window[0][0] <= index:
             self._bytes -= window.popleft()[1]

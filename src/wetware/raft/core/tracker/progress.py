@@ -1,6 +1,6 @@
 """The progress of one follower, as its leader sees it.
 
-Rules that hold here:
+Invariants:
 
 1. `match` < `next`. The follower is known to hold the leader's log up to `match`; the next append begins at
    `next`.
@@ -26,7 +26,7 @@ Rules that hold here:
 
 Source: thesis 3.5 (next and match index, consistency check), 10.2.1 (pipelining).
 
-Held by test_core_quorum and test_core_flow, in tests/raft/.
+Tested by test_core_quorum and test_core_flow in tests/raft/.
 """
 
 from __future__ import annotations
@@ -134,7 +134,7 @@ class Progress:
         self.inflights.clear()
 
     def become_probe(self) -> None:
-        """Probe for the end of the follower's log: behind the snapshot that was sent, else behind `match`."""
+        """Probe for the end of the follower's log, after the snapshot that was sent or else after `match`."""
         behind = self.pending_snapshot if self.state is FlowState.SNAPSHOT else 0
         self._enter(FlowState.PROBE)
         self.next = max(self.match, behind) + 1
@@ -176,7 +176,7 @@ class Progress:
     # --- what is answered ---------------------------------------------------------------------------------
 
     def acknowledged(self, index: int) -> bool:
-        """Note that the follower holds the log up to `index`; whether that is news."""
+        """Record that the follower holds the log up to `index`. Return False if the response is stale."""
         if index <= self.match:
             return False
         self.match = index
@@ -185,7 +185,7 @@ class Progress:
         return True
 
     def rejected(self, index: int, hint: int) -> bool:
-        """Note that the follower rejected the append behind `index`; whether that is news (rule 4).
+        """Record that the follower rejected the append after `index`. Return False if stale (rule 4).
 
         Args:
             index: the entry before the rejected ones.

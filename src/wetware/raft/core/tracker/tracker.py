@@ -1,13 +1,13 @@
 """The members of a group, their progress, and their votes.
 
-Rules that hold here:
+Invariants:
 
-1. `progress` has exactly the members of `membership`, in the order of their ids: whoever goes through it
-   does so in the same order on every run.
+1. `progress` has exactly the members of `membership`, in the order of their ids: iteration is therefore
+   deterministic.
 2. A member's first answer to a vote counts; a node cannot change its mind within a term.
-3. Learners have progress but no voice (thesis 4.2.1).
+3. Learners have progress but no vote (thesis 4.2.1).
 
-Held by test_core_quorum, in tests/raft/.
+Tested by test_core_quorum in tests/raft/.
 """
 
 from __future__ import annotations
@@ -47,10 +47,9 @@ class Tracker:
         return Progress(match, next_index, inflights, learner=learner, active=active)
 
     def switch(self, membership: Membership, last_index: int) -> None:
-        """Put a membership into force: newcomers are probed from the log's end, and count as active at first.
+        """Switch to a membership. New members are probed from the log's end, and start as active.
 
-        (Otherwise a leader that just added them could fail its next check for a quorum before they had a
-        chance to answer.)
+        Otherwise a leader that just added them could fail its next quorum check before they could respond.
         """
         before = self.progress
         self.membership = membership
@@ -64,7 +63,7 @@ class Tracker:
             self.progress[node_id] = progress
 
     def reset(self, self_id: int, last_index: int) -> None:
-        """Forget votes and progress: a new term begins, and nothing is known of anybody but this node."""
+        """Reset votes and progress for a new term."""
         self.votes = {}
         for node_id, progress in self.progress.items():
             match = last_index if node_id == self_id else 0
@@ -73,16 +72,16 @@ class Tracker:
             )
 
     def conf_state(self) -> ConfState:
-        """Give the membership in the form in which it is stored and sent."""
+        """Return the membership in the form in which it is stored and sent."""
         return self.membership.conf_state()
 
     def is_singleton(self, node_id: int) -> bool:
-        """Tell whether that node decides alone."""
+        """Return whether this node is the only voter."""
         membership = self.membership
         return not membership.joint and membership.voters == {node_id}
 
     def committed(self) -> int:
-        """Give the highest index that a quorum holds."""
+        """Return the highest index that a quorum holds."""
         progress = self.progress
         membership = self.membership
         return joint_index(membership.voters, membership.outgoing, lambda voter: progress[voter].match)
@@ -92,11 +91,11 @@ class Tracker:
         self.votes.setdefault(node_id, granted)
 
     def tally(self) -> Vote:
-        """Tell how the vote stands."""
+        """Return the outcome of the vote so far."""
         return joint_vote(self.membership.voters, self.membership.outgoing, self.votes)
 
     def quorum_active(self) -> bool:
-        """Tell whether a quorum was heard from since the last `clear_active`."""
+        """Return whether a quorum was heard from since the last `clear_active`."""
         active = {node_id: progress.active for node_id, progress in self.progress.items()}
         return joint_vote(self.membership.voters, self.membership.outgoing, active) is Vote.WON
 
