@@ -37,6 +37,10 @@ FINISHED = (
     "src/wetware/cluster/core/routing_table.py",
     "src/wetware/cluster/core/settings.py",
     "src/wetware/cluster/core/tombstones.py",
+    "src/wetware/cluster/keys/cluster_key.py",
+    "src/wetware/cluster/keys/envelope.py",
+    "src/wetware/cluster/keys/identity.py",
+    "src/wetware/cluster/keys/key_file.py",
     "src/wetware/errors.py",
     "src/wetware/pool/core",
     "src/wetware/pool/mapping.py",
@@ -47,6 +51,8 @@ FINISHED = (
     "src/wetware/services/http",
     "src/wetware/services/outbound",
     "src/wetware/services/tcp",
+    "src/wetware/services/volumes.py",
+    "src/wetware/serving/core",
 )
 
 SUFFIXES = frozenset({".py", ".md"})

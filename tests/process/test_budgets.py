@@ -24,7 +24,7 @@ def end(table, entry):
     table.handle(Released(entry))
 
 
-def test_all_below_a_process_share_its_budget():
+def test_descendants_share_the_budget_of_their_ancestor():
     table, budget = ProcessTable(), Budget(processes=4)
     root = spawn(table, budget=budget)
     child = spawn(table, root.pid)
@@ -52,14 +52,14 @@ def test_a_budget_within_a_budget():
     assert (outer.live, inner.live) == (3, 2)
 
 
-def test_a_budget_without_room_for_its_own_process():
+def test_spawn_is_refused_if_its_own_budget_allows_no_process():
     table = ProcessTable()
     with pytest.raises(LimitError, match="0 of 0 for the new process and its descendants"):
         table.handle(Spawn(budget=Budget(processes=0)))
     assert len(table) == 0
 
 
-def test_another_parent_is_no_way_out():
+def test_choosing_another_parent_does_not_escape_a_budget():
     """What a process asks for counts for it, wherever it is to hang in the tree; and once."""
     table, budget, others = ProcessTable(), Budget(processes=3), Budget(processes=9)
     asker, other = spawn(table, budget=budget), spawn(table, budget=others)
@@ -80,7 +80,7 @@ def test_an_ended_process_keeps_no_budget():
     assert (root.budgets, budget.root, budget.live) == ((), None, 0)
 
 
-def test_memory_is_taken_of_all_or_of_none():
+def test_memory_is_charged_to_all_budgets_or_none():
     outer, inner = Budget(memory=100), Budget(memory=1000)
     budgets = (outer, inner)
     assert take_memory(budgets, 60) is None
@@ -91,7 +91,7 @@ def test_memory_is_taken_of_all_or_of_none():
     assert (outer.held, inner.held) == (40, 40)
 
 
-def test_processor_time_is_counted_beyond_the_limit():
+def test_cpu_time_is_still_counted_after_the_limit_is_exceeded():
     outer, inner = Budget(cpu=2.0), Budget()
     assert spend((outer, inner), 2_000_000_000) is None
     assert spend((outer, inner), 500_000_000) == Limit("total-cpu", 2.5, 2.0)
@@ -100,7 +100,7 @@ def test_processor_time_is_counted_beyond_the_limit():
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_counts_are_those_of_the_tree(seed):
+def test_budget_counts_match_the_process_tree(seed):
     """Against looking at every process."""
     rng, table = random.Random(seed), ProcessTable()
     living, budgets = [], {}

@@ -56,7 +56,7 @@ def test_descendants_inherit_the_owner():
     assert not owner.entries
 
 
-def test_a_kept_entry_keeps_no_owner():
+def test_a_retained_entry_does_not_keep_its_owner_alive():
     table = ProcessTable()
     entry = spawn(table, owner=Owner("somebody"))
     end(table, entry)

@@ -44,7 +44,7 @@ def test_codes(reason, wait, status):
     assert 0 <= reason.exit_status < 256
 
 
-def test_every_kind_has_its_line():
+def test_every_exit_reason_is_in_the_table_of_codes():
     assert {reason.kind for reason, _, _ in CODES} == {kind.kind for kind in ExitReason.__subclasses__()}
 
 
@@ -107,7 +107,7 @@ def test_limits_have_units():
     )
 
 
-def test_a_trap_message_reaches_no_terminal_raw():
+def test_control_characters_in_a_trap_message_are_not_printed():
     assert str(Trapped("in \x1b[31mred\nand on")) == "trapped: in  [31mred and on"
 
 

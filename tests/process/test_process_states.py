@@ -15,7 +15,7 @@ PAGE = Path(__file__).parents[2] / "docs" / "process-states.md"
 BLOCK = re.compile(r"(?<=```mermaid\n).*?(?=```)", re.DOTALL)
 
 
-def test_the_documents_diagram_is_the_codes():
+def test_documented_state_diagram_matches_the_code():
     text = PAGE.read_text()
     if os.environ.get("WW_REWRITE"):
         text = BLOCK.sub(diagram(), text)
@@ -23,7 +23,7 @@ def test_the_documents_diagram_is_the_codes():
     assert BLOCK.findall(text) == [diagram()]
 
 
-def test_every_state_can_be_entered_and_only_the_last_is_not_left():
+def test_every_state_is_reachable_and_only_exited_is_final():
     states = set(get_args(Lifecycle))
     assert {way.target for way in TRANSITIONS} == states
     assert states - {way.source for way in TRANSITIONS} == {"exited"}

@@ -110,7 +110,7 @@ def test_an_ended_process_keeps_no_other_alive():
     assert child.ppid == parent.pid
 
 
-def test_a_plain_process_holds_no_sets():
+def test_a_process_without_links_or_watchers_allocates_no_collections():
     table = ProcessTable()
     entry = spawn(table)
     held = (entry.children, entry.links, entry.foreign, entry.waits, entry.monitors)
@@ -118,7 +118,7 @@ def test_a_plain_process_holds_no_sets():
     assert not hasattr(entry, "__dict__")
 
 
-def test_snapshot_asks_the_scheduler_of_alive_ones_only():
+def test_snapshot_queries_the_scheduler_only_for_alive_processes():
     table = ProcessTable()
     alive, paused, ending = (spawn(table, now=float(n)) for n in range(3))
     starting = table.handle(Spawn(alive.pid, now=3.5, what="hers"))[0].entry
@@ -173,7 +173,7 @@ def test_an_unknown_stimulus_is_an_internal_error():
         ProcessTable().handle("spawn")
 
 
-def test_an_internal_error_tells_the_last_stimuli():
+def test_an_internal_error_lists_the_most_recent_stimuli():
     table = ProcessTable()
     entry = spawn(table, what="not told")
     run(table, Wait(entry, object()), Kill(entry))
@@ -192,7 +192,7 @@ def test_an_internal_error_tells_the_last_stimuli():
     ]
 
 
-def test_what_is_recorded_keeps_no_owners_object():
+def test_the_recorder_does_not_keep_the_executors_object_alive():
     class What:
         pass
 

@@ -188,7 +188,7 @@ async def test_what_a_program_is_handed(place):
     assert handed(True, session) == mine
     assert handed(other, session) == other
     assert not handed(False, session)
-    with pytest.raises(LocalError, match="no capability store was granted"):
+    with pytest.raises(LocalError, match="cannot grant a capability store"):
         handed(True, Session.new())
 
 

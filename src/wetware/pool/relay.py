@@ -148,9 +148,7 @@ class Relay:
                 async with asyncio.timeout(CONNECT_SECONDS):
                     program = await self._connect()
             except (TimeoutError, WetwareError) as error:
-                await self._refuse(
-                    client, 503, f"no node is serving this application: {error}".rstrip(": ")
-                )
+                await self._refuse(client, 503, f"no node is serving this application: {error}".rstrip(": "))
                 return
             try:
                 await self._pass(client, program)

@@ -1,16 +1,16 @@
-"""Volumes: directories of a node, as capabilities that can be given to programs of that node.
+"""Volumes: a node's directories, as capabilities that can be given to programs on that node.
 
-Rules that hold here:
+Invariants:
 
-1. The volumes of a node are named at its start. The holder of one learns no path of this machine, and reaches
-   the files through programs only (test_a_program_keeps_files).
-2. One writer, or many readers: while a process may write to a directory, no other process is given it, nor
-   what is above or below. So a process that its holder has lost from sight keeps its files until it has ended
-   (test_one_writer_or_many_readers), and a node keeps its volumes for itself while it runs
+1. Volumes are configured when the node starts. A holder never learns the host path, and can access the files
+   only through programs (test_a_program_keeps_files).
+2. A directory has one writer or many readers. While a process can write to it, no other process gets it, its
+   ancestors or its descendants, even if the process's holder has lost contact with it
+   (test_one_writer_or_many_readers). A running node locks its volumes against other nodes
    (test_a_volume_belongs_to_one_node).
-3. No symbolic link is followed on the way to a directory of a volume: programs can make them
+3. Symbolic links are not followed when resolving a directory in a volume, because programs can create them
    (test_links_lead_nowhere).
-4. A volume holds nothing that the node itself relies on: neither keys nor compiled code
+4. A volume cannot contain anything that the node relies on, such as keys or compiled code
    (test_what_can_be_no_volume).
 
 The named tests are in `tests/services/test_volumes.py`.
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 __all__ = ["InUse", "VolumeServer", "own_volume", "reserved", "wanted"]
 
 MAX_DIRECTORIES: Final = 16
-"""The most directories of one process."""
+"""The maximum number of directories per process."""
 MAX_DEPTH: Final = 16
 MAX_NAME: Final = 255
 _NAME: Final = re.compile(r"[A-Za-z0-9_.-]{1,64}")
@@ -49,15 +49,15 @@ class VolumeServer(Volume_Server):
     """A directory in a volume, or the whole volume.
 
     Args:
-        root: the volume's directory, all links resolved.
-        inside: the names that lead from the volume's directory to this one.
+        root: the volume's directory, with symbolic links resolved.
+        inside: the path components of this directory, relative to `root`.
         writable: whether programs may write to it.
     """
 
     __slots__ = ("_inside", "_root", "_writable")
 
     HELD: ClassVar[bool] = False
-    """Whether the directory ends with this object, so that a process has to keep the object."""
+    """Whether the directory is removed with this object, so that a process must keep a reference to it."""
 
     def __init__(self, root: Path, inside: tuple[str, ...] = (), *, writable: bool = True) -> None:
         self._root = root
@@ -82,12 +82,12 @@ class VolumeServer(Volume_Server):
         return VolumeServer(self._root, inside, writable=writable)
 
     def opened(self, path: str) -> Directory:
-        """The directory, under the path at which a program sees it; made if programs may write to it.
+        """Return the directory mounted at the guest path `path`, creating it if it is writable.
 
         Raises:
             LocalError: the directory does not exist.
         """
-        from wetware.wasm.wasi.setup import Directory  # brings the engine along, which clients do not need
+        from wetware.wasm.wasi.setup import Directory  # imports the engine, which clients do not need
 
         at = self._root
         for name in self._inside:
@@ -106,7 +106,7 @@ class VolumeServer(Volume_Server):
 
 
 class Holder(Protocol):
-    """A process, as far as directories concern it: `reason` is None while it lives."""
+    """A process that uses directories. `reason` is None while it is alive."""
 
     @property
     def pid(self) -> int: ...
@@ -116,13 +116,13 @@ class Holder(Protocol):
 
 
 class InUse:
-    """The directories that the living processes of a node have been given."""
+    """Tracks the directories in use by a node's live processes."""
 
     def __init__(self) -> None:
         self._given: dict[Holder, Sequence[Directory]] = {}
 
     def check(self, volumes: Iterable[VolumeServer]) -> None:
-        """Raise `FailedError` where two processes would have a directory to which one of them may write."""
+        """Raise `FailedError` if a directory would be shared while one of its users can write to it."""
         taken = [
             (directory.host, directory.writable, f"process {process.pid}")
             for process, directories in self._living()
@@ -139,7 +139,7 @@ class InUse:
             taken.append((place, writable, "the same process"))
 
     def given(self, process: Holder, directories: Sequence[Directory]) -> None:
-        """A process was given directories."""
+        """Record that a process was given these directories."""
         self._given = dict(self._living())
         if directories:
             self._given[process] = directories
@@ -149,10 +149,10 @@ class InUse:
 
 
 async def wanted(directories: Sequence[SpawnRequest_Directory]) -> list[tuple[str, VolumeServer]]:
-    """The volumes that a spawn names, with the paths at which the program is to see them.
+    """Return the volumes that a spawn requests, with their guest paths.
 
     Raises:
-        LocalError: a capability is no volume of this node.
+        LocalError: a capability is not a volume of this node.
         LimitError: there are too many.
     """
     if len(directories) > MAX_DIRECTORIES:
@@ -163,10 +163,10 @@ async def wanted(directories: Sequence[SpawnRequest_Directory]) -> list[tuple[st
 
 
 async def own_volume(capability: Any) -> VolumeServer:
-    """The volume behind a capability. Raises `LocalError` where it is none of this OS process."""
+    """Return the volume that a capability refers to. Raises `LocalError` if it is not a local volume."""
     server = local(capability) if capability else None
     if server is None and capability:
-        await capability.writable()  # a promise shows what it stands for once a call has been answered
+        await capability.writable()  # a completed call guarantees that a promise has resolved
         server = local(capability)
     if not isinstance(server, VolumeServer):
         raise LocalError("a program can only be given volumes of the node that it runs on")
@@ -174,7 +174,7 @@ async def own_volume(capability: Any) -> VolumeServer:
 
 
 def _of_this_user() -> Iterator[Path]:
-    """The directories of keys and of the cache; a user without a home directory may have none."""
+    """Yield the user's key and cache directories. A user without a home directory may have none."""
     # imported here, since nodes without volumes need none of it
     from wetware.cluster.keys.key_paths import cluster_key_path, data_path
 
@@ -185,13 +185,12 @@ def _of_this_user() -> Iterator[Path]:
 
 @contextlib.contextmanager
 def reserved(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Iterator[VolumeServer]:
-    """A directory of this machine as a volume, locked against other nodes meanwhile.
+    """Provide a local directory as a volume, and lock it against other nodes while in use.
 
     Args:
         name: the name of the volume.
         path: the directory.
-        away_from: directories of the node that programs must not reach, besides those of keys and of the
-            cache.
+        away_from: further directories that programs must not access, besides the key and cache directories.
 
     Raises:
         LocalError: the directory does not exist, or cannot be a volume.

@@ -1,18 +1,18 @@
-"""The cluster key: a secret that the nodes of one cluster share, and what it protects.
+"""The cluster key: the secret shared by a cluster's nodes, and authenticated encryption ("sealing") with it.
 
-Sealed bytes: version (1), key id (4), nonce (24), ChaCha20-Poly1305 ciphertext with its tag (16).
+A sealed message is: version (1), key id (4), nonce (24), ChaCha20-Poly1305 ciphertext and tag (16).
 
-Rules that hold here:
+Invariants:
 
-1. Without the key, sealed bytes tell only that, and how much, was sent; changed, cut or foreign bytes do not
-   open (test_sealed_bytes_open_with_the_key_alone).
-2. Bytes sealed for one purpose do not open for another (test_a_seal_is_for_a_purpose).
-3. Each message is encrypted under a key of its own, derived from the cluster key and a random nonce of 192
-   bits, so nonces need no counter that a restart could lose (test_equal_content_differs_sealed).
-4. A ring seals with its first key and opens with any: to rotate, give every node the new key second, then
-   first, then take the old one away (test_rotation).
-5. The key is shown only on request: `show` is for handing it on (test_the_key_hides_itself).
-6. No clock and no randomness: the nonce is passed in.
+1. Without the key, a sealed message reveals only its length and key id. Modified, truncated or foreign
+   messages cannot be opened (test_sealed_bytes_open_with_the_key_alone).
+2. A message sealed for one purpose cannot be opened for another (test_a_seal_is_for_a_purpose).
+3. Each message is encrypted with its own key, derived from the cluster key and a random 192-bit nonce, so
+   there is no counter that a restart could reset (test_equal_content_differs_sealed).
+4. A key ring seals with its first key and opens with any of them. To rotate keys, add the new key on every
+   node, then move it to the front, then remove the old one (test_rotation).
+5. Only `show` reveals the secret (test_the_key_hides_itself).
+6. There is no clock or randomness: the nonce is passed in.
 
 The named tests are in `tests/cluster/test_cluster_key.py`. Sources: RFC 8439 (ChaCha20-Poly1305); RFC 5869
 (HKDF, whose expand step derives the keys).
@@ -44,20 +44,20 @@ OVERHEAD: Final = len(_VERSION) + _ID_BYTES + NONCE_BYTES + _TAG_BYTES
 
 
 class SealError(RemoteError):
-    """The bytes were not sealed with a key of this cluster, or were changed."""
+    """The data was not sealed with a key of this cluster, or was modified."""
 
 
 class ClusterKey:
     """One shared secret.
 
     Attributes:
-        id: four bytes that name the key and tell nothing of its secret.
+        id: four bytes that identify the key without revealing the secret.
     """
 
     __slots__ = ("_secret", "id")
 
     def __init__(self, secret: bytes) -> None:
-        """Make a key of 32 random bytes."""
+        """Create a key from 32 random bytes."""
         if len(secret) != KEY_BYTES:
             raise LocalError(f"a cluster key must be {KEY_BYTES} bytes long, not {len(secret)}")
         self._secret = secret
@@ -65,10 +65,10 @@ class ClusterKey:
 
     @classmethod
     def parse(cls, text: str) -> ClusterKey:
-        """Read the text that `show` gives.
+        """Parse the text that `show` returns.
 
         Raises:
-            LocalError: the text is no cluster key, or was mistyped. The message does not repeat the text.
+            LocalError: the text is not a valid cluster key. The message does not include the text.
         """
         text = text.strip()
         try:
@@ -83,12 +83,12 @@ class ClusterKey:
         return cls(secret)
 
     def show(self) -> str:
-        """The key as text. Anybody who reads it can join the cluster."""
+        """Return the key as text. Anyone who has it can join the cluster."""
         text = base64.b32encode(self._secret + _check(self._secret)).decode().lower()
         return _PREFIX + "-".join(text[at : at + 8] for at in range(0, len(text), 8))
 
     def derive(self, purpose: str, context: bytes = b"") -> bytes:
-        """A key of 32 bytes for one purpose. Different purposes or contexts tell nothing of each other."""
+        """Derive a 32-byte key. Keys for different purposes or contexts are independent."""
         label = b"ww cluster key\0" + purpose.encode() + b"\0" + context + b"\x01"
         return hmac.digest(self._secret, label, sha256)
 
@@ -129,7 +129,7 @@ class KeyRing:
         return head + nonce + cipher.encrypt(bytes(12), content, head)
 
     def like(self, sealed: bytes) -> KeyRing:
-        """The ring of the one key that these bytes were sealed with: their sender may have no other.
+        """Return a ring of only the key that sealed this data, which may be the sender's only key.
 
         Raises:
             SealError: the key is not in this ring.

@@ -1,19 +1,19 @@
-"""Signed envelopes: a payload, its type and its signer's key, in libp2p's form (RFC 0002).
+"""Signed envelopes: a payload, its type and its signer's key, in libp2p's format (RFC 0002).
 
 Protobuf, each field once and in this order:
 
     1 public_key    the signer's, protobuf-encoded (36 bytes for Ed25519)
     2 payload_type  what the payload is, a few bytes
     3 payload
-    5 signature     of: domain, payload_type and payload, each behind its length as a varint
+    5 signature     of: domain, payload_type and payload, each prefixed by its varint length
 
-Rules that hold here:
+Invariants:
 
-1. The domain is signed and not sent: the caller says which one is expected, and an envelope that was made for
-   another use does not open (test_an_envelope_opens_for_its_use_alone).
-2. Parsing is strict: one encoding for one envelope, nothing unknown, nothing behind it. So equal content of
-   one signer is equal bytes, up to the signature (test_one_encoding).
-3. Sizes are checked before any signature is. Whatever the bytes, opening gives an `Opened` or raises an
+1. The domain is signed but not sent. The caller supplies the expected one, so an envelope made for another
+   use fails verification (test_an_envelope_opens_for_its_use_alone).
+2. Parsing is strict: an envelope has exactly one encoding, with no unknown fields or trailing data. Equal
+   content from one signer therefore has equal bytes, apart from the signature (test_one_encoding).
+3. Sizes are checked before any signature is. For any input, opening returns an `Opened` or raises an
    `EnvelopeError` (`tests/cluster/test_cluster_fuzz.py`).
 
 The other tests are in `tests/cluster/test_envelope.py`.
@@ -33,14 +33,14 @@ if TYPE_CHECKING:
 __all__ = ["MAX_PAYLOAD", "EnvelopeError", "Opened", "Use", "open_envelope", "parse_envelope", "seal"]
 
 MAX_PAYLOAD: Final = 2048
-"""Bytes of a payload: the original's largest datagram."""
+"""The maximum payload size, which is the Go middleware's largest datagram."""
 
 _KEY, _TYPE, _PAYLOAD, _SIGNATURE = b"\x0a", b"\x12", b"\x1a", b"\x2a"
 _FIELDS: Final = ((_KEY, 36), (_TYPE, 16), (_PAYLOAD, MAX_PAYLOAD), (_SIGNATURE, 64))
 
 
 class EnvelopeError(RemoteError):
-    """The bytes are no envelope of the expected use, or their signature is wrong."""
+    """An envelope is malformed, is for another use, or has an invalid signature."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class Use:
 
 @dataclass(frozen=True, slots=True)
 class Opened:
-    """The content of an envelope whose signature is right.
+    """The content of an envelope with a valid signature.
 
     Attributes:
         peer: the signer.
@@ -97,12 +97,12 @@ def seal(key: NodeKey, use: Use, payload: bytes) -> bytes:
 
 
 def parse_envelope(data: bytes, use: Use) -> tuple[Opened, bytes]:
-    """Read an envelope without checking its signature, which is returned, too.
+    """Parse an envelope without verifying it, and return its content and signature.
 
-    For callers that can tell first whether checking is worth its time; nothing else may rest on the result.
+    Use the result only to decide whether verification is worthwhile.
 
     Raises:
-        EnvelopeError: the bytes are no envelope of this use.
+        EnvelopeError: the bytes are not an envelope for this use.
     """
     data = bytes(data)
     at = 0
@@ -142,10 +142,10 @@ def verify_envelope(opened: Opened, signature: bytes, use: Use) -> None:
 
 
 def open_envelope(data: bytes, use: Use) -> Opened:
-    """Read an envelope of an expected use and check its signature.
+    """Parse an envelope for the expected use, and verify its signature.
 
     Raises:
-        EnvelopeError: the bytes are no envelope of this use, or the signature is wrong.
+        EnvelopeError: the bytes are not an envelope for this use, or the signature is invalid.
     """
     opened, signature = parse_envelope(data, use)
     verify_envelope(opened, signature, use)
@@ -157,7 +157,7 @@ def _signed(use: Use, payload: bytes) -> bytes:
 
 
 def _length(data: bytes, at: int) -> tuple[int, int]:
-    """A length of one or two bytes in its shortest form, and the position behind it."""
+    """Parse a minimally encoded varint of one or two bytes. Return it and the next position."""
     first = data[at] if at < len(data) else 0x80
     if first < 0x80:
         return first, at + 1

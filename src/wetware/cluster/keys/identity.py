@@ -1,14 +1,13 @@
-"""The identity of a node: its Ed25519 key, and the peer id that follows from it.
+"""The identity of a node: its Ed25519 key, and the peer id derived from it.
 
-Rules that hold here:
+Invariants:
 
-1. A peer id is the public key: the identity multihash of libp2p's protobuf encoding of it. So a signature is
-   checked with the id alone; there is no directory to ask (test_known_peer_ids).
-2. A signature is made for a domain and checked for it: what was signed as one kind of thing never passes as
-   another (test_a_signature_belongs_to_its_domain).
-3. A key does not show itself: `repr`, `str`, `pickle` and `copy` give nothing of the secret
-   (test_a_key_hides_its_secret).
-4. No files here: `key_file.py` has those.
+1. A peer id is the public key: the identity multihash of libp2p's protobuf encoding of it. A signature can
+   therefore be verified with only the id (test_known_peer_ids).
+2. Signatures are domain-separated: one made for one purpose is never valid for another
+   (test_a_signature_belongs_to_its_domain).
+3. `repr`, `str`, `pickle` and `copy` never reveal a private key (test_a_key_hides_its_secret).
+4. This module does no file I/O; see `key_file.py`.
 
 The named tests are in `tests/cluster/test_identity.py`. Sources: libp2p's peer-ids specification; RFC 8032
 (Ed25519).
@@ -38,7 +37,7 @@ _PEER_ID_TEXT: Final = 64
 
 
 class SignatureError(RemoteError):
-    """The signature was made with another key, for another domain or of other content."""
+    """The signature was made with another key, for another domain, or over different content."""
 
 
 def varint(number: int) -> bytes:
@@ -52,14 +51,14 @@ def varint(number: int) -> bytes:
 
 
 def framed(*parts: bytes) -> bytes:
-    """Each part behind its length, so that no two lists of parts give the same bytes."""
+    """Concatenate the parts with length prefixes, so that the encoding is unambiguous."""
     return b"".join([varint(len(part)) + part for part in parts])
 
 
 class PeerId:
-    """The name of a node: its public key in libp2p's form. Ids are equal, ordered and hashed by their bytes.
+    """A node's id: its public key in libp2p's format. Ids are compared and hashed by their bytes.
 
-    The order of the texts (`12D3KooW…`) is that of the bytes.
+    The text form (`12D3KooW…`) sorts in the same order as the bytes.
 
     Attributes:
         binary: the multihash, 38 bytes.
@@ -68,10 +67,10 @@ class PeerId:
     __slots__ = ("__dict__", "_hash", "binary")
 
     def __init__(self, binary: bytes) -> None:
-        """Read the binary form.
+        """Parse the binary form.
 
         Raises:
-            LocalError: the bytes are no peer id of an Ed25519 key.
+            LocalError: the bytes are not the peer id of an Ed25519 key.
         """
         if len(binary) != PEER_ID_BYTES or not binary.startswith(_MULTIHASH):
             raise LocalError("invalid peer id: expected the 38-byte identity multihash of an Ed25519 key")
@@ -95,7 +94,7 @@ class PeerId:
         """Read the text form, `12D3KooW…`.
 
         Raises:
-            LocalError: the text is no such peer id.
+            LocalError: the text is not a valid peer id.
         """
         try:
             peer = cls(b58decode(text, longest=_PEER_ID_TEXT))
@@ -176,7 +175,7 @@ class PeerId:
 
 
 class NodeKey:
-    """The private key of a node. It signs, and shows nothing but its peer id.
+    """A node's private key. It signs messages, and exposes only its peer id.
 
     Attributes:
         peer: the peer id of the key.
@@ -185,7 +184,7 @@ class NodeKey:
     __slots__ = ("_key", "peer")
 
     def __init__(self, seed: bytes) -> None:
-        """Make the key of a secret seed of 32 bytes (RFC 8032's private key)."""
+        """Create the key from a secret 32-byte seed (the private key of RFC 8032)."""
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
         if len(seed) != KEY_BYTES:
@@ -198,9 +197,9 @@ class NodeKey:
         return self.sign_raw(framed(domain.encode(), *parts))
 
     def sign_raw(self, content: bytes) -> bytes:
-        """Sign exactly these bytes.
+        """Sign exactly these bytes, without a domain.
 
-        They have to name their own purpose, or the signature could pass for another.
+        The content must identify its own purpose, or the signature could be reused for another.
         """
         return self._key.sign(content)
 

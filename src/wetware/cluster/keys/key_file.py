@@ -1,12 +1,12 @@
-"""The file of a node's key: PEM (PKCS #8), readable by its owner alone.
+"""A node's key file: PEM (PKCS #8), readable only by its owner.
 
-Rules that hold here:
+Invariants:
 
-1. As every secret file (`base/secret_files.py`), it has mode 0600 and stands in a directory of mode 0700 from
+1. Like every secret file (`base/secret_files.py`), it has mode 0600 and is in a directory of mode 0700 from
    the moment it exists; a key that others could read, or a directory that others could write to, is refused
    (test_an_open_key_is_refused).
-2. The file is written whole or not at all, and never over another: of two nodes that start at once, both use
-   the key of the first (test_two_first_starts_share_one_key).
+2. The file is written atomically and never overwritten: if two nodes start at once, both use the first one's
+   key (test_two_first_starts_share_one_key).
 
 The named tests are in `tests/cluster/test_identity.py`.
 """
@@ -31,7 +31,7 @@ _LONGEST: Final = 4096
 
 
 def ephemeral_key() -> NodeKey:
-    """A new key that is stored nowhere."""
+    """Generate a key that is not stored."""
     return NodeKey(secrets.token_bytes(KEY_BYTES))
 
 
@@ -39,7 +39,7 @@ def load_key(path: Path) -> NodeKey:
     """Read the key of a node.
 
     Raises:
-        LocalError: there is no such file, others could read it, or it holds no Ed25519 key.
+        LocalError: there is no such file, others could read it, or it does not contain an Ed25519 key.
     """
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -57,7 +57,7 @@ def load_key(path: Path) -> NodeKey:
 
 
 def load_or_create_key(path: Path) -> NodeKey:
-    """Read the key of a node, or make it at the first start.
+    """Read the key of a node, creating it if it does not exist.
 
     Raises:
         LocalError: see `load_key` and `private_directory`.

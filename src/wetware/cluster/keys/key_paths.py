@@ -1,8 +1,8 @@
-"""The places of a user's keys: the data directory, and the files of the cluster key in it.
+"""The locations of a user's keys in the data directory.
 
 $WW_DATA, or $XDG_DATA_HOME/wetware, or ~/.local/share/wetware
     account.key          the account of this user, an Ed25519 key (PEM)
-    cluster.key          the cluster key, or keys: one a line, the one in use first
+    cluster.key          the cluster key, or several, one per line, with the active one first
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ _HEADER: Final = b"# wetware cluster key: whoever reads it can join the cluster.
 
 
 def data_path(environment: Mapping[str, str] | None = None) -> Path:
-    """The data directory; it may not be there yet.
+    """Return the data directory, which may not exist yet.
 
     Raises:
-        LocalError: the user has no home directory, and `WW_DATA` names no other place.
+        LocalError: the user has no home directory, and `WW_DATA` is not set.
     """
     environment = os.environ if environment is None else environment
     if environment.get("WW_DATA"):
@@ -53,7 +53,7 @@ def cluster_key_path(environment: Mapping[str, str] | None = None) -> Path:
 
 
 def account_key() -> NodeKey:
-    """The key of this user's account, which is made at first use."""
+    """Return this user's account key, creating it on first use."""
     return load_or_create_key(data_path() / "account.key")
 
 
@@ -75,7 +75,7 @@ def load_ring(path: Path) -> KeyRing:
 
 
 def save_ring(path: Path, ring: KeyRing, *, replace: bool) -> bool:
-    """Write a key ring; False where there is one already that `replace` does not let go."""
+    """Write a key ring. Return False if the file already exists and `replace` is false."""
     if not path.parent.exists():
         private_directory(path.parent, variable="WW_CLUSTER_KEY", readable=False)
     content = _HEADER + b"".join(key.show().encode() + b"\n" for key in ring.keys)

@@ -1,1 +1,1 @@
-"""Decisions of a server, without I/O."""
+"""HTTP server logic, without I/O."""

@@ -1,10 +1,10 @@
-"""The addresses at which a node lets programs serve.
+"""The addresses that a node allows web applications to listen on.
 
-Rules that hold here:
+Invariants:
 
-1. A grant names its addresses: `HOST:PORT`, or `HOST:*` for every port.
-2. `0.0.0.0` grants every IPv4 address, and `[::]` every IPv6 address; a name stands for itself alone.
-3. A free port (0) is granted by `HOST:*` alone.
+1. A grant lists addresses as: `HOST:PORT`, or `HOST:*` for every port.
+2. `0.0.0.0` grants every IPv4 address, and `[::]` every IPv6 address; a host name grants only itself.
+3. Port 0 (any free port) is granted only by `HOST:*`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class AddressGrants:
         return cls(tuple(entries))
 
     def permits(self, address: Address) -> bool:
-        """Whether programs may serve at an address."""
+        """Return whether programs may listen on an address."""
         return any(
             (port is None or port == address.port) and _covers(host, address.host)
             for host, port in self.entries

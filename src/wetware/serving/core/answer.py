@@ -1,13 +1,13 @@
-"""The bytes of an HTTP/1 answer, made of a program's status, headers and body.
+"""Serializes an HTTP/1 response from an application's status, headers and body.
 
-Rules that hold here:
+Invariants:
 
-1. The node marks the end of a body: a program's `transfer-encoding` and `connection` are left out (but
-   `connection: close` is obeyed).
-2. A program cannot write bytes that a client would read as another answer: invalid header lines, and bodies
-   longer than their `content-length`, are refused (tests: `test_answers.py`).
-3. Of the answers without a body, 304 and those to HEAD may name the length that the body would have, 204
-   names none, and 205 names 0 (RFC 9110, section 8.6; RFC 9112, section 6.3).
+1. The node frames the body. An application's `transfer-encoding` and `connection` headers are dropped, but
+   `connection: close` is honoured.
+2. An application cannot split a response: invalid header lines, and bodies longer than their
+   `content-length`, are refused (tests: `test_answers.py`).
+3. A 304 response or a response to HEAD may declare the length that its body would have. A 204 declares no
+   length, and a 205 declares 0 (RFC 9110, section 8.6; RFC 9112, section 6.3).
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _UPGRADE_REQUIRED: Final = 426
 
 
 class InvalidAnswerError(RemoteError):
-    """The program has sent an invalid answer."""
+    """The application sent an invalid response."""
 
 
 def checked_lines(lines: bytes) -> bytes:
@@ -50,11 +50,11 @@ def checked_lines(lines: bytes) -> bytes:
 def _read(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
     """Parse a program's header lines.
 
-    Returns the lines without those that the node writes itself, the length that they promise, whether they
-    have a date, and whether the connection is to end.
+    Returns the lines without the headers that the node sets itself, the declared content length, whether
+    there is a date header, and whether to close the connection.
 
     Raises:
-        InvalidAnswerError: a line is no header, or the length is no number.
+        InvalidAnswerError: a line is not a valid header, or the length is not a number.
     """
     length, dated, closes = None, False, False
     for name, value in _OURS.findall(checked_lines(lines)):
@@ -73,20 +73,20 @@ def _read(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
 
 KEPT_BYTES: Final = 1024
 _read_again: Final = lru_cache(maxsize=256)(_read)
-"""`_read` with a cache, for short lines, which most programs repeat: parsing them takes half of an answer."""
+"""A cached `_read` for short headers. Most applications repeat them, and parsing is half the cost."""
 
 
 class Answer:
-    """The answer to one request.
+    """The response to one request.
 
     Args:
-        head: whether only the head was asked for.
-        old: whether the client speaks HTTP/1.0, which knows no chunks.
-        keep: whether the connection is to serve further requests.
+        head: whether the request method is HEAD.
+        old: whether the client speaks HTTP/1.0, which has no chunked encoding.
+        keep: whether the connection is kept alive.
 
     Attributes:
-        keep: whether the connection is to serve further requests; the program's headers can end it.
-        begun: whether the answer's head has left.
+        keep: whether the connection is kept alive; the program's headers can disable this.
+        begun: whether the headers have been sent.
         until_close: whether the end of the connection marks the end of the body.
     """
 
@@ -96,19 +96,19 @@ class Answer:
         self._head = head
         self._old = old
         self._chunked = False
-        self._left: int | None = None  # bytes that are missing to the promised length
+        self._left: int | None = None  # bytes remaining of the declared length
         self.keep = keep
         self.begun = False
         self.until_close = False
 
     def begin(self, status: int, lines: bytes, body: bytes, date: bytes, *, whole: bool) -> bytes:
-        """The bytes of the head, and of the body as far as it is known.
+        """Serialize the status line, the headers, and the part of the body that is available.
 
         Args:
-            status: the status of the answer.
+            status: the status code.
             lines: the program's header lines.
             body: the body, or its beginning.
-            date: a header line with the time.
+            date: the Date header line.
             whole: whether `body` is the whole body.
 
         Raises:
@@ -159,9 +159,9 @@ class Answer:
         return b"%b%b%b%b\r\n%b" % (first, lines, b"" if dated else date, end, body)
 
     def part(self, body: bytes, *, last: bool) -> bytes:
-        """The bytes of the next piece of the body.
+        """Serialize the next chunk of the body.
 
-        Raises `InvalidAnswerError` where the body is longer or shorter than promised.
+        Raises `InvalidAnswerError` if the body is longer or shorter than its declared length.
         """
         if self._head:
             return b""
@@ -177,7 +177,7 @@ class Answer:
 
 
 def own_answer(status: int, words: str, date: bytes, *, head: bool = False) -> bytes:
-    """The bytes of an answer of the node itself, after which the connection is closed."""
+    """Serialize an error response from the node itself, which closes the connection."""
     body = f"{status} {HTTPStatus(status).phrase}: {words}\n".encode()
     lines = b"content-type: text/plain; charset=utf-8\r\n"
     if status == _UPGRADE_REQUIRED:

@@ -1,14 +1,14 @@
-"""The choice of the process that answers a request.
+"""Load balancing: chooses the process that handles each request.
 
-Rules that hold here:
+Invariants:
 
-1. A request goes to a free process, one that has read all records that it was sent; of several, to the one
-   with the fewest requests under way.
-2. While no process is free, requests wait here, in the order in which they came. So a process that is busy,
-   or loops, holds up only the requests that it was given.
-3. A process that has become free takes as many waiting requests as it answers in `BATCH_SECONDS`, judged by
-   its last ones, but no more than its share.
-4. With `once`, a process gets one request in its life.
+1. A request goes to a free process, which is one that has read everything sent to it. Among several, the one
+   with the fewest requests in progress wins.
+2. While no process is free, requests queue here in arrival order, so a busy or looping process delays only
+   the requests already given to it.
+3. A process that becomes free takes as many queued requests as it can handle in `BATCH_SECONDS`, estimated
+   from its recent requests, but no more than its fair share.
+4. With `once`, each process handles a single request.
 
 The tests are in `tests/serving/test_dispatcher.py`.
 """
@@ -23,7 +23,7 @@ __all__ = ["Dispatcher", "Place"]
 R = TypeVar("R")
 
 TOGETHER: Final = 16
-"""The most requests that a process is given at once."""
+"""The maximum number of requests in one batch."""
 BATCH_SECONDS: Final = 0.05
 
 
@@ -32,9 +32,9 @@ class Place:
 
     Attributes:
         busy: whether the process was sent records that it has not read yet, as far as is known.
-        open: the number of requests under way at the process.
+        open: the number of requests that the process is handling.
         used: whether the process has had a request.
-        together: the number of requests that the process may be given at once.
+        together: the process's current batch size.
     """
 
     __slots__ = ("busy", "open", "together", "used")
@@ -46,7 +46,7 @@ class Place:
         self.together = 1
 
     def took(self, count: int, seconds: float) -> None:
-        """Set `together` by the time that the process took for its last `count` requests."""
+        """Adjust the batch size from the duration of the process's last `count` requests."""
         self.together = max(1, min(TOGETHER, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
 
 
@@ -70,7 +70,7 @@ class Dispatcher(Generic[P, R]):
         self.waiting: deque[R] = deque()
 
     def offer(self, request: R) -> P | None:
-        """The process that gets a new request; None where the request has to wait."""
+        """Return the process for a new request, or queue the request and return None."""
         best = None
         if not self.waiting:
             for place in self.places:
@@ -83,7 +83,7 @@ class Dispatcher(Generic[P, R]):
         return best
 
     def free(self, place: P) -> list[R]:
-        """The next requests for a process that has read all records that it was sent."""
+        """Return the next batch of requests for a process that has become free."""
         place.busy = False
         waiting = self.waiting
         if not waiting or place not in self.places:

@@ -1,11 +1,12 @@
-"""The head of a request, parsed and checked before a program gets it.
+"""Parses and validates a request line and headers before an application receives them.
 
-Rules that hold here:
+Invariants:
 
-1. A request names its host once. Where its target is a whole URL, the URL's host counts (RFC 9112, 3.2).
+1. A request has exactly one Host header. If its target is an absolute URL, that URL's host takes precedence
+   (RFC 9112, 3.2).
 2. The length of a body is unambiguous: `chunked` is the only transfer coding (RFC 9112, 6).
-3. A program gets headers as they were sent, without the spaces around them; only the host may be replaced, by
-   rule 1.
+3. A program gets headers as they were sent, with surrounding whitespace stripped; only the host may be
+   replaced, by rule 1.
 
 Source: RFC 9110 and 9112. The tests are in `tests/serving/test_request_heads.py`.
 """
@@ -20,7 +21,7 @@ from urllib.parse import unquote
 __all__ = ["HEAD", "HEADERS", "RefusedError", "check_size", "read_head", "too_long"]
 
 HEAD: Final = 64 * 1024
-"""The most bytes of a request's first line and headers."""
+"""The maximum size of a request line and headers."""
 HEADERS: Final = 128
 
 _HOST: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
@@ -29,7 +30,7 @@ _READ_HERE: Final = frozenset({b"host", b"content-length", b"transfer-encoding",
 
 
 class RefusedError(Exception):
-    """A refused request, with the status and the words of its answer."""
+    """A refused request, with the status and message of its response."""
 
     def __init__(self, status: int, words: str) -> None:
         super().__init__(status, words)
@@ -46,13 +47,13 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
     """Parse the head of a request.
 
     Args:
-        method: the method, in capitals.
+        method: the method, in upper case.
         url: the target, as it was sent.
         version: the version of HTTP, `1.0` or `1.1`.
-        headers: the headers' names in small letters, and values; a host in the target replaces theirs.
+        headers: the lower-case header names and their values; an absolute target replaces the Host header.
 
     Raises:
-        RefusedError: the head breaks a rule of HTTP, or has too many headers.
+        RefusedError: the head is not valid HTTP, or has too many headers.
     """
     hosts = length = 0
     chunked = expects = False
@@ -77,7 +78,7 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
     if b"#" in url:
         raise RefusedError(400, "the request target must not contain a fragment")
     raw_path, _, query = (url if url.startswith(b"/") else _target(method, url, headers)).partition(b"?")
-    path = raw_path.decode("ascii")  # the parser lets nothing else pass
+    path = raw_path.decode("ascii")  # the parser accepts only ASCII here
     return unquote(path) if "%" in path else path, raw_path, query, length, chunked, expects
 
 
@@ -87,13 +88,13 @@ def _is_host(text: bytes) -> bool:
 
 
 def check_size(url: bytes, headers: list[tuple[bytes, bytes]]) -> None:
-    """Raise `RefusedError` where a head is too long."""
+    """Raise `RefusedError` if the request line and headers are too large."""
     if len(url) + sum(len(name) + len(value) for name, value in headers) > HEAD:
         raise too_long(len(url))
 
 
 def too_long(target: int) -> RefusedError:
-    """The refusal of a head that is too long; `target` is the length of its URL."""
+    """Return the error for an oversized request head. `target` is the length of its URL."""
     if 2 * target > HEAD:
         return RefusedError(
             414, f"the URL is too long (maximum {HEAD} bytes for the request line and headers)"
@@ -102,7 +103,7 @@ def too_long(target: int) -> RefusedError:
 
 
 def _target(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> bytes:
-    """The path and query of a target that does not begin with `/`: a whole URL, or `*`."""
+    """Return the path and query of a target that is an absolute URL or `*`."""
     if method == "CONNECT":
         raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")
     if url == b"*" and method == "OPTIONS":
