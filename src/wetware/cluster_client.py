@@ -32,7 +32,7 @@ from wetware.base.backoff import ExponentialBackoff
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE, cut_frozen
-from wetware.client.node_search import MOST_MEMBERS, NodeSearch
+from wetware.client.node_search import MAX_MEMBERS, NodeSearch
 from wetware.cluster.environment import DEFAULT_TIMEOUT, usual_namespace, usual_peers, usual_timeout
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
@@ -302,7 +302,7 @@ class ClusterClient:
         """Learn of members until the connection is lost; then find another node."""
         connection = self.connection
         while not connection.is_closed:
-            members = MOST_MEMBERS
+            members = MAX_MEMBERS
             with contextlib.suppress(WetwareError):  # it may have granted no view
                 members = len(await self._nodes({}))
             with contextlib.suppress(TimeoutError):

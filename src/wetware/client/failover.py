@@ -1,21 +1,20 @@
-"""Processes that may run on any node of a cluster, and are started on another one when theirs is lost.
+"""Failover: processes that can run on any node, and are restarted on another one if their node is lost.
 
     seen = Seen(node)                                   # the cluster, through one of its nodes
     worker = Roaming(seen, "worker.wasm", where=["gpu=yes"])
     async with Supervisor([Child("worker", worker)]):   # or: process = await worker()
         ...
 
-Rules that hold here:
+Invariants:
 
-1. Each start reads the cluster's view again, and takes the least loaded node that fits. What was started
-   through the same `Seen`, or is being started, counts as load that the node has not told of yet
+1. Each start re-reads the cluster view and picks the least loaded matching node. Processes that were or are
+   being started through the same `Seen` count as load that the node has not published yet
    (test_many_are_spread, test_simultaneous_starts_are_spread).
-2. A node where the last process was lost, or that did not answer, is tried last
-   (test_restarted_on_another_node).
-3. A node that has the volumes of `dirs`, and most of their files, goes before others
+2. A node that lost the previous process, or did not respond, is tried last (test_restarted_on_another_node).
+3. Nodes that have the volumes of `dirs` and most of their files are preferred
    (test_it_goes_where_its_files_are).
-4. A lost process may still run on a node that is out of reach. It ends there as soon as that node notices
-   that nobody holds it (`client_session.py`); until then there may be two instances.
+4. A lost process may still be running on an unreachable node, until that node notices that its client is gone
+   (`client_session.py`). Until then there may be two instances.
 """
 
 from __future__ import annotations
@@ -46,15 +45,15 @@ if TYPE_CHECKING:
 
 __all__ = ["Roaming", "Seen", "SeenByClient"]
 
-ASKED: Final = 16
-"""The number of nodes that are asked at the same time which of a program's files they have."""
+MAX_CONCURRENT_QUERIES: Final = 16
+"""The maximum number of nodes that are queried concurrently for a program's files."""
 
 
 class Seen:
     """A cluster, as one of its nodes sees it.
 
     Args:
-        node: the node, of which a view and an executor of the whole were granted.
+        node: a node that has granted the cluster view and a full executor.
     """
 
     def __init__(self, node: RemoteNode) -> None:
@@ -72,14 +71,14 @@ class Seen:
         return [Candidate.of_record(record) for record in collected.records]
 
     async def at(self, peer: str) -> RemoteNode:
-        """A node of the cluster, dialled when it is first needed.
+        """Return a node of the cluster, connecting to it on first use.
 
         Args:
-            peer: the node's peer id, or the end of it.
+            peer: the node's peer id, or a suffix of it.
 
         Raises:
-            NoNodeError: no node has this peer id, or several have this end.
-            RemoteError, BrokenError: the node does not let this account in, or cannot be reached.
+            NoNodeError: no node has this peer id, or several have this suffix.
+            RemoteError, BrokenError: the node rejects this account, or cannot be reached.
         """
         if peer not in self._dialled:
             peer = here(await self.nodes(), peer).peer
@@ -107,11 +106,14 @@ class Seen:
         return running + self._starting
 
     def forget(self, peer: str) -> None:
-        """Forget the connection to a node: the next process there dials the node anew."""
+        """Drop the connection to a node, so that the next use reconnects."""
         self._dialled.pop(peer, None)
 
     async def starter(self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]) -> Roaming:
-        """A function that starts a program on the node that fits best; its bytes are read once."""
+        """Return a function that starts a program on the best matching node.
+
+        The program is read only once.
+        """
         from wetware.services.blobs.program_source import ProgramSource
         from wetware.wasm.loading.loader import program_bytes
 
@@ -121,7 +123,7 @@ class Seen:
 
 
 class SeenByClient(Seen):
-    """A cluster as a client sees it, also when the node is lost that the client speaks with."""
+    """A client's view of a cluster, which survives the loss of the node that the client is connected to."""
 
     def __init__(self, client: ClusterClient) -> None:
         super().__init__(RemoteNode(client.session))
@@ -145,11 +147,11 @@ class _Collected(View_Handler_Server):
 
 
 class Roaming:
-    """Starts a program on the node that fits best; called, it gives the new process.
+    """A callable that starts a program on the best matching node and returns the new process.
 
     Args:
         seen: the cluster.
-        program: as `RemoteNode.spawn` takes it.
+        program: the program, as for `RemoteNode.spawn`.
         where: the conditions for the node (see `placement.Condition`).
         spawn: further arguments of `RemoteNode.spawn`.
 
@@ -173,11 +175,11 @@ class Roaming:
         self.process: RemoteProcess | None = None
 
     async def __call__(self) -> RemoteProcess:
-        """Start the program on the node that fits best.
+        """Start the program on the best matching node.
 
         Raises:
-            NoNodeError: no node fits.
-            BrokenError: none of the nodes that fit could be reached; the message says how each failed.
+            NoNodeError: no node matches.
+            BrokenError: no matching node could be reached; the message says how each failed.
         """
         last = self.process
         if last is not None and isinstance(last.reason, NodeLost):
@@ -187,7 +189,7 @@ class Roaming:
         failed: list[str] = []
         refusals: tuple[type[WetwareError], ...] = (BrokenError, LimitError)
         if self._spawn.get("serve") is not None:  # each node grants its own addresses
-            refusals += (LocalError, RemoteError)  # else any other refusal would be every node's
+            refusals += (LocalError, RemoteError)  # without `serve`, every node would give the same refusal
         while left:
             fresh = [node for node in left if node.peer not in self._avoided]
             placed = self._seen.placed()
@@ -210,7 +212,7 @@ class Roaming:
         raise BrokenError(f"could not run on any of {len(failed)} nodes: {'; '.join(failed[:8])}")
 
     async def _missing(self, left: list[Candidate]) -> dict[str, float]:
-        """The part of the program's files that each node lacks.
+        """Return the fraction of the program's files that each node lacks.
 
         Nodes that do not grant its volumes are removed from `left`.
 
@@ -220,14 +222,14 @@ class Roaming:
         from wetware.client.sent_directories import hashed_directories, missing_part
 
         dirs = self._spawn["dirs"] = await hashed_directories(self._spawn["dirs"])
-        asking = asyncio.Semaphore(ASKED)
+        asking = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
 
         async def ask(peer: str) -> float | None:
             async with asking:
                 try:
                     return await missing_part(dirs, await self._seen.at(peer))
                 except (BrokenError, RemoteError):
-                    return 1.0  # whoever tries to start it there is told
+                    return 1.0  # the error resurfaces if a start is attempted there
 
         parts = await asyncio.gather(*(ask(node.peer) for node in left))
         found = {node.peer: part for node, part in zip(left, parts, strict=True) if part is not None}
@@ -237,7 +239,7 @@ class Roaming:
         return found
 
     def _note(self, failed: list[str], left: list[Candidate], node: Candidate, error: WetwareError) -> None:
-        """Note that a node does not run the program, and why."""
+        """Record why a node could not run the program."""
         failed.append(f"{node.peer}: {error}")
         left.remove(node)
         self._avoid(node.peer)

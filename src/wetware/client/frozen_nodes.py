@@ -1,10 +1,11 @@
-"""Frozen nodes: their connections stand, and nothing is answered.
+"""Detects frozen nodes, whose connections stay open but do not respond.
 
-Rules that hold here:
+Invariants:
 
-1. A node that is silent is lost as soon as another node says that the cluster has dropped it. Without another
-   node to ask, it is lost after the connection's own patience (test_a_frozen_node_is_lost_with_the_cluster).
-2. Silence alone ends nothing: a node may be busy, and the cluster knows how much patience it asks for.
+1. A silent node counts as lost once another node reports that the cluster has removed it. If there is no
+   other node, the connection's own timeout applies (test_a_frozen_node_is_lost_with_the_cluster).
+2. Silence alone does not close a connection: the node may be overloaded, and only the cluster knows its
+   published lag.
 
 The named test is in `tests/client/test_lost_nodes.py`.
 """
@@ -26,31 +27,31 @@ if TYPE_CHECKING:
 __all__ = ["KEEP_ALIVE", "Logins", "cut_frozen"]
 
 KEEP_ALIVE: Final = 1.5
-"""Seconds of silence after which a node is asked whether it is there."""
-SILENCE: Final = 2.5
-"""Seconds of silence after which other nodes are asked about it: more than one that lives ever shows."""
-LOOK: Final = 0.5
-"""Seconds between two looks."""
-ANSWER: Final = 1.0
-"""Seconds that the other node has for its answer."""
+"""Seconds of silence after which a node is pinged."""
+SILENCE_SECONDS: Final = 2.5
+"""Seconds of silence after which other nodes are queried. A healthy node answers a ping sooner."""
+POLL_INTERVAL_SECONDS: Final = 0.5
+"""The time between two checks."""
+QUERY_TIMEOUT_SECONDS: Final = 1.0
+"""The timeout for querying another node."""
 
 
 class Logins(Protocol):
-    """A client with a login at each of some nodes."""
+    """A client that is logged in at one or more nodes."""
 
     def logins(self) -> dict[PeerId, tuple[Session, Connection]]:
-        """The sessions, with their connections that stand."""
+        """Return the sessions and their open connections, by peer id."""
 
     async def another(self, silent: PeerId) -> Reached | None:
-        """A login at a node that answers; None where there is none."""
+        """Return a login at another, responsive node, or None if there is none."""
 
 
 async def cut_frozen(client: Logins) -> None:
-    """Cut the connections of a client to nodes that the cluster has dropped, for as long as this runs."""
+    """Close the client's connections to nodes that the cluster has removed. Runs until cancelled."""
     while True:
-        await asyncio.sleep(LOOK)
+        await asyncio.sleep(POLL_INTERVAL_SECONDS)
         logins = client.logins()
-        silent = [peer for peer, (_, connection) in logins.items() if connection.silence >= SILENCE]
+        silent = [peer for peer, (_, connection) in logins.items() if connection.silence >= SILENCE_SECONDS]
         for peer in silent:
             witness = next((session for other, (session, _) in logins.items() if other not in silent), None)
             if witness is None:
@@ -63,9 +64,9 @@ async def cut_frozen(client: Logins) -> None:
 
 
 async def _has_dropped(witness: Session, peer: PeerId) -> bool:
-    """Whether a node, as another one sees the cluster, is no member any more."""
+    """Return whether `peer` has been removed from the witness node's view of the cluster."""
     with contextlib.suppress(WetwareError, TimeoutError):
-        async with asyncio.timeout(ANSWER):
+        async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
             found = await witness.view.lookup(selector={"match": {"peer": str(peer)}}, constraints=[])
             return bool(found.result.which == "nothing")
     return False

@@ -1,13 +1,14 @@
-"""Finds a node that lets an account in: at first, and again when that one is lost.
+"""Finds a node to log in at, both initially and after the current node is lost.
 
-Rules that hold here:
+Invariants:
 
-1. Tried are the nodes that were named, or else those of the run-time directory; after them the members of
-   which a node has told. The directory is left out where nodes were named: it may list another cluster's.
-2. A member is dialled by its own key, so that nobody else is taken for it, and a loopback address only where
-   it is known to be one of this machine.
-3. What a node tells is bounded: `MOST_MEMBERS`, drawn at random, so that many clients that lose one
-   node do not all go to the same other one.
+1. The explicitly given nodes are tried first, or else those in the runtime directory; then the members
+   learned from a node. If nodes were given, the runtime directory is skipped, because it may list another
+   cluster's nodes.
+2. A member must prove its own key, so that no other node is mistaken for it. A loopback address is used only
+   if it is known to belong to this machine.
+3. At most `MAX_MEMBERS` members are remembered. They are sampled at random, so that the clients of a lost
+   node do not all fail over to the same one.
 """
 
 from __future__ import annotations
@@ -38,16 +39,16 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
 
-__all__ = ["MOST_MEMBERS", "NodeSearch", "Reached", "member_addresses"]
+__all__ = ["MAX_MEMBERS", "NodeSearch", "Reached", "member_addresses"]
 
-MOST_MEMBERS: Final = 64
-"""Members that are remembered."""
-MOST_ADDRESSES: Final = 4
-"""Addresses of each that are tried."""
+MAX_MEMBERS: Final = 64
+"""The maximum number of members to remember."""
+MAX_ADDRESSES: Final = 4
+"""The maximum number of addresses to try per member."""
 
 
 class Reached(NamedTuple):
-    """A node that has let the account in."""
+    """A node at which the account has logged in."""
 
     session: Session
     node: PeerId
@@ -56,11 +57,11 @@ class Reached(NamedTuple):
 
 
 class NodeSearch:
-    """Tries one node after the other.
+    """Tries candidate nodes until one accepts the login.
 
     Args:
         vat: makes the connections.
-        peers: the nodes that were named.
+        peers: the explicitly given nodes.
         ns: the namespace.
         key: the account; by default this user's.
         ring: the cluster key; by default this user's, and that of the run-time directory.
@@ -90,9 +91,9 @@ class NodeSearch:
         self._tried: dict[str, str] = {}
 
     def learn(self, records: Sequence[View_Record], through: Address) -> None:
-        """Remember members of which the node at `through` has told, in place of those known before."""
+        """Replace the known members with those reported by the node at `through`."""
         found = {}
-        for record in random.sample(records, min(len(records), MOST_MEMBERS)):
+        for record in random.sample(records, min(len(records), MAX_MEMBERS)):
             try:
                 peer = PeerId.parse(record.peer)
             except WetwareError:
@@ -100,16 +101,16 @@ class NodeSearch:
             found[peer] = member_addresses(record.heartbeat.meta, local=through.is_loopback)
         self._members = found
 
-    async def find(self, timeout: float, *, lost: PeerId | None = None) -> Reached:  # noqa: ASYNC109 - whoever waits is told what was tried
-        """The first node that lets this account in.
+    async def find(self, timeout: float, *, lost: PeerId | None = None) -> Reached:  # noqa: ASYNC109 - the error lists what was tried
+        """Return the first node that accepts this account's login.
 
         Args:
-            timeout: seconds until one is to be reached.
-            lost: the member that was lost just now: it is tried only where it was named, or runs here.
+            timeout: the overall timeout in seconds.
+            lost: the member that was just lost; it is tried only if it was given explicitly or is local.
 
         Raises:
             UnreachableError: there is none to try, or none was reached; the message says what was tried.
-            RemoteError: a node was reached, and does not let this account in.
+            RemoteError: a node was reached, but rejected this account.
         """
         self._tried.clear()
         try:
@@ -139,15 +140,15 @@ class NodeSearch:
             await asyncio.sleep(backoff.wait())
 
     def knows(self, peer: PeerId) -> bool:
-        """Whether a node has told where a member is."""
+        """Return whether a member's address is known."""
         return peer in self._members
 
     async def reach(self, peer: PeerId) -> Reached:
-        """A member by its own connection.
+        """Connect directly to a member and log in.
 
         Raises:
-            UnreachableError: it cannot be reached from here, or nobody has told of it.
-            RemoteError: it does not let this account in.
+            UnreachableError: it cannot be reached from here, or its address is unknown.
+            RemoteError: it rejected this account.
         """
         own = KeyRing([self._directory.key()])
         addresses = self._members.get(peer, ())
@@ -161,7 +162,7 @@ class NodeSearch:
     async def _first_of(
         self, tries: list[tuple[Address, PeerId | None, KeyRing]]
     ) -> tuple[Reached | None, list[WetwareError]]:
-        """Whoever lets this account in first, and what went wrong with others before."""
+        """Return the first successful login, and the errors of the earlier attempts."""
         errors: list[WetwareError] = []
         found = await race(
             [partial(self._try, *one) for one in tries],
@@ -171,7 +172,7 @@ class NodeSearch:
         return found, errors
 
     def _tries(self, lost: PeerId | None) -> list[tuple[Address, PeerId | None, KeyRing]]:
-        """Where to try, who is to be there, and with which keys."""
+        """Return the addresses to try, each with its expected peer id and keys."""
         own = KeyRing([self._directory.key()])
         tries: list[tuple[Address, PeerId | None, KeyRing]]
         if self._peers:
@@ -201,7 +202,8 @@ class NodeSearch:
         """Try one node.
 
         Raises:
-            WetwareError: it does not let this account in; where it was not reached, the story tells it.
+            WetwareError: the node rejected this account. A failure to reach it is recorded for the final
+                error instead.
         """
         try:
             secured = await dial(address, self._tls, ring, self._ns, expected=expected)
@@ -218,15 +220,15 @@ class NodeSearch:
 
 
 def member_addresses(meta: Sequence[str], *, local: bool) -> list[Address]:
-    """Where a member says that it listens, as far as a client can use it.
+    """Return the published addresses of a member that a client can use.
 
     Args:
-        meta: of its heartbeat.
-        local: whether it was told by a node of this machine, whose loopback addresses are this machine's.
+        meta: the metadata of its heartbeat.
+        local: whether a local node reported it, in which case loopback addresses are usable.
     """
     usable = [
         address
         for address in stated_addresses(meta)
         if address.port and not address.is_wildcard and (local or not address.is_loopback)
     ]
-    return usable[:MOST_ADDRESSES]
+    return usable[:MAX_ADDRESSES]

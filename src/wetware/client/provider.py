@@ -1,13 +1,13 @@
-"""A capability under one name in the store of every node, for as long as its provider runs.
+"""Registers a capability under one name in every node's capability store, while its provider runs.
 
-Rules that hold here:
+Invariants:
 
-1. `update` puts it onto each node that does not have it: one that has joined, was started anew, or had lost
-   it. What is there and live costs one question a node.
-2. A node that does not answer delays no other one (test_a_silent_node_delays_no_other).
-3. The live capability of somebody else is replaced only where that was asked for, and once a node: two
-   providers of one name do not take it from each other for ever (test_two_providers_of_one_name).
-4. `withdraw` deletes what this provider has put, and nothing that has taken its place.
+1. `update` registers it on each node that lacks it because the node has joined, restarted or lost it. A node
+   that already has it costs one request.
+2. An unresponsive node does not delay the others (test_a_silent_node_delays_no_other).
+3. Another provider's live capability is replaced only on request, and only once per node, so two providers of
+   one name do not keep replacing each other (test_two_providers_of_one_name).
+4. `withdraw` deletes only this provider's entries, not any that have replaced them.
 
 The named tests are in `tests/client/test_provider.py`.
 """
@@ -40,7 +40,7 @@ class Provider:
     Args:
         name: the capability's name in the stores.
         capability: the capability; it stays with this program, which answers the calls.
-        replace: whether to take the place of a live capability of that name.
+        replace: whether to replace a live capability with the same name.
 
     Attributes:
         nodes: the peer ids of the nodes that have the capability.
@@ -59,7 +59,7 @@ class Provider:
         self._asking: dict[str, asyncio.Task[None]] = {}
 
     async def update(self, first: RemoteNode, servers: Mapping[str, int]) -> None:
-        """Put the capability where it is missing. Nodes that are slow go on with it after the return.
+        """Register the capability where it is missing. Slow nodes continue in the background.
 
         Args:
             first: the node through which the others are reached; another one after a lost connection.
@@ -67,7 +67,7 @@ class Provider:
         """
         if first is not self._first:
             self._first = first
-            for task in self._asking.values():  # what they wait for went with the connection
+            for task in self._asking.values():  # their pending calls died with the old connection
                 task.cancel()
             self._asking.clear()
             self._stores.clear()
@@ -85,14 +85,14 @@ class Provider:
             await asyncio.wait(self._asking.values(), timeout=ROUND)
 
     async def withdraw(self) -> None:
-        """Delete the capability from every store, within the time that a node has for an answer.
+        """Delete the capability from every store, waiting at most one request timeout.
 
-        A node that does not answer notices by itself that the provider is gone.
+        An unresponsive node will notice by itself that the provider is gone.
         """
 
         async def delete(peer: str) -> None:
             if (asking := self._asking.get(peer)) is not None:
-                await asking  # it may be about to put the capability there
+                await asking  # it may be about to register the capability
             store = self._stores.get(peer)
             versions = [version for (at, _), version in self._versions.items() if at == peer]
             if store is not None and versions:
@@ -108,11 +108,11 @@ class Provider:
         self.nodes.clear()
 
     async def _keep(self, first: RemoteNode, peer: str, server: int) -> None:
-        """Have one node keep the capability, and note whether it does."""
+        """Register the capability on one node, and record the outcome."""
         try:
             await self._put(first, peer, server)
         except WetwareError as problem:
-            self._stores.pop(peer, None)  # reached anew next time
+            self._stores.pop(peer, None)  # reconnect on the next update
             self.nodes.discard(peer)
             self.failed[peer] = str(problem)
         else:

@@ -1,15 +1,15 @@
-"""A process that is found again when the node between is lost.
+"""A process handle that reconnects if the intermediate node is lost.
 
     async with connect() as client:
         process = await client.process("7@12D3KooW…")      # as `ww cluster run --detach` has printed it
         print(await process.monitor())                     # also if the node behind `client` dies meanwhile
 
-Rules that hold here:
+Invariants:
 
-1. A client reaches all nodes through one. When that one is lost, the process is found again through
-   another one, and asked again. Only what is safe to ask twice is asked here.
-2. A number is used again once a node has started anew: what is found is the same process only if it
-   was spawned at the same time (test_a_number_that_is_used_again_is_another_process).
+1. A client reaches all nodes through one. If that node is lost, the process is looked up through another one
+   and the request is retried. Only idempotent requests are offered here.
+2. Pids are reused after a node restarts, so a process counts as the same only if its spawn time matches
+   (test_a_number_that_is_used_again_is_another_process).
 3. A process is lost only when its own node cannot be reached from another one either.
 
 The named tests are in `tests/client/test_reconnecting.py`.
@@ -37,15 +37,15 @@ T = TypeVar("T")
 
 
 class ProcessNodeLostError(BrokenError):
-    """The node of a process is lost, and the process with it, unless it is only out of reach."""
+    """The process's node is down or unreachable, so the process may be lost."""
 
 
 class GoneError(RemoteError):
-    """A process has ended while no node was reached, and how it ended is not kept."""
+    """The process exited while the client was disconnected, and its exit reason is no longer available."""
 
 
 class NamedProcess:
-    """A process of the cluster, whichever node leads there.
+    """A process in the cluster, reached through any available node.
 
     Args:
         client: reaches the cluster.
@@ -69,10 +69,11 @@ class NamedProcess:
     async def monitor(self) -> ExitReason:
         """Wait until the process has ended; returns the reason.
 
-        `NodeLost` where its own node is lost: whether it still runs is not known then.
+        The reason is `NodeLost` if its own node is lost, in which case it may still be running.
 
         Raises:
-            GoneError: the process ended while no node was reached, and its reason is not kept.
+            GoneError: the process ended while the client was disconnected, and its reason is no longer
+                available.
             UnreachableError: no other node was found.
         """
 
@@ -92,7 +93,7 @@ class NamedProcess:
     async def log(
         self, *, stderr: bool = False, offset: int = 0, wait: bool = False
     ) -> tuple[int, bytes, bool]:
-        """The output that the process's node keeps, from a position on: as `RemoteProcess.log`.
+        """Return the process's retained output from a position onward, like `RemoteProcess.log`.
 
         Raises:
             ProcessNodeLostError: the process's node is lost.
@@ -101,7 +102,7 @@ class NamedProcess:
         return await self._ask(lambda process: process.log(stderr=stderr, offset=offset, wait=wait))
 
     async def kill(self) -> None:
-        """End the process and all below it. No effect on one that has ended, so that it is safe to ask twice.
+        """Kill the process and its descendants. Idempotent: no effect if it has already exited.
 
         Raises:
             ProcessNodeLostError: the process's node is lost.
@@ -155,7 +156,7 @@ class NamedProcess:
 
 
 async def find_process(client: ClusterClient, address: str) -> NamedProcess:
-    """A process by its name, `pid@peer id`. Errors as `ClusterClient.process`."""
+    """Look up a process by `pid@peer id`. Raises the same errors as `ClusterClient.process`."""
     number, _, peer = address.partition("@")
     if not (number.isascii() and number.isdecimal() and len(number) <= 10):
         raise LocalError(f"invalid process address {address!r}: use PID@PEER, with the full peer id")

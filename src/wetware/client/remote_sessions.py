@@ -23,11 +23,11 @@ __all__ = ["RemoteSession", "RemoteSessions"]
 
 
 class RemoteSession(SavedSession):
-    """A session as it was at one moment, on another node.
+    """A snapshot of a session, stored on another node.
 
     Attributes:
         node: the node.
-        state: the capability from which processes there go on.
+        state: the capability from which processes on that node resume.
     """
 
     __slots__ = ("node", "state")
@@ -96,7 +96,7 @@ class RemoteSessions:
         await self._ask(found.state.forget())
 
     async def _ask(self, question: Awaitable[Any]) -> Any:
-        """Wait for an answer as long as the node lives: a session may come from another one first."""
+        """Wait for a response without a timeout, since the node may first have to fetch the session."""
         try:
             return await self._node.ask_patiently(question)
         except UnimplementedError:

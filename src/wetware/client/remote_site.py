@@ -35,15 +35,15 @@ class RemoteSite:
         return str((await self._ask(self._capability.url())).url)
 
     async def ready(self) -> None:
-        """Wait until the program has started there. Raises `RemoteError` where it could not."""
+        """Wait until the program has started. Raises `RemoteError` if it failed to start."""
         await self._capability.ready()
 
     async def drain(self, seconds: float = GRACE) -> None:
-        """Take no more requests, give those under way this time to be answered, and end the program."""
+        """Stop accepting requests, wait up to `seconds` for those in progress, and end the program."""
         await self._capability.drain(seconds=seconds)
 
     async def connect(self) -> SiteStream:
-        """A connection to the site, by way of its node.
+        """Open a connection to the site, relayed through its node.
 
         Raises:
             BrokenError: the site or its node is gone.
@@ -64,7 +64,7 @@ class SiteStream:
         self._connection = connection
 
     async def read(self) -> bytes:
-        """The next bytes; none at the end."""
+        """Return the next bytes, or b"" at EOF."""
         return bytes((await self._connection.pull()).content)
 
     async def write(self, content: bytes) -> None:
@@ -72,7 +72,7 @@ class SiteStream:
         await self._connection.write(content=content)
 
     async def end(self) -> None:
-        """Send no more."""
+        """Send EOF."""
         await self._connection.end()
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Sending the same blob to several nodes, but from this program only once."""
+"""Distributes a blob to several nodes, uploading it from this program only once."""
 
 from __future__ import annotations
 
@@ -12,25 +12,25 @@ __all__ = ["SendingOnce", "Told"]
 
 T = TypeVar("T")
 Told = Callable[[int, int], None]
-"""Called with the number of bytes that have arrived, and of all bytes."""
+"""A progress callback, called with the bytes transferred and the total."""
 
 
 class SendingOnce:
-    """One blob on its way to several nodes.
+    """One blob that is being distributed to several nodes.
 
-    The first one gets it from here. As soon as it has begun, the others follow: they get what is there from
-    it, and from each other. Whoever does not get it so, since nodes need not know each other, gets it from
-    here, too.
+    The first node downloads it from this program. Once that has started, the others download it from that
+    node and from each other. A node that cannot, for example because it does not know the others, falls back
+    to this program.
     """
 
     def __init__(self) -> None:
         self._begun: asyncio.Event | None = None
 
     async def to(self, ask: Callable[[bool, Told], Awaitable[T]], told: Told | None = None) -> T:
-        """Have one more node get the blob.
+        """Distribute the blob to one more node.
 
         Args:
-            ask: asks the node to get the blob, from this program (True) or from other nodes, and tells the
+            ask: asks the node to get the blob, from this program (True) or from other nodes, and reports
                 progress.
             told: called with the same progress.
         """

@@ -1,16 +1,16 @@
-"""Directories of this machine for programs on other nodes: sent there as blobs, once.
+"""Local directories for programs on other nodes, which are sent once as blobs.
 
     data = await SentDirectory.of("data")
     process = await node.spawn("prog.wasm", dirs={"/data": await data.at(node)})
 
 `RemoteNode.spawn` does this for every `Dir` among its `dirs`.
 
-Rules that hold here:
+Invariants:
 
-1. Programs get it to read only. What is missing on their node is sent, and nothing else.
+1. Programs get read-only access. Only data that their node lacks is sent.
 2. Of several nodes, the first one gets it from here, and the others from that one, or from each other
    (`sending_once.py`; test_sent_once).
-3. It stays there while programs use it, and after that as long as there is room.
+3. It stays there while programs use it, and after that as long as there is space.
 
 The named tests are in `tests/client/test_sent_directories.py`.
 """
@@ -53,28 +53,28 @@ class SentDirectory:
 
     @classmethod
     async def of(cls, path: str | os.PathLike[str]) -> Self:
-        """Hash a directory. Raises as `scan`, and `LocalError` where it is a file."""
+        """Hash a directory. Raises the same errors as `scan`, and `LocalError` if the path is a file."""
         blob = await scan_in_thread(path)
         if not blob.manifest.directory:
             raise LocalError(f"{path} is not a directory: only directories can be given to programs")
         return cls(blob)
 
     async def at(self, node: RemoteNode, told: Told | None = None) -> Volume:
-        """The directory as a volume of a node, which has it from then on.
+        """Send the directory to a node if necessary, and return it as a volume there.
 
         Args:
             node: the node where programs are to see the directory.
-            told: called with the number of bytes that have arrived, and of all bytes.
+            told: called with the bytes transferred and the total.
 
         Raises:
             LocalError: the node grants no blobs to this account.
             RemoteError: this account may not send blobs there, or a file has changed meanwhile.
-            LimitError: the node has no room for the directory.
+            LimitError: the node has no space for the directory.
         """
         return await self._once.to(partial(self._ask, node), told)
 
     async def missing(self, node: RemoteNode) -> float:
-        """The part of the directory that a node lacks, from 0 to 1."""
+        """Return the fraction of the directory that a node lacks, from 0 to 1."""
         size = self.blob.manifest.size
         try:
             blobs = blobs_of(node.session).capability
@@ -96,7 +96,7 @@ async def hashed_directories(dirs: Any) -> dict[str, Any]:
     """The `dirs` of a spawn by their paths, with a `SentDirectory` for each that is on this machine.
 
     Raises:
-        LocalError: a directory is to be written to, or cannot be sent.
+        LocalError: a directory is writable, or cannot be sent.
     """
     found = dict(dirs) if isinstance(dirs, Mapping) else {given.guest: given for given in dirs or ()}
     for path, given in found.items():
@@ -123,14 +123,14 @@ async def with_sent_directories(dirs: Any, node: RemoteNode) -> dict[str, Any]:
 
 
 async def missing_part(dirs: Mapping[str, Any], node: RemoteNode) -> float | None:
-    """The part of a spawn's files that a node lacks, from 0 to 1.
+    """Return the fraction of a spawn's files that a node lacks, from 0 to 1.
 
     Args:
-        dirs: as `hashed_directories` gives them.
+        dirs: as `hashed_directories` returns them.
         node: the node.
 
     Returns:
-        None where the node does not grant a volume that `dirs` names: the program cannot run there.
+        None if the node does not grant a volume that `dirs` names: the program cannot run there.
     """
     sent = [given for given in dirs.values() if isinstance(given, SentDirectory)]
     try:

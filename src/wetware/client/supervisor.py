@@ -1,4 +1,4 @@
-"""Keeps processes running: starts them, watches them, starts them again, here or on other nodes.
+"""Supervisors, which start, monitor and restart local or remote processes.
 
     async with Supervisor(
         [
@@ -9,14 +9,14 @@
     ) as supervisor:
         await supervisor.wait()
 
-Rules that hold here:
+Invariants:
 
 1. When its block ends, for whatever reason, every child is stopped, the last one first
    (test_leaving_stops_everything).
 2. A child is anything that can be waited for and killed: a `Process`, a `RemoteProcess`, or another
    `Supervisor`, which runs as long as it is a child (test_a_supervisor_below_a_supervisor).
-3. Only an exit with code 0 is a normal end, and of a supervisor that all its work is done. What cannot be
-   started has ended abnormally; so has a process whose node is lost (test_a_child_whose_node_is_lost).
+3. A normal exit is exit code 0 or, for a supervisor, finishing all its work. A failed start and a lost node
+   count as abnormal exits (test_a_child_whose_node_is_lost).
 4. All decisions are made in `core/supervision.py`.
 
 The named tests are in `tests/client/test_supervisor.py`.
@@ -50,7 +50,7 @@ _SHOWN: Final = 8
 
 
 class GaveUpError(BrokenError):
-    """Children ended too often; everything was stopped. The message says which one ended last, and how."""
+    """The restart limit was exceeded and all children were stopped. The message names the last exit."""
 
 
 class Watched(Protocol):
@@ -65,13 +65,13 @@ class Watched(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Child:
-    """A child of a supervisor, and when to start it again.
+    """A child of a supervisor, and its restart policy.
 
     Attributes:
-        name: the child's name; no two of one supervisor have the same.
-        start: starts the child, each time anew.
-        restart: `permanent`: start it again after every end; `transient`: after an abnormal one; `temporary`:
-            never.
+        name: the child's name, unique within its supervisor.
+        start: called to start each instance of the child.
+        restart: `permanent` to always restart it, `transient` to restart it only after an abnormal exit, or
+            `temporary` to never restart it.
     """
 
     name: str
@@ -80,15 +80,15 @@ class Child:
 
 
 class Supervisor:
-    """Runs children as long as its block.
+    """Runs and restarts children for the duration of an `async with` block.
 
     Args:
-        children: in the order in which they are started.
-        strategy: which other children are started again when one ends (see `supervision.py`).
-        intensity: the most ends within `period` at which the supervisor does not give up.
-        period: the time in seconds in which ends are counted.
-        backoff: the pauses before a child is started again.
-        on_event: called with a sentence about each event.
+        children: the children, in start order.
+        strategy: which other children to restart when one exits (see `supervision.py`).
+        intensity: the maximum number of exits tolerated within `period`.
+        period: the window in seconds over which exits are counted.
+        backoff: the delays between restarts.
+        on_event: called with a description of each event.
 
     Attributes:
         running: the children that run now, by name.
@@ -126,10 +126,10 @@ class Supervisor:
         self.running: dict[str, Watched] = {}
 
     async def wait(self) -> None:
-        """Wait until no child runs or is to be started any more.
+        """Wait until no child is running or due to be restarted.
 
         Raises:
-            GaveUpError: children ended too often.
+            GaveUpError: the restart limit was exceeded.
         """
         if self._task is None:
             raise LocalError("this supervisor is not running; use it inside `async with`")
@@ -138,12 +138,12 @@ class Supervisor:
             raise GaveUpError(f"the supervisor gave up: {self._outcome.why}")
 
     async def ready(self) -> None:
-        """Wait until every child runs, but for those that have done their work; and so below each supervisor.
+        """Wait until every child, including those of nested supervisors, is running or has finished.
 
         Raises:
-            GaveUpError: children ended too often.
-            Exception: what the start of a child raised, where that was no failure to reach or run something
-                but a mistake. It is tried again all the same.
+            GaveUpError: the restart limit was exceeded.
+            Exception: an unexpected error from a child's start function, which indicates a bug rather than a
+                failure to reach a node or run a program. The start is still retried.
         """
         while not (self._complete or self._outcome):
             if self._mistake is not None:
@@ -198,12 +198,12 @@ class Supervisor:
             self._tell_change()
 
     def _tell_change(self) -> None:
-        """Wake the callers that wait in `ready`, to look again."""
+        """Wake the callers that are waiting in `ready`."""
         self._changed.set()
         self._changed = asyncio.Event()
 
     async def _next(self, loop: asyncio.AbstractEventLoop) -> Callable[[float], list[Instruction]]:
-        """The next event for the core; where its time comes first, that the time has passed."""
+        """Return the next event for the core, or a timer event if its deadline comes first."""
         wakes = self._core.wakes_at
         try:
             async with asyncio.timeout_at(wakes):
@@ -225,20 +225,20 @@ class Supervisor:
                     self.tell(f"gave up: {instruction.why}")
 
     def tell(self, text: str) -> None:
-        """Tell `on_event` of an event, in words."""
+        """Pass an event description to `on_event`."""
         try:
             self._on_event(text)
-        except Exception:  # whoever listens has no part in the supervision
+        except Exception:  # a failing callback must not break supervision
             log.exception("a supervisor's on_event callback failed")
 
     def started(self, name: str, process: Watched) -> None:
-        """A child runs."""
+        """Report that a child has started."""
         self.running[name] = process
         self.tell(f"{name} runs: {process!r}")
         self._happened.put_nowait(lambda now: self._core.started(name, now))
 
     def ended(self, name: str, why: str, *, normal: bool, mistake: Exception | None = None) -> None:
-        """A child has ended, or could not be started, perhaps for a mistake in its start function."""
+        """Report that a child has exited or failed to start. `mistake` is an unexpected start error."""
         self.running.pop(name, None)
         self._complete = False
         self.tell(f"{name} {why}")
@@ -252,7 +252,7 @@ class Supervisor:
 
 
 class _Life:
-    """One child from a start to its end."""
+    """One run of a child, from its start to its exit."""
 
     def __init__(self, supervisor: Supervisor, child: Child) -> None:
         self._supervisor = supervisor
@@ -274,7 +274,7 @@ class _Life:
                 )
             if isinstance(process, Supervisor):
                 await process.__aenter__()
-        except Exception as error:  # whatever it fails with, the child has not started
+        except Exception as error:  # any error counts as a failed start
             mistake = None if isinstance(error, WetwareError | OSError) else error
             if mistake is not None:
                 log.exception("failed to start %s", name)
@@ -321,7 +321,7 @@ class _Life:
 
 
 def _begin(answer: Any) -> None:
-    """Run an answer up to its first wait, and drop the rest: a kill is sent by then."""
+    """Run an awaitable until it first suspends, then discard it. A kill request has been sent by then."""
     if inspect.iscoroutine(answer):
         with contextlib.suppress(Exception):
             answer.send(None)
