@@ -62,6 +62,7 @@ COMMANDS = {
     "kv": ("wetware.cli.kv", "kv", "Keep keys and values in the cluster."),
     "service": ("wetware.cli.service", "service", "Keep programs running, whichever nodes are there."),
     "job": ("wetware.cli.job", "job", "Run durable jobs: queues, results and schedules."),
+    "function": ("wetware.cli.function", "function", "Start and manage durable functions."),
     "work": ("wetware.cli.work", "work", "Look after jobs that the cluster does."),
     "secret": ("wetware.cli.secret", "secret", "Keep secrets for jobs and services."),
     "whoami": ("wetware.cli.account", "whoami", "Show your account, its grants and its usage."),

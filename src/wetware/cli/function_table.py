@@ -79,4 +79,5 @@ def _waits_for(function: FunctionState) -> str:
     ]
     if function.until is not None:
         found.append(format_duration(max(0.0, function.until - time.time())))
-    return "; ".join([*found, *(f"{what}, in its process" for what in function.stays)])
+    where = ", in its process" if function.state == "running" else ""
+    return "; ".join([*found, *(what + where for what in function.stays)])

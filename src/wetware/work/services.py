@@ -34,6 +34,7 @@ from wetware.work.answers import remove_all
 from wetware.work.core.copies import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
 from wetware.work.core.copies import Service as Wished
 from wetware.work.core.records import PROGRAM, USE, has_later_names
+from wetware.work.core.waiting import WAITING, Waiting
 from wetware.work.guest_objects import ServiceObject
 from wetware.work.kept_spec import NamedSpec, blobs_in, kept_spec
 
@@ -119,6 +120,7 @@ class ServiceState:
         trouble: why the last update was rolled back; empty if it was not.
         where: the conditions for a node.
         copies: the copies, by number.
+        waiting: the reasons of the nodes that do not start its replicas.
     """
 
     name: str
@@ -127,6 +129,7 @@ class ServiceState:
     trouble: str
     where: tuple[str, ...]
     copies: tuple[CopyState, ...]
+    waiting: tuple[str, ...] = ()
 
     @property
     def ready(self) -> int:
@@ -141,6 +144,8 @@ class ServiceState:
 
     def __str__(self) -> str:
         """The state in a few words."""
+        if self.waiting and any(copy.state in ("waiting", "failing") for copy in self.copies):
+            return f"waiting: {self.waiting[0]}"
         failing = [c for c in self.copies if c.state != "ready" and c.ends and c.version == self.version]
         if failing:
             worst = max(failing, key=lambda copy: copy.ends)
@@ -308,7 +313,13 @@ class Service:
         copies.sort(key=lambda copy: (copy.number, copy.version))
         version = found.get(f"{VERSION}{wished.version}")
         where = () if version is None else tuple(Version.read(version[0]).where)
-        return ServiceState(self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies))
+        waiting = []
+        for key, (value, _) in found.items():
+            with contextlib.suppress(LocalError):
+                waiting += [str(Waiting.read(value))] if key.startswith(WAITING) else []
+        return ServiceState(
+            self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies), tuple(waiting)
+        )
 
     async def ready(self) -> ServiceState:
         """Wait until all copies are ready in the wished version; returns the state.

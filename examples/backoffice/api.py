@@ -1,0 +1,60 @@
+"""The HTTP service of the back office: a plain ASGI application. `deploy.py` grants its capabilities."""
+
+import json
+from typing import Any
+
+from wetware.guest.session import granted
+
+uploads, functions, state = granted("uploads"), granted("functions"), granted("state")
+
+
+async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
+    """Return the status and the content of the response."""
+    match method, path.strip("/").split("/"):
+        case "PUT", ["uploads", key]:
+            upload = json.loads(body)
+            # The key makes a retried request harmless: a key that exists adds no second job.
+            await uploads.add({key: {"csv": upload["csv"], "script": upload["script"]}})
+            return 202, "queued"
+        case "GET", ["uploads", key]:
+            result = await uploads.result(key)
+            if result is None:
+                return 404, "no result yet"
+            if not result["ok"]:
+                return 422, result["stderr"] or result["reason"]
+            return 200, result["value"]
+        case "PUT", ["refunds", order]:
+            amount = json.loads(body)["amount"]
+            if not isinstance(amount, int | float) or not amount > 0:
+                return 400, "the amount must be a positive number"
+            await functions.start("refund", order, amount, name=f"refund-{order}")
+            return 202, "started"
+        case "GET", ["refunds", order]:
+            result = await functions.result(f"refund-{order}")
+            return (404, "not decided yet") if result is None else (200, result["value"] or result["reason"])
+        case "GET", ["report"]:
+            report = await state.get("report")
+            return (404, "no report yet") if report is None else (200, report["value"])
+    return 404, "not found"
+
+
+async def app(scope: dict[str, Any], receive: Any, send: Any) -> None:
+    """Answer one request."""
+    if scope["type"] != "http":
+        return
+    body, more = b"", True
+    while more:
+        message = await receive()
+        body, more = body + message.get("body", b""), message.get("more_body", False)
+    try:
+        status, content = await route(scope["method"], scope["path"], body)
+    except (KeyError, TypeError, ValueError) as error:
+        status, content = 400, f"invalid request: {error}"
+    except LookupError as error:  # the store is electing a leader, for example
+        status, content = 503, f"try again: {error}"
+    await send(
+        {"type": "http.response.start", "status": status, "headers": [(b"content-type", b"text/plain")]}
+    )
+    await send(
+        {"type": "http.response.body", "body": content if isinstance(content, bytes) else content.encode()}
+    )

@@ -1,0 +1,246 @@
+"""`ww function`: start, inspect, answer and cancel durable functions."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
+
+import click
+
+from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.command_error import CommandError
+from wetware.cli.durable_capabilities import capabilities_given, capability_option
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.function_table import FunctionTable
+from wetware.cli.joining import client_options, connected
+from wetware.cli.removal import Removal
+from wetware.cli.results import Block, Text
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+    from wetware.cluster_client import ClusterClient
+
+__all__ = ["answer", "cancel", "function", "ls", "rm", "show", "start"]
+
+T = TypeVar("T")
+
+
+class _Commands(LazyGroup):
+    table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
+        "start": ("wetware.cli.function", "start", "Start a function."),
+        "ls": ("wetware.cli.function", "ls", "List functions and what they wait for."),
+        "show": ("wetware.cli.function", "show", "Show a function's state, output and result."),
+        "answer": ("wetware.cli.function", "answer", "Give an answer that a function expects."),
+        "cancel": ("wetware.cli.function", "cancel", "Cancel functions, and keep their results."),
+        "rm": ("wetware.cli.function", "rm", "Remove functions and their results."),
+    }
+
+
+@click.group(cls=_Commands, epilog="Example: ww function start --name april refund.py 300")
+def function() -> None:
+    """Durable functions: Python that is suspended while it waits (docs/functions.md)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The result of a command, as blocks and as JSON."""
+
+    shown: Sequence[Block]
+    facts: dict[str, object]
+    stream: Literal["stdout", "stderr"] = "stdout"
+
+    @property
+    def exit_code(self) -> int:
+        """0, whatever the state of the function is."""
+        return ExitCode.OK
+
+    def blocks(self) -> Sequence[Block]:
+        """Return the blocks."""
+        return self.shown
+
+    def to_json(self) -> dict[str, object]:
+        """Return the facts."""
+        return self.facts
+
+
+def _with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping[str, Any]) -> T:
+    async def run() -> T:
+        async with connected(reconnect=True, **options) as client:
+            return await call(client)
+
+    return asyncio.run(run())
+
+
+def _value(word: str) -> object:
+    try:
+        return json.loads(word)
+    except ValueError:
+        return word
+
+
+def _source(file: str) -> str:
+    """Return the text of a file; or the word itself if it can only be a registered function."""
+    from importlib.util import decode_source
+
+    if file.isidentifier() and not Path(file).is_file():
+        return file
+    try:
+        return decode_source(Path(file).read_bytes())
+    except (OSError, SyntaxError, ValueError) as error:
+        raise CommandError(
+            f"cannot read {file}: {getattr(error, 'strerror', None) or error}",
+            exit_code=ExitCode.NOT_FOUND,
+            hint="give a Python file in UTF-8, or the name of a registered function",
+        ) from None
+
+
+@click.command(short_help="Start a function.", epilog="Example: ww function start --name april refund.py 300")
+@click.argument("file")
+@click.argument("arguments", nargs=-1)
+@click.option("--name", default="", help="The name of this start. Repeating the same start changes nothing.")
+@click.option("--network", is_flag=True, help="Give the HTTP and connections that its node grants you.")
+@capability_option
+@client_options
+@json_option
+def start(
+    *,
+    file: str,
+    arguments: tuple[str, ...],
+    name: str,
+    network: bool,
+    capability: tuple[str, ...],
+    **options: Any,
+) -> Outcome:
+    """Start the last function in FILE, or a registered function, and print the name of this start.
+
+    Each of the ARGUMENTS is JSON, or else text.
+    """
+    source = _source(file)
+
+    async def call(client: ClusterClient) -> str:
+        spec: Any = await capabilities_given(client, capability) | ({"network": True} if network else {})
+        return await client.functions.start(source, *map(_value, arguments), name=name, **spec)
+
+    started = _with_client(call, options)
+    return Outcome([Text(started)], {"name": started})
+
+
+@click.command(short_help="List functions and what they wait for.", epilog="Example: ww function ls")
+@client_options
+@json_option
+def ls(**options: Any) -> FunctionTable:
+    """List the functions of this account."""
+
+    async def call(client: ClusterClient) -> FunctionTable:
+        return FunctionTable([state async for state in client.functions.states()])
+
+    return _with_client(call, options)
+
+
+@click.command(
+    short_help="Show a function's state, output and result.", epilog="Example: ww function show april"
+)
+@click.argument("name")
+@click.option("--wait", is_flag=True, help="Wait until the function has ended.")
+@client_options
+@json_option
+def show(*, name: str, wait: bool, **options: Any) -> Outcome:
+    """Show what function NAME waits for or has returned, and what it has printed."""
+
+    async def call(client: ClusterClient) -> Outcome:
+        functions = client.functions
+        if wait:
+            await functions.wait(name)
+        table = FunctionTable([state async for state in functions.states() if state.name == name])
+        if not table.functions:
+            raise CommandError(
+                f"there is no function {name!r}",
+                exit_code=ExitCode.NOT_FOUND,
+                hint="`ww function ls` lists them",
+            )
+        listed: Any = table.to_json()["functions"]
+        stdout, stderr = await functions.output(name) or ("", "")
+        facts, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
+        if (result := await functions.result(name)) is not None:
+            stdout, stderr = result.stdout, result.stderr
+            value = result.value_repr or ("" if result.value is None else repr(result.value))
+            facts |= {"value": _as_json(result.value), "value_repr": value, "files": sorted(result.files)}
+        texts = [
+            Text(text.removesuffix("\n")) for text in (stdout, stderr, value and f"value: {value}") if text
+        ]
+        return Outcome([*table.blocks(), *texts], {**facts, "stdout": stdout, "stderr": stderr})
+
+    return _with_client(call, options)
+
+
+def _as_json(value: object) -> object:
+    """Return the value, or None if JSON cannot hold it."""
+    try:
+        json.dumps(value, allow_nan=False)
+    except (TypeError, ValueError):
+        return None
+    return value
+
+
+@click.command(
+    short_help="Give an answer that a function expects.", epilog="Example: ww function answer april/1 12"
+)
+@click.argument("address")
+@click.argument("value", default="null")
+@client_options
+@json_option
+def answer(*, address: str, value: str, **options: Any) -> Outcome:
+    """Answer the `expect` at ADDRESS with VALUE: JSON, or else text.
+
+    Questions to people are answered with `ww approve`.
+    """
+    _with_client(lambda client: client.functions.answer(address, _value(value)), options)
+    return Outcome([], {"address": address})
+
+
+class Cancelled(Removal):
+    """Functions that were cancelled, and those that had ended or did not exist."""
+
+    KEY = "cancelled"
+
+
+@click.command(
+    short_help="Cancel functions, and keep their results.", epilog="Example: ww function cancel april"
+)
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@client_options
+@json_option
+def cancel(*, names: tuple[str, ...], **options: Any) -> Cancelled:
+    """Cancel functions that have not ended. Each has ten seconds to run its `finally` blocks."""
+
+    async def call(client: ClusterClient) -> Cancelled:
+        done = [name for name in dict.fromkeys(names) if await client.functions.cancel(name)]
+        return Cancelled(done, [name for name in names if name not in done])
+
+    return _with_client(call, options)
+
+
+class Removed(Removal):
+    """Functions that were removed, and those that did not exist."""
+
+    KEY = "removed"
+
+
+@click.command(short_help="Remove functions and their results.", epilog="Example: ww function rm april")
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@client_options
+@json_option
+def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
+    """End functions at once, without cleanup, and remove their results."""
+
+    async def call(client: ClusterClient) -> Removed:
+        known = {state.name async for state in client.functions.states()}
+        found = [name for name in names if name in known]
+        await client.functions.remove(*found)
+        return Removed(found, [name for name in names if name not in known])
+
+    return _with_client(call, options)

@@ -1,0 +1,121 @@
+"""The application of docs/application.md, on three nodes of which one is killed."""
+
+import json
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from node_fleet import EXAMPLES, Fleet, until
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(600)]
+
+SCRIPT = "open('output.csv', 'w').write(open('input.csv').read().upper())"
+REPORT_NOW = """
+import asyncio, wetware
+
+async def main():
+    async with wetware.connect() as client:
+        reports = await client.jobs("reports")
+        assert list(await reports.schedules()) == ["nightly"]
+        await reports.add(["now"])
+
+asyncio.run(main())
+"""
+HAS_THREE_VOTERS = """
+import asyncio, wetware
+
+async def main():
+    async with wetware.connect() as client:
+        while sum("ww.voter=1" in list(node.heartbeat.meta) for node in await client.nodes()) < 3:
+            await asyncio.sleep(0.2)
+
+asyncio.run(main())
+"""
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    fleet = Fleet(tmp_path)
+    try:
+        fleet.meet(
+            [
+                fleet.start("--data", str(tmp_path / f"node{number}"), "--serve", "127.0.0.1:*")
+                for number in range(3)
+            ]
+        )
+        yield fleet
+    finally:
+        fleet.close()
+
+
+def python(fleet, *words):
+    done = subprocess.run(
+        [sys.executable, *words], env=fleet.env, capture_output=True, text=True, timeout=400, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    return done.stdout.split()
+
+
+def request(url, content=None):
+    """Return the text of a response; None if there is none yet."""
+    data = None if content is None else json.dumps(content).encode()
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        with opener.open(
+            urllib.request.Request(url, data, method="PUT" if data else "GET"), timeout=60
+        ) as got:
+            return got.read().decode()
+    except urllib.error.HTTPError as error:
+        with error:
+            assert error.code in (404, 503), error.read()  # noqa: PT017 - these two are no failure
+        return None
+
+
+def test_application_survives_the_loss_of_a_node(cluster):
+    def ask(*words):
+        return json.loads(cluster.ww(*words, "--json", code=0).stdout)
+
+    deploy = EXAMPLES / "backoffice" / "deploy.py"
+    addresses = python(cluster, deploy)
+    assert python(cluster, deploy) == addresses  # no replica was restarted
+    python(cluster, "-c", HAS_THREE_VOTERS)
+    for order, amount in (("small", 20), ("large", 300), ("fraud", 900)):
+        assert request(f"{addresses[0]}/refunds/{order}", {"amount": amount}) == "started"
+    until(
+        lambda: (
+            [each["state"] for each in ask("function", "ls")["functions"]] == ["waiting", "waiting", "done"]
+        )
+    )
+
+    first, second = ask("service", "ls", "api")["services"][0]["copies"]
+    victim = next(node for node in cluster.nodes if first["process"].endswith(node.peer))
+    victim.kill()
+    api = second["address"]
+    if second["process"].endswith(victim.peer):
+        [api, _] = until(lambda: (now := python(cluster, deploy)) and not set(now) & set(addresses) and now)
+
+    until(lambda: request(f"{api}/uploads/a", {"csv": "tea,2\n", "script": SCRIPT}))
+    assert until(lambda: request(f"{api}/uploads/a")) == "TEA,2\n"
+    for question in ask("approve")["questions"]:
+        words = ["no, this is fraud"] if "fraud" in question["what"] else ["yes", "receipt checked"]
+        cluster.ww("approve", question["id"], *words, code=0)
+    assert ask("function", "show", "refund-large", "--wait")["value"] == "paid"
+    assert until(lambda: request(f"{api}/refunds/fraud")) == "refused: no, this is fraud"
+    python(cluster, "-c", REPORT_NOW)
+    assert until(lambda: request(f"{api}/report")) == "2 refunds, 320.00 in total"
+
+    source = cluster.folder / "twice.py"
+    source.write_bytes(b"\xef\xbb\xbfasync def twice(n):\r\n    return n * await expect()\r\n")
+    for name in ("answered", "cancelled"):
+        cluster.ww(
+            "function", "start", "--name", name, "--capability", "q=queue:uploads", source, "2", code=0
+        )
+    cluster.ww("function", "answer", "answered/1", "21", code=0)
+    cluster.ww("function", "cancel", "cancelled", code=0)
+    assert ask("function", "show", "answered", "--wait")["value"] == 42
+    assert ask("function", "show", "cancelled", "--wait")["reason"]["text"] == "killed"
+    cluster.ww("function", "rm", "answered", code=0)
+    cluster.ww("function", "show", "answered", code=127)
