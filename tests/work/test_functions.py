@@ -186,6 +186,7 @@ async def test_result_has_the_outputs_of_all_turns_and_states_are_released(node)
         await functions.answer(*state.asks)
     result = await functions.wait("f")
     assert (len(result.value), list(result.display)) == (300_000, [{"image/svg+xml": "<svg/>"}])
+    assert result.files == {"first.txt": b"1", "empty.txt": b""}
     store = (await node.sessions._blobs.opened()).store
     while any(store.pin_name(cid) for cid in store.cids() if cid.hex in store.sessions()):  # noqa: ASYNC110
         await asyncio.sleep(0.02)

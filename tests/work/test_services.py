@@ -78,14 +78,16 @@ async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatc
     assert [(copy.ends, copy.why) for copy in (await service.ready()).copies] == [(0, "")]
 
 
-@pytest.mark.parametrize("spec", [{"where": ["zone=nroth"]}, {"secrets": {"TOKEN": "missing"}}])
+@pytest.mark.parametrize(
+    "spec", [{"where": ["zone=nroth"]}, {"secrets": {"TOKEN": "missing"}}, {"limits": {"memory": "1GiB"}}]
+)
 async def test_update_that_no_node_can_run_rolls_back_and_stops_nothing(node, monkeypatch, spec):
     monkeypatch.setattr("wetware.work.node.rollout.PLACEMENT_TIMEOUT_SECONDS", 0.0)
     service = await node.service("worker")
     await service.run(SLEEP)
     before = (await service.ready()).copies
     await service.update(SLEEP, **spec)
-    with pytest.raises(RemoteError, match=r"rolled back: no node can run it: .*(nroth|missing)"):
+    with pytest.raises(RemoteError, match=r"rolled back: no node can run it: .*(nroth|missing|memory)"):
         await service.ready()
     assert (await service.ready()).copies == before
 

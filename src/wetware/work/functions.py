@@ -30,11 +30,13 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
+from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION, CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.function_source import last_function, source_of
+from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.host_objects import exported
 from wetware.work.answers import give_answer, remove_all
 from wetware.work.core.functions import (
@@ -69,6 +71,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.wasm.limits import Limits
     from wetware.work.access import Access
+    from wetware.work.core.waiting import Waiting
 
 __all__ = ["FunctionSpec", "FunctionState", "Functions"]
 
@@ -246,9 +249,10 @@ class Functions:
         answered = {item.key for kind in (ANSWER, EARLY) for item in await self._items(kind)}
         active = {item.key.removeprefix(FUNCTION): item.value for item in await self._items(FUNCTION)}
         ended = {item.key.removeprefix(ENDED): item.value for item in await self._items(ENDED)}
+        reasons = await self._queue.waiting()
         for name, content in active.items():
             if name not in ended:  # else it ended between the two listings
-                yield _active_state(name, content, answered)
+                yield _active_state(name, content, answered, reasons)
         for name, content in ended.items():
             try:
                 reason = unpack(Ended.read(content).result)["reason"]
@@ -329,6 +333,7 @@ def _given(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: 
     variables = [*(spec.get("capabilities") or ()), *(kept.get("values") or ()), *BUILT_IN]
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")
+        reject_file_name(source)
         called = last_function(source)
     else:
         source, called = source_of(function, variables), function.__name__
@@ -351,7 +356,7 @@ def _content(given: Given) -> bytes:
     return content
 
 
-def _active_state(name: str, content: bytes, answered: set[str]) -> FunctionState:
+def _active_state(name: str, content: bytes, answered: set[str], reasons: list[Waiting]) -> FunctionState:
     try:
         task = Function.read(content)
     except LocalError as error:  # one record must not fail the listing
@@ -362,9 +367,22 @@ def _active_state(name: str, content: bytes, answered: set[str]) -> FunctionStat
         if f"{ANSWER}{name}/{number}" not in answered
         and (to or f"{EARLY}{name}/{task.start_id}/{number}" not in answered)
     }
-    until = task.due if 0 < task.due < float("inf") and not task.stays else None
-    state: Any = "running" if task.holder or not (task.turn or task.stays) else "waiting"
-    return FunctionState(name, state, until, asks, tuple(task.lines), tuple(task.stays))
+    until = task.due if 0 < task.due < float("inf") else None
+    stays = (
+        tuple(task.stays)
+        if task.holder
+        else tuple(
+            f"a node that can start it, for {_age(each.since)} ({each})"
+            for each in reasons
+            if each.covers(FUNCTION, name)
+        )
+    )
+    state: Any = "running" if task.holder or not (task.turn or stays) else "waiting"
+    return FunctionState(name, state, until, asks, tuple(task.lines), stays)
+
+
+def _age(since: float) -> str:
+    return format_duration(max(0, round(time.time() - since)))
 
 
 async def _cancel(store: Store, name: str) -> bool:

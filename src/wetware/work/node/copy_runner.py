@@ -29,6 +29,7 @@ from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
 from wetware.serving.settings import GRACE, Serve
+from wetware.spawn.spec import SERVE
 from wetware.work.core.copies import (
     COPY,
     PLACEMENT,
@@ -45,6 +46,7 @@ from wetware.work.core.copies import (
     twin_of,
 )
 from wetware.work.core.schedule import Bounds
+from wetware.work.core.waiting import RefusedError
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import content_of, resolved
 from wetware.work.node.rollout import KnownService, Rollout
@@ -142,7 +144,13 @@ class CopyRunner(TaskRunner[Copy]):
         try:
             if self._unmet(version):
                 return f"it needs a node where {' and '.join(version.where)}"
-            await resolved(self._session(queue.split("/")[1]), version.spec)
+            account = queue.split("/")[1]
+            if self.worker.admission is not None:
+                self.worker.admission.check(account, version.spec)
+            node = self._session(account)
+            if version.spec.get("serve"):
+                node.capability(SERVE)  # raises if it is not granted
+            await resolved(node, version.spec)
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
         return ""
@@ -152,6 +160,7 @@ class CopyRunner(TaskRunner[Copy]):
         if place.kind == SERVICE:
             known.service, known.revision = None if value is None else Service.read(value), version
             for slot in known.copies:
+                self.end_hold(place._replace(kind=COPY, key=str(slot)))  # it may be for another version
                 self._skip_backoff(place._replace(kind=COPY, key=str(slot)))
         elif place.kind == PLACEMENT:
             known.placement = None if value is None else Placement.read(value)
@@ -184,6 +193,14 @@ class CopyRunner(TaskRunner[Copy]):
         self._tell(place.queue)
 
     # --- what is done
+    async def check_task(self, place: Place, task: Copy) -> None:
+        # A start that fails rolls the update back, although another node may accept the version.
+        known = self._known[place.queue]
+        service = known.service
+        wanted = known.versions.get(service.version) if service and service.before else None
+        if wanted is not None and (refusal := await self._refusal(place.queue, wanted)):
+            raise RefusedError(refusal)
+
     def claim(self, place: Place, task: Copy) -> tuple[dict[str, bytes], list[str]]:
         # This node was chosen by the conditions of the service's version, so that is the one to run.
         service = self._known[place.queue].service
@@ -208,6 +225,7 @@ class CopyRunner(TaskRunner[Copy]):
             _log.exception("%s could not be started", place)
             await self._end(place, version, f"{type(error).__name__}: {error}", "", 0.0)
             return
+        self.started(place)
         end = asyncio.ensure_future(process.monitor())
         ready = asyncio.ensure_future(self._ready(process))
         cut_off = asyncio.ensure_future(self.worker.cut_off.wait())

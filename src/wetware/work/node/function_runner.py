@@ -33,11 +33,13 @@ from wetware.work.core.functions import (
     EARLY,
     ENDED,
     FUNCTION,
+    GIVEN,
     KEPT,
     MOST,
     STATE,
     Ended,
     Function,
+    Given,
     State,
 )
 from wetware.work.core.records import Place
@@ -92,7 +94,6 @@ class FunctionRunner(TaskRunner[Function]):
         self.sessions = sessions
         self._known: dict[Place, tuple[Function, int]] = {}
         self._messages: defaultdict[Place, set[str]] = defaultdict(set)
-        self._refusals = Counter[Place]()
         self._states: dict[Place, str] = {}
         self._releasing: set[asyncio.Task[None]] = set()
         self.staying: set[Place] = set()
@@ -141,11 +142,6 @@ class FunctionRunner(TaskRunner[Function]):
 
         return below(ANSWER), below(f"{EARLY}{task.start_id}/")
 
-    def count_refusal(self, place: Place) -> int:
-        """Count a refused start; return how many there were before it in this turn."""
-        self._refusals[place] += 1
-        return self._refusals[place] - 1
-
     def is_cancelled(self, place: Place, task: Function) -> bool:
         """Return True if this start of the function was cancelled."""
         return f"{CANCEL}{task.start_id}" in self._messages.get(place, ())
@@ -181,8 +177,6 @@ class FunctionRunner(TaskRunner[Function]):
 
     def told_of_task(self, place: Place, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._known)
-        if task is None or not (task.stays or task.holder):
-            del self._refusals[place]
         if task is None:
             self._known.pop(place, None)
             self._messages.pop(place, None)
@@ -199,12 +193,20 @@ class FunctionRunner(TaskRunner[Function]):
     def _schedule(self, place: Place) -> None:
         """Make a suspended function due if it has an answer or was cancelled."""
         task, version = self._known[place]
-        # A function whose start was refused has `stays`. Its answer must not cut the back-off short.
-        answered = not task.stays and self.has_news(place, task)
+        if self.is_cancelled(place, task):
+            self.end_hold(place)  # ending it needs nothing that this node refuses
+        answered = self.has_news(place, task)
         if task.due and not task.holder and (answered or self.is_cancelled(place, task)):
             self.schedule.put(place, replace(task, due=0.0), version)
 
     # --- what is done
+    async def check_task(self, place: Place, task: Function) -> None:
+        admission = self.worker.admission
+        if admission is not None and not self.is_cancelled(place, task):
+            given = await self.worker.read(str(place._replace(kind=GIVEN)))
+            if given is not None:
+                admission.check(place.account, Given.read(given.value).spec)
+
     def claimed(self, task: Function) -> Function:
         return replace(super().claimed(task.upgraded()), stays=[])
 

@@ -22,7 +22,9 @@ from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter import FOR_BEGINNING, Interpreter
+from wetware.sandbox.result import Result
 from wetware.services.blobs.client import blobs_of
+from wetware.wasm.limits import Limits
 from wetware.work.core.functions import (
     ANSWER,
     BUILT_IN,
@@ -41,13 +43,13 @@ from wetware.work.core.functions import (
     wait_number,
 )
 from wetware.work.core.records import HOLDERS, Place
+from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.account_node import AccountNode
 from wetware.work.node.names import resolved
-from wetware.work.results import OUTPUT, large_part, pack
+from wetware.work.results import OUTPUT, pack_whole
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
-    from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.node.function_runner import FunctionRunner
@@ -134,6 +136,7 @@ class Turn:
             except (WetwareError, OSError) as error:  # none of the function's code has run
                 await self._refused(error)
                 return
+            self._runner.started(self._place)
             try:
                 await self._drive(python)
             except TimeoutError:  # it has outlived the grace period of its cancellation
@@ -148,6 +151,11 @@ class Turn:
         start = self._state.cid or None
         left_out = FOR_BEGINNING if start else ()
         given = {name: what for name, what in self._given.spec.items() if name not in left_out}
+        if self._worker.admission is not None:
+            # Only the memory: the deadline of a run does not apply to a function.
+            memory = self._worker.admission.check(place.account, given).memory
+            if memory < (asked := Limits.of(given.get("limits"))).memory:
+                given["limits"] = replace(asked, memory=memory)
         identity = place._replace(key=task.identity(place.key))
         spec: Any = await resolved(node, given, partial(number_of, identity, task.turn))
         return Session(AccountNode(node, runner.sessions, place.account), FOREVER, spec, start)
@@ -343,12 +351,12 @@ class Turn:
         if self._is_cancelled():
             await self.end(Killed())
             return
-        task, now = self._task, time.time()
-        reason = f"a node that can start it ({error})"
-        if not (refusals := self._runner.count_refusal(self._place)):
-            _log.warning("%s cannot start on this node: %s", self._place, error)
-        due = now + exponential(refusals, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
-        task = replace(task, begun=task.begun - 1, holder=0, fence=0, due=due, stays=[reason])
+        # A saved function holds days of progress: no error of a single node may discard that.
+        if classify(error) is StartError.INVALID and not self._task.turn:
+            await self.end(Trapped(str(error)))
+            return
+        self._runner.hold(self._place, error)
+        task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
         await self._worker.write({str(self._place): self._version}, {str(self._place): task.content()})
 
     async def give_up(self, holder: int) -> None:
@@ -360,25 +368,21 @@ class Turn:
         """Put the result in the place of the function."""
         place, state = self._place, self._state
         self._runner.ending.add(place)
-        value, display = (None, ()) if result is None else (result.value, result.display)
-        large = ""
-        if part := large_part(value, display):
-            with contextlib.suppress(WetwareError):  # without blobs, the reason names the limit
-                blobs = blobs_of(self._runner.session(place.account).session)
-                large = str(await blobs.put(part, pin=False, name=place.key))
-        content = pack(
-            reason,
-            None,
-            begun=self._task.turn + 1,
-            stdout=state.stdout,
-            stderr=state.stderr,
-            value=None if large else value,
-            value_repr="" if result is None else result.value_repr,
-            display=() if large else display,
+        whole = replace(
+            result or Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason),
+            reason=reason,
+            stdout_bytes=state.stdout,
+            stderr_bytes=state.stderr,
             cpu=state.cpu,
             memory=state.memory,
             seconds=time.time() - self._task.started,
-            large=large,
+        )
+        content, blobs = await pack_whole(
+            whole,
+            None,
+            begun=self._task.turn + 1,
+            blobs=lambda: blobs_of(self._runner.session(place.account).session),
+            name=place.key,
         )
         expect = {str(place): self._version, **({f"{HOLDERS}{free}": 0} if free else {})}
         gone = [str(place._replace(kind=kind)) for kind in (FUNCTION, GIVEN, STATE)]
@@ -386,7 +390,7 @@ class Turn:
         put = {str(place._replace(kind=ENDED)): Ended(content, time.time()).content()}
         for attempt in itertools.count():
             try:
-                ended = await self._worker.write(expect, put, gone, [large] if large else ())
+                ended = await self._worker.write(expect, put, gone, blobs)
                 break
             except LimitError as error:  # giving up would run the last turn again
                 _log.warning("cannot store the result of %s yet: %s", place, error)
