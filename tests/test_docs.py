@@ -23,12 +23,18 @@ def blocks():
             yield document, line, found[1], bool(found[2]), found[3]
 
 
+def marks_of(document, code):
+    if "ww kv status" in code:  # runbooks that wait for three nodes
+        return pytest.mark.slow
+    # the first may build the interpreter
+    return PYTHON_GUESTS if document.name in {"sandbox.md", "serving.md", "blobs.md"} else ()
+
+
 RUNNABLE = [
     pytest.param(
         *(language, code),
         id=f"{document.relative_to(ROOT)}:{line}",
-        # the first may build the interpreter
-        marks=PYTHON_GUESTS if document.name in {"sandbox.md", "serving.md", "blobs.md"} else (),
+        marks=marks_of(document, code),
     )
     for document, line, language, run, code in blocks()
     if run

@@ -78,6 +78,7 @@ def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action)
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.slow
 def test_a_write_lost_to_an_old_copy_is_kept_and_reported(monkeypatch, caplog):
     async def run(world):
         a, b, c = world.hosts

@@ -1,0 +1,29 @@
+"""The store's errors give advice that works."""
+
+import pytest
+from click.testing import CliRunner
+
+from wetware.cli.kv import txn
+from wetware.kv import CompactedError, Store
+from wetware.kv.core import keyspace
+from wetware.kv.server import StoreService
+
+
+async def test_a_watch_resumes_from_the_revision_after_compaction(embedded, monkeypatch):
+    monkeypatch.setattr(keyspace, "EVENTS", 4)
+    store = Store(StoreService(lambda: embedded).handle())
+    version = await store.put("config", "old")
+    for _ in range(10):
+        await store.put("other", "x")
+    with pytest.raises(CompactedError, match=r"store\.revision\(\)"):
+        await store.changes("config", version)
+    revision = await store.revision()
+    await store.put("config", "new")
+    events, _ = await store.changes("config", revision)
+    assert [event.value for event in events] == [b"new"]
+
+
+def test_a_transaction_without_operations_is_a_usage_error():
+    result = CliRunner().invoke(txn, input="put a 1\n")
+    assert result.exit_code == 2
+    assert "stdin is not read" in result.output
