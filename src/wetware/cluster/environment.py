@@ -1,4 +1,4 @@
-"""Defaults that a cluster takes from the variables that `ww` obeys; `wetware.connect` takes the same.
+"""Cluster defaults from environment variables, shared by `ww` and `wetware.connect`.
 
 `WW_CLUSTER_KEY` and `WW_DATA` are read by `keys/key_paths.py`, `WW_RUNTIME` by `net/runtime_directory.py`.
 """
@@ -28,7 +28,7 @@ def usual_peers() -> list[str]:
 
 
 def usual_timeout() -> float:
-    """The time limit of a client's search for a node, in seconds, from `WW_TIMEOUT`. Raises `LocalError`."""
+    """Return the timeout in seconds for finding a node, from `WW_TIMEOUT`. Raises `LocalError` if invalid."""
     named = os.environ.get("WW_TIMEOUT")
     try:
         return parse_duration(named) if named else DEFAULT_TIMEOUT

@@ -1,4 +1,4 @@
-"""An account's end of a login: from a secured connection to a session."""
+"""The client side of a login: turns a secured connection into a session."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class Account(Signer_Server):
 
 
 async def log_in(connection: Connection, key: NodeKey) -> Session:
-    """Log in at the node at the other end, as the account of the connection's own key.
+    """Log in at the remote node, as the account that owns the connection's key.
 
     Raises:
         BrokenError: the node does not answer, or has closed the connection.
-        RemoteError: the node does not let the account in; the message says why.
+        RemoteError: the node rejected the account; the message says why.
     """
     signer = Account(AccountSigner(key, channel_of(connection)))
     try:

@@ -1,4 +1,4 @@
-"""Addresses as people write them: `host:port`, and `[v6]:port` for IPv6."""
+"""Parses and formats addresses: `host:port`, and `[v6]:port` for IPv6."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ __all__ = [
 ADDRESS_KEY: Final = "ww.addr"
 """The metadata key under which a heartbeat names an address of its node."""
 ANY_HOST: Final = "*"
-"""The host of a listen address that stands for all addresses of this machine, IPv4 and IPv6."""
+"""The wildcard host for listening on all of this machine's IPv4 and IPv6 addresses."""
 
 _LONGEST: Final = 255
 _DNS: Final = "dns:"
@@ -54,7 +54,7 @@ class Address:
 
     @property
     def is_numeric(self) -> bool:
-        """Whether the host is an IP address, so that no name server is asked."""
+        """Whether the host is an IP address, and so needs no DNS lookup."""
         try:
             ipaddress.ip_address(self.host)
         except ValueError:
@@ -71,7 +71,7 @@ class Address:
 
 
 def address_of(target: tuple[Any, ...]) -> Address:
-    """The address of a socket's name. An IPv6 address of a single link (fe80::…) keeps its interface."""
+    """Convert a socket address. A link-local IPv6 address (fe80::…) keeps its interface."""
     host, port, *more = target
     scope = more[1] if len(more) == 2 else 0
     return Address(f"{host}%{scope}" if scope and "%" not in host else host, port)
@@ -88,15 +88,15 @@ def is_loopback(host: str) -> bool:
 
 
 def parse_address(text: str, *, default_port: int | None = None) -> Address:
-    """Read `host:port`, `[v6]:port`, or a host alone where there is a default port.
+    """Parse `host:port`, `[v6]:port`, or a bare host if there is a default port.
 
-    `dns:` may stand before a name, to say that it has several addresses. Any name may have.
+    An optional `dns:` prefix marks a name with several addresses, although any name may have several.
 
     Raises:
-        LocalError: the text is no address.
+        LocalError: the text is not a valid address.
     """
     text = text.strip()
-    if text.startswith(_DNS) and not text.removeprefix(_DNS).isdigit():  # else a host of this name
+    if text.startswith(_DNS) and not text.removeprefix(_DNS).isdigit():  # `dns:1234` is a host named "dns"
         text = text.removeprefix(_DNS)
     found = _FORM.fullmatch(text)
     if found is not None:
@@ -139,6 +139,6 @@ def stated_addresses(meta: Iterable[str]) -> list[Address]:
                 address = parse_address(value)
             except LocalError:
                 continue
-            if address.is_numeric:  # a name would make readers wait for a name server
+            if address.is_numeric:  # a name would make readers block on DNS
                 found.append(address)
     return found

@@ -1,10 +1,10 @@
-"""The certificate that a node shows in TLS: its Ed25519 key, in a form that OpenSSL accepts.
+"""A node's TLS certificate: its Ed25519 key, wrapped in a form that OpenSSL accepts.
 
-Rules that hold here:
+Invariants:
 
 1. The certificate carries no trust. It is signed by a "null authority" whose private key is the published
-   constant below, for one reason: the standard library gives a peer's certificate only after verifying it.
-   TLS's own CertificateVerify proves the key, and `tls.py` decides from the key whether the peer may come in.
+   constant below, for one reason: the standard library exposes a peer's certificate only after verifying it.
+   TLS's own CertificateVerify proves the key, and `tls.py` decides from the key whether to accept the peer.
 2. Nothing in it depends on the time: two nodes whose clocks are years apart can talk.
 
 The tests are in `tests/cluster/test_tls.py`. Sources: RFC 5280 (certificates); RFC 8410 (Ed25519 in them);
@@ -29,7 +29,7 @@ __all__ = ["CertificateError", "authority_pem", "key_hash", "node_pem", "peer_of
 _SEED: Final = sha256(b"wetware null authority: this key is public and carries no trust").digest()
 _NAME: Final = "wetware null authority"
 _BEGIN: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
-_END: Final = dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC)  # RFC 5280: it has no end
+_END: Final = dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC)  # RFC 5280: no expiry
 
 
 class CertificateError(RemoteError):

@@ -1,4 +1,4 @@
-"""Connects to a node: TCP, pre-TLS handshake, TLS. An error says how far the connection came."""
+"""Connects to a node: TCP, then the pre-TLS handshake, then TLS. Errors report which step failed."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["STEP_TIMEOUT", "UnreachableError", "WrongPeerError", "dial", "why_silent"]
 
 STEP_TIMEOUT: Final = 5.0
-"""Seconds for TCP, and for the pre-TLS handshake."""
+"""The timeout in seconds for connecting, and again for the pre-TLS handshake."""
 
 
 class UnreachableError(BrokenError):
@@ -36,7 +36,7 @@ class UnreachableError(BrokenError):
 
 
 class WrongPeerError(RemoteError):
-    """The node at an address is another one than the expected one."""
+    """The node at an address is not the expected one."""
 
 
 async def dial(
@@ -49,12 +49,12 @@ async def dial(
         tls: the TLS contexts of the key to connect with.
         ring: the keys of the cluster.
         ns: the namespace.
-        instance: the number of this start of the node; 0 for a client.
-        expected: the node that is to be there; None for any node of the cluster.
+        instance: the random id of this run of the node; 0 for a client.
+        expected: the expected node; None for any node of the cluster.
 
     Raises:
-        UnreachableError: there is no node at the address, or it does not let this end in.
-        WrongPeerError: another node than the expected one is there.
+        UnreachableError: there is no node at the address, or it rejected the connection.
+        WrongPeerError: the node is not the expected one.
     """
     loop = asyncio.get_running_loop()
     caller = _Caller()
@@ -87,7 +87,7 @@ async def dial(
 
 
 async def why_silent(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str | PeerId:
-    """The reason why an address does not answer datagrams, in words; or the node there, if it answers TCP."""
+    """Diagnose over TCP why an address does not answer datagrams: return a reason, or the node there."""
     try:
         secured = await dial(address, tls, ring, ns)
     except WetwareError as error:
@@ -127,9 +127,9 @@ async def _handshake(caller: _Caller, address: Address, me: End, ring: KeyRing, 
 
 
 class _Caller(asyncio.BufferedProtocol):
-    """Reads exactly as many bytes as are asked for, and leaves the following ones to TLS.
+    """Reads exactly the requested number of bytes, leaving the rest for TLS.
 
-    The challenge is read without being asked for, since uvloop begins to read at once in any case.
+    The challenge is read unprompted, because uvloop always starts reading immediately.
     """
 
     def __init__(self) -> None:
@@ -160,11 +160,11 @@ class _Caller(asyncio.BufferedProtocol):
         return bytes(self._content)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Called by asyncio when the connection stands."""
-        self.transport = cast("asyncio.Transport", transport)  # those of uvloop are no subclasses
+        """Called by asyncio when the connection is established."""
+        self.transport = cast("asyncio.Transport", transport)  # uvloop's transports do not subclass it
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
-        """The free part of the buffer: a larger one would take bytes that belong to TLS."""
+        """Return the unfilled part of the buffer. A larger buffer would consume bytes that belong to TLS."""
         return memoryview(self._content)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:

@@ -1,15 +1,16 @@
-"""Finds nodes in the run-time directory, at the addresses that the user names, and by multicast, all at once.
+"""Discovers nodes concurrently through the runtime directory, static addresses and multicast.
 
-Rules that hold here:
+Invariants:
 
-1. To find a node is to greet an address; the membership meets the node that answers. An address is greeted
-   again and again, less and less often, as long as no member is there: so a node that was restarted, or cut
-   off for longer than the membership remembers, is found again.
-2. Names that the user gives are resolved anew at each attempt, off the loop. One may stand for many nodes, as
-   that of a headless service does: some of its addresses are greeted each time, and any member tells of all.
-3. An address is greeted at most every `_FIRST` seconds, however many sources name it.
-4. Networks come and go: when this machine's addresses change, all ways are tried at once again.
-5. An address that the user named and that stays silent is logged once, with the cause.
+1. Discovery only greets addresses; the membership protocol handles the replies. An address without a member
+   is greeted repeatedly with backoff, so a node is rediscovered after a restart, or after a partition that
+   outlasts its tombstone.
+2. Static names are resolved again on each attempt, off the event loop. A name may resolve to many nodes, as a
+   headless service's does: a few of its addresses are greeted each time, and any one member introduces the
+   rest.
+3. An address is greeted at most every `_FIRST` seconds, however many sources list it.
+4. When this machine's addresses change, all discovery methods are retried immediately.
+5. A static address that stays silent is logged once, with the cause.
 
 The tests are in `tests/cluster/test_membership.py`.
 """
@@ -39,29 +40,29 @@ __all__ = ["MULTICAST", "Discovery", "multicast_socket"]
 
 _FIRST: Final = 0.1
 _LAST: Final = 10.0
-_LAST_LOOK: Final = 15.0
-"""The longest time between two looks into the run-time directory, in seconds: new nodes look themselves."""
+_MAX_SCAN_INTERVAL_SECONDS: Final = 15.0
+"""The maximum time between two scans of the runtime directory. New nodes scan it themselves."""
 _AT_ONCE: Final = 4
-"""Nodes of the run-time directory that are greeted at once: one of them soon tells of all others."""
+"""The number of local nodes greeted per scan. Any one of them introduces the rest."""
 _OF_A_NAME: Final = 8
-"""Addresses of one name that are greeted at once."""
+"""The number of addresses of one name that are greeted per attempt."""
 _NETWORK: Final = 3.0
-"""Seconds between two looks at this machine's own addresses."""
+"""Seconds between two checks of this machine's own addresses."""
 _SILENCE: Final = 8.0
-"""Seconds of silence after which the user is told of it: before that, all nodes may still be starting."""
+"""Seconds before a silent address is reported. Until then, the nodes may still be starting."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
 
 class Discovery:
-    """Looks for nodes as long as the node runs.
+    """Discovers other nodes for as long as this node runs.
 
     Args:
         membership: the membership, which meets the nodes that are found.
-        static: the addresses that the user names.
-        local: gives the entries of the run-time directory; None where it is not used.
+        static: the addresses configured by the user.
+        local: returns the entries of the run-time directory; None if it is not used.
         groups: the multicast groups to call; empty without multicast.
-        explain: gives the reason for an address's silence; empty text where it is not silent.
+        explain: returns why an address is silent, or "" if it is not.
     """
 
     def __init__(
@@ -76,7 +77,7 @@ class Discovery:
         self._membership = membership
         self._static = tuple(static)
         self._local = local
-        self._random = random.Random()  # noqa: S311 - when to try again is no secret
+        self._random = random.Random()  # noqa: S311 - only for retry jitter
         self._backoffs: dict[Any, ExponentialBackoff] = {}
         self._groups = [(group, UdpSocket(group.sock, membership.receive)) for group in groups]
         self._explain = explain
@@ -96,7 +97,7 @@ class Discovery:
 
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
-        look = ExponentialBackoff(_FIRST, _LAST_LOOK, self._random)
+        look = ExponentialBackoff(_FIRST, _MAX_SCAN_INTERVAL_SECONDS, self._random)
         call = ExponentialBackoff(_FIRST, 30.0, self._random)
         seen = float("-inf")
         while True:
@@ -109,7 +110,7 @@ class Discovery:
                 self._look(now)
             if self._groups and call.due(now):
                 self._call_groups()
-            async with asyncio.TaskGroup() as calls:  # one name that resolves slowly delays no other
+            async with asyncio.TaskGroup() as calls:  # a slow DNS lookup must not delay the others
                 for address in self._static:
                     if self._backoff(address).due(now):
                         calls.create_task(self._call(address))
@@ -126,7 +127,7 @@ class Discovery:
         return bool(self._groups or self._static)
 
     def _look_at_networks(self) -> bool:
-        """Look at this machine's own addresses; True where they have changed since the last look."""
+        """Check this machine's own addresses. Return True if they have changed since the last check."""
         before, self._networks = self._networks, own_addresses()
         if before == self._networks:
             return False
@@ -135,7 +136,7 @@ class Discovery:
         return True
 
     def _call_groups(self) -> None:
-        """Greet all nodes of the local networks, also of networks that have come since the last call."""
+        """Greet the multicast groups, including on networks that have appeared since the last call."""
         problem: OSError | None = None
         called = False
         for group, _ in self._groups:
@@ -157,7 +158,7 @@ class Discovery:
         return self._backoffs.setdefault(what, ExponentialBackoff(_FIRST, _LAST, self._random))
 
     def _look(self, now: float) -> None:
-        """Greet the nodes in the run-time directory that are no members."""
+        """Greet the nodes in the runtime directory that are not yet members."""
         assert self._local is not None, "there is a directory to look into"
         core = self._membership.core
         absent = {

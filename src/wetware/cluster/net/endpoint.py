@@ -22,13 +22,13 @@ if TYPE_CHECKING:
 __all__ = ["Endpoint", "bind_pair", "own_addresses", "reachable_hosts", "resolved"]
 
 _ATTEMPTS: Final = 32
-_MOST: Final = 8
-"""The most addresses that are published."""
+_MAX_PUBLISHED_ADDRESSES: Final = 8
+"""The maximum number of addresses to publish."""
 _SIOCGIFADDR: Final = 0x8915
-# addresses for documentation (RFC 5737, RFC 3849): the way to them is the way to the rest of the world
+# Documentation addresses (RFC 5737, RFC 3849), used to look up the default route.
 _ELSEWHERE: Final = ("192.0.2.1", "2001:db8::1")
 _V6: Final = 2
-"""The most IPv6 addresses that are published beside those of IPv4: a machine often gives itself many."""
+"""The maximum number of IPv6 addresses to publish alongside IPv4. Machines often have many."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
@@ -39,7 +39,7 @@ class Endpoint:
     Args:
         wanted: the address to listen on; None, or the host `*`, for every address of this machine, IPv4 and
             IPv6. Port 0 is any free one.
-        advertise: the published address, where other nodes cannot reach the one that is listened on.
+        advertise: the address to publish, if other nodes cannot reach the listen address.
 
     Attributes:
         address: the address that is listened on.
@@ -72,7 +72,7 @@ class Endpoint:
         return [stream, beside[0]], [datagram, beside[1]]
 
     async def _own(self, option: str, named: Address) -> Address:
-        """The IP address of a name of this machine, with a warning where other machines cannot reach it."""
+        """Resolve a name of this machine, and warn if other machines cannot reach the result."""
         found = await resolved(named)
         if found.is_loopback and not named.is_loopback:
             log.warning(
@@ -83,10 +83,10 @@ class Endpoint:
         return found
 
     def told(self, towards: Iterable[Address] = ()) -> list[Address]:
-        """The addresses under which other nodes find this one, likeliest first.
+        """Return the addresses to advertise to other nodes, most likely first.
 
         Args:
-            towards: addresses that are to be reached; this machine's addresses on the way to them come first.
+            towards: known destinations; the local addresses that route to them come first.
         """
         port = self.address.port
         if self._advertise is not None:
@@ -156,7 +156,7 @@ async def bind_pair(address: Address) -> tuple[socket.socket, socket.socket]:
 
 
 async def _addresses(host: str, port: int | None) -> list[Any]:
-    if Address(host, 0).is_numeric:  # this asks nobody, and takes no thread
+    if Address(host, 0).is_numeric:  # numeric hosts need no DNS lookup, and so no thread
         return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
     found = await asyncio.get_running_loop().getaddrinfo(
         host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
@@ -181,22 +181,22 @@ async def resolved(address: Address) -> Address:
 
 
 def reachable_hosts(wildcard: str, towards: Iterable[str] = ()) -> list[str]:
-    """The addresses of this machine of a wildcard's kind, likeliest first; loopback where there is no other.
+    """Return this machine's addresses in the wildcard's family, most likely first, or else loopback.
 
     Args:
         wildcard: such as `0.0.0.0`.
-        towards: addresses that are to be reached; this machine's addresses on the way to them come first.
+        towards: known destinations; the local addresses that route to them come first.
     """
     family = socket.AF_INET6 if ":" in wildcard else socket.AF_INET
     found: list[str] = []
     for host in (*towards, *_ELSEWHERE):
         with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
             if Address(host, 0).is_numeric:  # a name would have to be resolved, which blocks
-                probe.connect((host, 9))  # sends nothing: it asks the system for the way
+                probe.connect((host, 9))  # sends nothing: it only looks up the route
                 found.append(str(probe.getsockname()[0]))
     found += _of_interfaces(family)
     usual = [host for host in dict.fromkeys(found) if not is_loopback(host)]
-    return usual[:_MOST] or ["::1" if family == socket.AF_INET6 else "127.0.0.1"]
+    return usual[:_MAX_PUBLISHED_ADDRESSES] or ["::1" if family == socket.AF_INET6 else "127.0.0.1"]
 
 
 def own_addresses() -> frozenset[str]:
@@ -205,7 +205,7 @@ def own_addresses() -> frozenset[str]:
 
 
 async def bind_beside(port: int) -> tuple[socket.socket, socket.socket] | None:
-    """Sockets for IPv6 on the port that the IPv4 ones have; None where there is no IPv6."""
+    """Bind IPv6 sockets to the same port as the IPv4 ones. Return None if IPv6 is unavailable."""
     if not socket.has_ipv6:
         return None
     try:

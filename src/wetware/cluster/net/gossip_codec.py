@@ -1,14 +1,14 @@
-"""The wire form of the membership's messages: `cluster.capnp:Gossip`, packed.
+"""The wire format of gossip messages: `cluster.capnp:Gossip`, packed.
 
-Rules that hold here:
+Invariants:
 
-1. Whatever the bytes, reading gives an `Incoming` or raises a `GossipError`; what a message may hold is
-   bounded before it is read (`tests/cluster/test_cluster_fuzz.py`).
-2. A signature is checked only where the signed content would change something: a known heartbeat costs no
-   check, and a checked one is not read again (`Checked`). What does not verify is left out, and counted
+1. For any input, reading returns an `Incoming` or raises `GossipError`. Size limits are checked before
+   parsing (`tests/cluster/test_cluster_fuzz.py`).
+2. A signature is verified only if the signed content would change something, and verified heartbeats are
+   cached (`Checked`). Entries that fail verification are dropped and counted
    (test_what_is_not_signed_is_left_out).
-3. The layer below authenticates the sender of a message. Where it knows the sender (a channel), the sender
-   inside the message is compared with it; where it cannot (a sealed datagram), the message is believed.
+3. The layer below authenticates the sender. If it knows the sender (a channel), that is compared with the
+   sender in the message. If it cannot (a sealed datagram), the message is trusted.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 __all__ = ["MAX_MESSAGE", "Checked", "GossipError", "Incoming", "KeyVoice", "read_gossip", "write_gossip"]
 
 MAX_MESSAGE: Final = 128 << 10
-"""Bytes of a message."""
+"""The maximum size of a message in bytes."""
 MAX_ITEMS: Final = 4096
 
 OBITUARY: Final = Use("ww.obituary", b"\xde\xec")
@@ -50,25 +50,25 @@ _SMALL: Final = Limits(traversal_words=256, nesting=4, segments=1, message_bytes
 
 
 _FEW_CHECKED: Final = 32
-_MOST_CHECKED: Final = 4096
+_MAX_CACHED_HEARTBEATS: Final = 4096
 
 
 class Checked:
-    """The latest heartbeats with valid signatures, by their signed bytes.
+    """A cache of recently verified heartbeats, keyed by their signed bytes.
 
-    The same heartbeat comes from several nodes, and reading one takes as long as checking it. Each takes a
-    kilobyte.
+    The same heartbeat arrives from several nodes, and parsing it takes as long as verifying it. Each entry
+    takes about a kilobyte.
     """
 
     __slots__ = ("_beats", "most")
 
-    def __init__(self, most: int = _MOST_CHECKED) -> None:
+    def __init__(self, most: int = _MAX_CACHED_HEARTBEATS) -> None:
         self.most = most
         self._beats: dict[bytes, Heartbeat] = {}
 
     def expect(self, nodes: int) -> None:
-        """Make room for the last few heartbeats of each of `nodes` nodes."""
-        self.most = min(_MOST_CHECKED, _FEW_CHECKED + 8 * nodes)
+        """Size the cache for the last few heartbeats of each of `nodes` nodes."""
+        self.most = min(_MAX_CACHED_HEARTBEATS, _FEW_CHECKED + 8 * nodes)
 
     def get(self, signed: bytes) -> Heartbeat | None:
         """The heartbeat with these signed bytes, if it was checked recently."""
@@ -82,12 +82,12 @@ class Checked:
 
 
 class GossipError(RemoteError):
-    """The bytes are no message of the membership."""
+    """The data is not a valid gossip message."""
 
 
 @dataclass(frozen=True, slots=True)
 class Incoming:
-    """A message that was read, with the signatures checked that matter.
+    """A parsed message whose relevant signatures have been verified.
 
     Attributes:
         sender: the sender's peer id as the message claims it.
@@ -178,7 +178,7 @@ def read_gossip(data: bytes, core: Gossip, checked: Checked | None = None) -> In
         checked: heartbeats that were checked before; new ones are added.
 
     Raises:
-        GossipError: the bytes are no message.
+        GossipError: the bytes are not a valid message.
     """
     if len(data) > MAX_MESSAGE:
         raise GossipError(f"gossip message is too long: {len(data)} bytes (maximum {MAX_MESSAGE})")
@@ -240,10 +240,10 @@ def _news(sender: PeerId, news: Wire.News, core: Gossip, checked: Checked | None
 
 
 def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
-    """Read an obituary and verify it; None where it is no news to `core`.
+    """Parse and verify an obituary. Return None if `core` already knows it.
 
     Raises:
-        EnvelopeError: the bytes are no obituary, or the signature is wrong.
+        EnvelopeError: the bytes are not an obituary, or the signature is wrong.
     """
     opened, signature = parse_envelope(signed, OBITUARY)
     try:

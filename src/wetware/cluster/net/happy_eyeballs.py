@@ -1,4 +1,4 @@
-"""Happy Eyeballs: several attempts at one result, each begun before the one before has failed for certain.
+"""Happy Eyeballs: staggered, concurrent attempts, of which the first success wins.
 
 Source: RFC 8305 (Happy Eyeballs), section 5.
 """
@@ -20,7 +20,7 @@ __all__ = ["STAGGER", "race"]
 R = TypeVar("R")
 
 STAGGER: Final = 0.25
-"""Seconds after which the next attempt begins beside the present one."""
+"""The delay in seconds before the next attempt starts alongside the current one."""
 
 
 async def race(
@@ -29,12 +29,12 @@ async def race(
     discard: Callable[[R], None],
     failed: Callable[[WetwareError], None],
 ) -> R | None:
-    """The result of the first attempt that has one; None where all have failed.
+    """Return the result of the first successful attempt, or None if all fail.
 
-    The next attempt begins when an earlier one has failed, or has taken long. The others are cancelled.
+    The next attempt starts when the previous one fails or is slow. The others are cancelled.
 
     Args:
-        attempts: functions that begin one attempt each.
+        attempts: functions that start one attempt each.
         discard: called with a result that came too late.
         failed: called with the error of an attempt.
     """
@@ -55,7 +55,7 @@ async def race(
                 except WetwareError as error:
                     failed(error)
                 else:
-                    running |= done  # of two results that came together, the second one has to be discarded
+                    running |= done  # if two results arrive together, the second must be discarded
                     running.discard(task)
                     return result
         return None

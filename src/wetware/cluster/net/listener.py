@@ -1,13 +1,13 @@
 """Accepts connections: the pre-TLS handshake first, then TLS.
 
-Rules that hold here:
+Invariants:
 
-1. An unauthenticated peer costs a socket and a small object, for `HELLO_TIMEOUT` at most. There are
-   `max_unauthenticated` at a time; one more closes the oldest, since a holder of the key says hello within
+1. An unauthenticated peer costs a socket and a small object, for `HELLO_TIMEOUT` at most. Beyond
+   `max_unauthenticated` such peers, the oldest is closed, since a legitimate peer sends its hello within
    milliseconds (test_unauthenticated_peers_put_each_other_out).
-2. Nothing but 24 random bytes is sent before the hello was right
+2. Nothing but 24 random bytes is sent before a valid hello arrives
    (test_an_unauthenticated_peer_learns_nothing).
-3. At most `max_handshakes` TLS handshakes are under way; further ones wait.
+3. At most `max_handshakes` TLS handshakes run concurrently; further ones wait.
 
 The named tests are in `tests/cluster/test_listener.py`.
 """
@@ -43,10 +43,10 @@ if TYPE_CHECKING:
 __all__ = ["HELLO_TIMEOUT", "Listener"]
 
 HELLO_TIMEOUT: Final = 5.0
-"""Seconds that a peer has for its hello."""
+"""The time in seconds that a peer has to send its hello."""
 
 _AT_ONCE: Final = 16
-"""Connections that are accepted in one turn of the loop."""
+"""The maximum number of connections accepted per event loop iteration."""
 _BACKLOG: Final = 512
 
 log: Final = logging.getLogger("wetware.cluster")
@@ -57,12 +57,12 @@ class Listener:
 
     Args:
         tls: the TLS contexts of this node's key.
-        instance: the number of this start of the node.
+        instance: the random id of this run of the node.
         ring: the cluster keys that are accepted.
         ns: the namespace.
         admit: called with each connection that has passed both handshakes.
-        max_unauthenticated: the most connections whose hello has not come yet.
-        max_handshakes: the most TLS handshakes at a time.
+        max_unauthenticated: the maximum number of connections that have not sent a hello.
+        max_handshakes: the maximum number of concurrent TLS handshakes.
 
     Attributes:
         refused: the number of unauthenticated peers that were closed.
@@ -93,8 +93,8 @@ class Listener:
 
     async def open(self, sock: socket.socket) -> None:
         """Listen on a bound socket, in addition to those that are listened on already."""
-        # asyncio calls `accept` as often in one turn as its `backlog` says, also where it cannot succeed (no
-        # free descriptors): so asyncio is given a small number, and the system the real one
+        # asyncio calls `accept` up to `backlog` times per iteration, even if it keeps failing for lack of
+        # descriptors. So pass asyncio a small backlog, and set the real one on the socket.
         loop = asyncio.get_running_loop()
         server = await loop.create_server(lambda: _UnauthenticatedPeer(self), sock=sock, backlog=_AT_ONCE)
         sock.listen(_BACKLOG)
@@ -108,7 +108,7 @@ class Listener:
             self._servers.append(server)
 
     def arrived(self, connection: _UnauthenticatedPeer) -> None:
-        """A peer has connected. One too many closes the oldest unauthenticated one."""
+        """Register a new connection, closing the oldest unauthenticated one if there are too many."""
         self._unauthenticated[connection] = None
         if len(self._unauthenticated) > self.max_unauthenticated:
             next(iter(self._unauthenticated)).refuse()
@@ -176,7 +176,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Send the challenge to a peer that has connected."""
-        transport = cast("asyncio.Transport", transport)  # those of other loops (uvloop) are no subclasses
+        transport = cast("asyncio.Transport", transport)  # uvloop's transports do not subclass it
         self._transport = transport
         if is_local(transport) and not is_own_user(transport.get_extra_info("socket")):
             transport.abort()
@@ -186,7 +186,10 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
         self._listener.arrived(self)
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
-        """The free part of the hello's buffer: a larger one would take bytes that belong to TLS."""
+        """Return the unfilled part of the hello buffer.
+
+        A larger one would consume bytes that belong to TLS.
+        """
         return memoryview(self.said)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:

@@ -1,12 +1,12 @@
-"""Connections between processes of one user on one machine: a Unix socket beside the port of each node.
+"""A Unix socket alongside each node's port, for processes of the same user on the same machine.
 
-Rules that hold here:
+Invariants:
 
 1. The socket's name is the loopback address of the port, and in Linux's abstract namespace, as a port is: it
    needs no file, and ends with its process. Each network namespace has its own.
-2. Both ends ask the system for the user of the other one, and go on only with their own (test_another_user).
-   A process that could stand between the two could as well read their memory.
-3. The socket is a shorter way and nothing else: where there is none, both ends use the port.
+2. Both ends check the peer's credentials, and continue only if it is the same user (test_another_user). A
+   process that could intercept this connection could also read their memory.
+3. The socket is only an optimization: without it, both ends use the port.
 
 The named tests are in `tests/cluster/test_local_socket.py`.
 """
@@ -34,9 +34,9 @@ def _name(address: Address) -> bytes:
 
 
 def listen_locally(beside: socket.socket) -> socket.socket | None:
-    """A bound Unix socket for clients of a loopback port.
+    """Bind a Unix socket for the clients of a loopback port.
 
-    None where no client could reach it, or it cannot be made.
+    Returns None if no client could reach it, or it cannot be created.
     """
     address = Address(*beside.getsockname()[:2])
     if address.is_wildcard:
@@ -46,14 +46,14 @@ def listen_locally(beside: socket.socket) -> socket.socket | None:
     made = socket.socket(socket.AF_UNIX)
     try:
         made.bind(_name(address))
-    except OSError:  # another process has the name, and may mean no good: clients check its user
+    except OSError:  # another, possibly hostile, process has the name; clients check its user
         made.close()
         return None
     return made
 
 
 def connect_locally(address: Address) -> socket.socket | None:
-    """A connection to the Unix socket beside a port; None where there is none, or it is another user's."""
+    """Connect to the Unix socket of a port. Return None if it is missing or belongs to another user."""
     if not (address.is_loopback and hasattr(socket, "SO_PEERCRED")):
         return None
     made = socket.socket(socket.AF_UNIX)

@@ -1,16 +1,14 @@
-"""Drives the membership core: with sockets, a clock, and subscribers to its events.
+"""Runs the gossip core with real sockets and a clock, and publishes its events to subscribers.
 
-Rules that hold here:
+Invariants:
 
-1. The core decides. Here its messages are sealed and sent, datagrams are opened and passed to it, and time is
-   passed to it every `settings.tick`, after the datagrams that have come by then.
-2. The address of a member is the one that its latest fresh datagram came from, or else the one in its
-   heartbeat (`ww.addr`). Messages to a peer whose session is not known wait for the answer to a greeting,
-   `_HELD` at most.
-3. Waking up costs a node more than the work that it does then. So while nothing happens it sleeps from tick
-   to tick, and reads then what has come; while something happens, and for a moment after, it reads at once
-   (test_a_quiet_node_sleeps).
-4. A failing subscriber cannot end the membership: its failure is logged.
+1. The core makes all decisions. This module seals and sends its messages, passes it incoming datagrams, and
+   advances its clock every `settings.tick`, after reading the datagrams that have arrived.
+2. A member's address is the source of its latest fresh datagram, or else the one in its heartbeat
+   (`ww.addr`). Up to `_HELD` messages to a peer with an unknown session wait for the reply to a greeting.
+3. Waking up costs more than the work that follows. An idle node therefore reads datagrams only once per tick.
+   During activity, and briefly afterwards, it reads them immediately (test_a_quiet_node_sleeps).
+4. A subscriber's exception is logged, and does not stop the protocol.
 
 The tests are in `tests/cluster/test_membership.py`.
 """
@@ -51,21 +49,21 @@ if TYPE_CHECKING:
 __all__ = ["ADDRESS_KEY", "Event", "Membership", "addresses_of", "events_of", "has_nodes"]
 
 _PREFERRED: Final = 1200 - HEAD_BYTES - 96
-"""The size up to which a message is filled: with its head it fits into a packet of every network."""
+"""The preferred maximum message size, which avoids IP fragmentation on any network."""
 _PART: Final = 32
-"""Bytes that a heartbeat or an obituary takes in a message beside its own."""
+"""The encoding overhead in bytes of each heartbeat or obituary in a message."""
 _LIVELY: Final = 1.0
-"""Seconds after an event for which a node reads datagrams at once."""
+"""How long after an event datagrams are read immediately, in seconds."""
 _HELD: Final = 16
 _HELD_FOR: Final = 2.0
 _MAX_SOURCES: Final = 16_384
 _PEER_RATE: Final = (4000, 4000)
-"""Datagrams that are taken from one peer's address: a second, and at once."""
+"""The rate limit for datagrams from one peer's address: per second, and burst."""
 _INTRODUCTIONS: Final = 4
 _REGREET: Final = 0.3
 """Seconds before a peer that has not answered a greeting gets another one."""
 _WAITING: Final = 4096
-"""The most events that wait for their reader; older ones are dropped."""
+"""The maximum number of events queued for a reader. Older ones are dropped."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
@@ -88,13 +86,13 @@ class Membership:
         ns: the namespace.
         sock: a bound UDP socket; this object owns it, and closes it.
         more: further sockets on the same port, each for another kind of address.
-        settings: times and numbers.
+        settings: the protocol's timing and fan-out.
         clock: monotonic seconds.
 
     Attributes:
         core: the membership core.
         families: the kinds of addresses that there are sockets for: IPv4, IPv6, or both.
-        ignored: the number of datagrams that were dropped unread, since there were too many.
+        ignored: the number of datagrams that were dropped unread, by rate limiting.
     """
 
     def __init__(
@@ -141,7 +139,7 @@ class Membership:
         tick = self.core.settings.tick
         try:
             self.advance()
-        except Exception:  # the others would take a node for dead that falls silent over one bug
+        except Exception:  # if one bug stopped the heartbeats, the other nodes would declare this one dead
             log.exception("unexpected error in the membership protocol; continuing")
         if self.is_lively:
             tick /= 2
@@ -153,7 +151,7 @@ class Membership:
 
     @property
     def is_lively(self) -> bool:
-        """Whether datagrams are read at once: something happens, or many are waiting."""
+        """Whether datagrams are read immediately, because of recent activity or a backlog."""
         return self._clock() < self._lively_until or bool(self._held) or self._behind
 
     @property
@@ -165,7 +163,7 @@ class Membership:
             udp.listen()
 
     def _stir(self) -> None:
-        """Read datagrams at once for a while, since something happens."""
+        """Read datagrams immediately for a while, because there is activity."""
         before = self.is_lively
         self._lively_until = self._clock() + _LIVELY
         if not before and self._timer is not None:
@@ -196,7 +194,7 @@ class Membership:
                 self._introduce(peer, now, left - 1)
 
     async def close(self, *, leave: bool = True) -> None:
-        """Stop. By default, other nodes are told that this one leaves."""
+        """Stop the protocol. By default, announce to the other nodes that this one is leaving."""
         if self._timer is None:
             return
         self._timer.cancel()
@@ -212,7 +210,7 @@ class Membership:
 
     # --- what others ask ---
     def subscribe(self, subscriber: Callable[[Event], None]) -> Callable[[], None]:
-        """Call `subscriber` on the loop with every event; the returned function ends that."""
+        """Call `subscriber` on the event loop with every event. Return a function that unsubscribes."""
         number = max(self._subscribers, default=0) + 1
         self._subscribers[number] = subscriber
 
@@ -259,7 +257,7 @@ class Membership:
 
     # --- what comes in ---
     def receive(self, datagram: bytes, source: Any) -> bool:
-        """Handle a datagram; False where it was dropped unread."""
+        """Handle a datagram. Return False if it was dropped unread."""
         now = self._clock()
         known = self._addresses.get(source)
         if not (self._unauthenticated if known is None else known[1]).take(now):
@@ -271,15 +269,14 @@ class Membership:
         if heard.reply:
             self._stir()
             if self._replies.take(now):
-                # addressed to the session that the datagram names: its sender accepts no other greeting as an
-                # answer
+                # Reply to the session in the datagram: its sender accepts no other greeting as a response.
                 self._put(self._datagrams.reply(heard, self._nonce()), source)
         else:
             self._listen(heard, source, now)
         return True
 
     def _listen(self, heard: Heard, source: Any, now: float) -> None:
-        """Handle a message or a greeting to this start of this node."""
+        """Handle a message or greeting that is addressed to this run of the node."""
         sender = heard.sender
         self._remember(sender, source)
         for _, held in self._held.pop(sender, ()):
@@ -287,8 +284,7 @@ class Membership:
         if heard.met:
             self._stir()
             self._greeted.pop(sender, None)
-            # a call to a multicast group is answered by every node: this node introduces itself to a few,
-            # which tell the others
+            # Every node answers a multicast greeting. Introduce this node to only a few, which tell the rest.
             if sender not in self.core.table and sender not in self._met and self._introductions.take(now):
                 self._introduce(sender, now, _INTRODUCTIONS)
             return
@@ -331,10 +327,10 @@ class Membership:
                     self._deliver(instruction.to, piece)
             else:
                 if isinstance(instruction, Updated) and instruction.restarted:
-                    self._look_anew(instruction.peer)
+                    self._forget_stale_address(instruction.peer)
                 self._tell(instruction)
 
-    def _look_anew(self, peer: PeerId) -> None:
+    def _forget_stale_address(self, peer: PeerId) -> None:
         """Forget where a restarted node was heard, if its new heartbeat names other addresses."""
         record, source = self.core.table.get(peer), self._sources.get(peer)
         stated = [] if record is None else addresses_of(record)
@@ -402,7 +398,7 @@ def _family(address: Any) -> socket.AddressFamily:
 
 
 def _pieces(me: PeerId, message: Message) -> list[bytes]:
-    """The bytes of a message. News are divided, so that each part fits into one packet."""
+    """Serialize a message, splitting `News` so that each part fits into one packet."""
     if not isinstance(message, News):
         return [write_gossip(me, message)]
     pieces: list[bytes] = []

@@ -1,10 +1,10 @@
-"""Calls to all nodes of the local network: a multicast group for each kind of address.
+"""Multicast discovery on the local network, with one group per address family.
 
-Rules that hold here:
+Invariants:
 
-1. A network that comes later (at boot, by a VPN or a cable) is joined once it is there: `join` is called
-   again and again, and does nothing where nothing has changed.
-2. A group is received on every network of this machine, and called on every one.
+1. Networks that appear later (during boot, or through a VPN or cable) are joined too: `join` is idempotent
+   and is called periodically.
+2. A group is received on every network of this machine, and greeted on every one.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from wetware.cluster.net.udp import interfaces
 __all__ = ["MULTICAST", "MULTICAST_V6", "Group", "multicast_socket"]
 
 MULTICAST: Final = Address("228.8.8.8", 8822)
-"""The group, which the original uses too."""
+"""The IPv4 group, which is the same as the Go middleware's."""
 MULTICAST_V6: Final = Address("ff02::7777", 8822)
 """The group for networks that have IPv6 alone; it spans one link, as the other one does."""
 

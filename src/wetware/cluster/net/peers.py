@@ -1,20 +1,20 @@
-"""Connections to the other nodes: one to each, dialled when it is first needed, and shared.
+"""Connections to other nodes: one per node, opened on first use and shared.
 
-Rules that hold here:
+Invariants:
 
-1. To each node one connection is dialled at a time; all callers that wait for it get the same session
-   (test_one_connection_is_shared). One that the other node has dialled serves as well, since it may be that
-   only one of two can reach the other (test_a_node_that_cannot_be_dialled); if both dial at once, there are
-   two. One that was dialled and came too late is ended after a while, unless the other node has taken it for
-   its own session (test_a_late_connection_that_is_used).
-2. The loss of a connection, whichever end has dialled it, is told at once: to the membership, which then
-   probes the node, and to the subscribers of `on_lost` (test_a_lost_connection_is_told).
-3. A node that the membership finds gone has its connections cut at once, so that calls to it fail now and not
-   when TCP gives up (test_a_dead_node_is_cut_off). Of a node that was restarted, the connections to its
-   earlier start are cut (test_connections_to_an_earlier_start). A node that leaves closes its connections
-   itself, once it has told how its processes ended (test_a_node_that_leaves_in_good_order_says_so).
-4. A caller waits no longer than its timeout, and the error says what was tried.
-5. One key holds at most `MAX_PER_PEER` connections to this node.
+1. Only one connection to a node is dialled at a time, and all waiting callers get the same session
+   (test_one_connection_is_shared). An incoming connection is used as well, since reachability may be one-way
+   (test_a_node_that_cannot_be_dialled). If both nodes dial at once, there are two connections. A redundant
+   outgoing one is closed after a delay, unless the other node uses it for its own session
+   (test_a_late_connection_that_is_used).
+2. A lost connection is reported immediately to the membership, which probes the node, and to the subscribers
+   of `on_lost` (test_a_lost_connection_is_told).
+3. When the membership removes a node, its connections are aborted, so that calls fail immediately instead of
+   waiting for a TCP timeout (test_a_dead_node_is_cut_off). When a node restarts, connections to its earlier
+   run are aborted (test_connections_to_an_earlier_start). A node that leaves gracefully closes its own
+   connections after reporting its processes' exits (test_a_node_that_leaves_in_good_order_says_so).
+4. A caller waits no longer than its timeout, and the error lists what was tried.
+5. One key can hold at most `MAX_PER_PEER` connections to this node.
 
 The named tests are in `tests/cluster/test_peers.py`.
 """
@@ -50,9 +50,9 @@ __all__ = ["DEFAULT_TIMEOUT", "MAX_PER_PEER", "Peers"]
 DEFAULT_TIMEOUT: Final = 15.0
 MAX_PER_PEER: Final = 1024
 LATE: Final = 5.0
-"""Seconds for which a superfluous connection is kept, since the other node may use it."""
+"""How long a redundant connection is kept, in seconds, in case the other node uses it."""
 LEAVE: Final = 2.0
-"""Seconds in which a node that leaves can still send how its processes ended."""
+"""The grace period in seconds for a leaving node to report its processes' exits."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
@@ -64,10 +64,10 @@ class Peers:
         vat: makes the connections, and offers this node's terminal on them.
         key: the key of this node, which is also the account that it logs in with.
         tls: the TLS contexts of this key.
-        instance: the number of this start of the node.
+        instance: the random id of this run of the node.
         ring: the keys of the cluster.
         ns: the namespace.
-        membership: the membership, which knows the addresses of nodes, and whether they live.
+        membership: the membership, which knows the addresses of nodes, and whether they are alive.
 
     Attributes:
         ring: the keys of the cluster.
@@ -91,7 +91,7 @@ class Peers:
         self.ring = ring
         self._ns = ns
         self._membership = membership
-        self._connections: dict[PeerId, dict[Connection, int]] = {}  # with the start that each leads to
+        self._connections: dict[PeerId, dict[Connection, int]] = {}  # values are the peer's instance ids
         self._sessions: dict[PeerId, tuple[Connection, Session]] = {}
         self._dialled_here: weakref.WeakSet[Connection] = weakref.WeakSet()
         self._dials: dict[PeerId, asyncio.Task[Session]] = {}
@@ -100,8 +100,8 @@ class Peers:
         self.connected: Callable[[PeerId, bytes, Connection], None] = lambda *_: None
         self._unsubscribe = membership.subscribe(self._heard)
 
-    async def session(self, peer: PeerId, *, timeout: float = DEFAULT_TIMEOUT) -> Session:  # noqa: ASYNC109 - whoever waits is told what was tried
-        """The session that another node gives to this one.
+    async def session(self, peer: PeerId, *, timeout: float = DEFAULT_TIMEOUT) -> Session:  # noqa: ASYNC109 - the error lists what was tried
+        """Return this node's session at another node, connecting if necessary.
 
         Args:
             peer: the node.
@@ -109,7 +109,7 @@ class Peers:
 
         Raises:
             UnreachableError: the node cannot be reached; the message says what was tried.
-            RemoteError: the node does not let this one in.
+            RemoteError: the node rejected this one.
             LocalError: the peer is this node itself.
         """
         if self._closed:
@@ -154,7 +154,7 @@ class Peers:
         raise UnreachableError(f"cannot reach {peer}: {'; '.join(tried) or 'no known address'}")
 
     def _incoming(self, peer: PeerId) -> list[Connection]:
-        """The connection that a node has dialled, if there is one: the node may be impossible to dial."""
+        """Return any incoming connection from a node, which may be impossible to dial."""
         record = self._membership.record(peer)
         found = self._connections.get(peer, {})
         if record is None:
@@ -189,17 +189,17 @@ class Peers:
             for peer, connections in list(self._connections.items()):
                 if (
                     connections.pop(connection, None) is not None and not connections
-                ):  # nobody is told of a loss
+                ):  # this is not reported as a loss
                     del self._connections[peer]
             connection.kill("this connection is not needed")
 
     def _dialled(self, peer: PeerId, task: asyncio.Task[Session]) -> None:
         del self._dials[peer]
         if not task.cancelled():
-            task.exception()  # the callers that wait have it; asyncio would log it as never retrieved
+            task.exception()  # waiting callers already have it; asyncio would log it as never retrieved
 
     def admit(self, secured: Secured) -> Connection:
-        """Begin Cap'n Proto on a secured connection, whichever end has dialled it.
+        """Start Cap'n Proto RPC on a secured connection, incoming or outgoing.
 
         Raises:
             BrokenError: the connection was lost meanwhile.
@@ -225,7 +225,7 @@ class Peers:
     def on_lost(self, callback: Callable[[PeerId, str], None]) -> Callable[[], None]:
         """Call `callback(peer, why)` when a connection to a node is lost, or the node is gone.
 
-        It is called at once, on the loop. The returned function ends that.
+        The callback runs immediately, on the event loop. Returns a function that unsubscribes.
         """
         number = max(self._lost, default=0) + 1
         self._lost[number] = callback
@@ -238,7 +238,7 @@ class Peers:
     def _ended(self, peer: PeerId, connection: Connection) -> None:
         connections = self._connections.get(peer)
         if connections is None or connection not in connections:
-            return  # cut off by this side, and told
+            return  # aborted by this side, and already reported
         del connections[connection]
         if self._sessions.get(peer, (None, None))[0] is connection:
             del self._sessions[peer]
@@ -250,7 +250,7 @@ class Peers:
 
     def _heard(self, event: Event) -> None:
         if isinstance(event, Left) and event.why == "left":
-            # the node still has to say how its processes have ended, and closes the connections itself then
+            # The node still has to report its processes' exits, and then closes the connections itself.
             self._sessions.pop(event.peer, None)
             loop = asyncio.get_running_loop()
             for connection in self._connections.pop(event.peer, {}):

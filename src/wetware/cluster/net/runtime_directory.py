@@ -4,16 +4,16 @@
     the system made one, and a shell does not say so) and /tmp/wetware-$UID, whatever $TMPDIR is
         runtime.key          the key of this user's nodes, made by the first process that needs it
         nodes/12D3KooW….json an entry for each node: address, pid, namespace
-        programs/….sock      a door for each program that shows its user something
+        programs/….sock      a control socket for each program that reports to its user
 
-Rules that hold here:
+Invariants:
 
 1. The directory has mode 0700 and belongs to this user, or it is not used (`base/private_directory.py`).
-2. An entry appears whole, by rename, and is removed at the node's end. While the node lives it holds a lock
-   on the entry, which the system lets go of however the node ends: an entry without its lock is stale, is
-   never given, and is cleaned up (test_stale_entries).
-3. What stands in an entry is checked as if an untrusted user had written it, and bounded.
-4. Cleaners of /tmp remove what nobody has read for days. Nodes that run put it back: their entries
+2. An entry is created atomically by rename, and removed when the node stops. A running node holds a lock on
+   its entry, which the operating system releases however the node exits. An unlocked entry is stale: it is
+   never returned, and is cleaned up (test_stale_entries).
+3. An entry's content is validated and bounded as untrusted input.
+4. Cleaners of /tmp remove files that have not been read for days. Running nodes restore their entries
    (`Registration.refresh`), and the key (`RuntimeDirectory.key`).
 
 The named tests are in `tests/cluster/test_runtime_directory.py`.
@@ -141,10 +141,10 @@ class Registration:
 
 
 class RuntimeDirectory:
-    """The run-time directory. It is made, or checked, at once.
+    """The runtime directory, which is created or checked on construction.
 
     Raises:
-        LocalError: the directory cannot be made, or is not this user's alone.
+        LocalError: the directory cannot be made, or is not private to this user.
     """
 
     def __init__(self, path: Path | None = None) -> None:
@@ -168,7 +168,7 @@ class RuntimeDirectory:
         return ClusterKey(self._secret)
 
     def folder(self, name: str) -> Path:
-        """A folder in it, which is made where there is none."""
+        """Return a subfolder, creating it if necessary."""
         return _private(self.path / name)
 
     def register(self, entry: Entry) -> Registration:
@@ -183,7 +183,7 @@ class RuntimeDirectory:
         return Registration(self._nodes / f"{entry.peer}.json", json.dumps(content).encode() + b"\n")
 
     def entries(self, ns: str | None = None) -> list[Entry]:
-        """The entries of the nodes that live, latest start first; with `ns`, those of that namespace."""
+        """Return the entries of running nodes, newest first, optionally only those in namespace `ns`."""
         found = []
         try:
             paths = sorted(self._nodes.glob("*.json"))[:_MAX_ENTRIES]
@@ -215,7 +215,8 @@ def _usable(path: Path) -> Path:
 
 def _read(path: Path) -> Entry | None:
     try:
-        if not path.is_file():  # opening a pipe would wait for ever, and a device may do something
+        # opening a FIFO would block forever, and opening a device may have side effects
+        if not path.is_file():
             return None
         with path.open("rb") as file:
             locked = is_locked(file)

@@ -40,7 +40,7 @@ async def secure(raw: asyncio.Transport, tls: Tls, peer: End, name: bytes, *, se
     """Begin TLS with `peer`; `name` becomes the connection's name.
 
     Raises:
-        BrokenError: the peer has gone, or is another one than expected.
+        BrokenError: the peer has disconnected, or is not the expected one.
     """
     raw = take_over(raw)
     transport = TlsTransport(raw, tls.context(peer.peer, server=server), server=server)

@@ -1,13 +1,13 @@
-"""TLS 1.3 between two keys: each end proves its key, and knows beforehand which key the other end has.
+"""Mutual TLS 1.3 with pinned keys: each end proves its key, and knows the other's in advance.
 
-Rules that hold here:
+Invariants:
 
-1. A handshake names the peer that it expects, and fails with any other: the check stands inside the
-   handshake, so no byte of a wrong peer reaches what lies above (test_the_wrong_peer_is_refused).
-2. TLS 1.3 alone; no session tickets, so each connection proves its keys anew
+1. A handshake names the peer that it expects, and fails with any other: the check runs inside the handshake,
+   so no data from a wrong peer reaches the application (test_the_wrong_peer_is_refused).
+2. Only TLS 1.3 is used, without session tickets, so every connection proves its keys
    (test_what_is_negotiated).
-3. The private key goes to OpenSSL through memory where the system can (Linux), and through a file of mode
-   0600 that is removed at once where it cannot.
+3. The private key goes to OpenSSL through memory on Linux, and otherwise through a file of mode 0600 that is
+   removed immediately.
 
 The named tests are in `tests/cluster/test_tls.py`. Source: RFC 8446.
 """
@@ -88,7 +88,7 @@ class Tls:
         context = _Context(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
         context.me, context.expected = self.me, expected
         context.minimum_version = ssl.TLSVersion.TLSv1_3
-        context.check_hostname = False  # who the peer is follows from its key
+        context.check_hostname = False  # the peer is identified by its key
         context.verify_mode = ssl.CERT_REQUIRED
         context.load_verify_locations(cadata=authority_pem())
         context.set_alpn_protocols([_PROTOCOL])

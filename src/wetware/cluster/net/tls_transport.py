@@ -4,12 +4,12 @@ asyncio's own TLS takes a third of the time of a small call, and a quarter of a 
 This transport does what connections between nodes need: one read and one write for a message, and one buffer
 for all connections of a loop.
 
-Rules that hold here:
+Invariants:
 
-1. No byte is handed on before the handshake is complete, which includes the check of the peer (`tls.py`).
-2. Bytes that come before there is a protocol wait, and are bounded (test_what_comes_early_waits).
-3. The end that closes sends all that was written, and then the end of the stream. Bytes that still come are
-   read and dropped: with unread bytes, the system would reset the connection and lose what is under way
+1. No data is delivered before the handshake is complete, which includes the check of the peer (`tls.py`).
+2. Data that arrives before a protocol is set is buffered, up to a limit (test_what_comes_early_waits).
+3. The closing end sends everything that was written, followed by EOF. It keeps reading and discarding input,
+   because closing with unread data would reset the connection and lose data in flight
    (test_the_last_bytes_arrive).
 4. An error in the stream ends the connection (test_a_changed_byte_ends_the_connection).
 
@@ -29,17 +29,17 @@ from wetware.capnp.rpc.stream_protocol import StreamProtocol
 __all__ = ["TlsTransport"]
 
 _AT_ONCE: Final = 256 << 10
-"""Bytes that are read at once, and that may wait for a protocol."""
+"""The maximum number of bytes that are read at once, or buffered before a protocol is set."""
 _NO_ROOM: Final = memoryview(b"")
 _LAST_WORD: Final = 1.0
-"""Seconds that the other end has to close its side, too."""
+"""The time in seconds that the peer has to close its side."""
 
 _buffers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, memoryview] = weakref.WeakKeyDictionary()
-"""The read buffer of each loop, for all of its connections; its content is used up within one step."""
+"""One read buffer per event loop, shared by its connections. It is consumed within one callback."""
 
 
 class TlsTransport:
-    """The protocol of a plain transport, and the transport of the encrypted connection over it.
+    """A TLS layer that is the protocol of a plain transport, and a transport for the decrypted stream.
 
     It derives from neither, so that it can be native code (`compiled_modules.py`).
 
@@ -88,8 +88,7 @@ class TlsTransport:
             return
         except OSError as failure:
             error = failure
-        # the other end is told what was wrong; but an unexpected peer must not be able to complete its
-        # handshake
+        # Send the peer the TLS alert, but never let an unexpected peer complete its handshake.
         if not isinstance(error, ssl.SSLCertVerificationError):
             self._send()
         if self._agreed.done():
@@ -100,7 +99,7 @@ class TlsTransport:
             self._agreed.set_exception(error)
 
     def leave(self) -> bytes:
-        """Give the plain transport up; the bytes that were read since the handshake."""
+        """Detach from the plain transport, and return the bytes read since the handshake."""
         return self._incoming.read()
 
     # --- asyncio.BufferedProtocol, for the plain transport
@@ -151,10 +150,10 @@ class TlsTransport:
 
     # --- reading
     def _read(self) -> None:
-        """Decrypt the bytes that have come, and hand them on."""
+        """Decrypt the received bytes and deliver them to the protocol."""
         tls, incoming, protocol = self._records, self._incoming, self._protocol
         left = True  # whether OpenSSL may have decrypted bytes that were not handed on yet
-        # OpenSSL takes long to say that there is nothing: it is asked only where there may be something
+        # A read that finds nothing is slow in OpenSSL, so read only if there may be data.
         while protocol is not None and not self._paused and (incoming.pending or (left and tls.pending())):
             room = cast("memoryview", protocol.get_buffer(-1))
             count, size = 0, len(room)
@@ -166,7 +165,7 @@ class TlsTransport:
                         ended = True
                         break
                     count += read
-                    left = count == size  # with room to spare, that was all of the record
+                    left = count == size  # a short read means that the record is exhausted
             except ssl.SSLWantReadError:  # a record is not complete
                 size = 0
             except OSError as error:
@@ -182,7 +181,7 @@ class TlsTransport:
                 break
             protocol = self._protocol
         if self._outgoing.pending:
-            self._send()  # the answer to a change of keys
+            self._send()  # the response to a TLS key update
 
     def _end(self) -> None:
         """Tell the protocol that the stream has ended, once."""
@@ -218,16 +217,16 @@ class TlsTransport:
         return self._protocol
 
     def is_reading(self) -> bool:
-        """Whether bytes are handed on."""
+        """Whether data is being delivered to the protocol."""
         return not self._paused
 
     def pause_reading(self) -> None:
-        """Stop handing on bytes."""
+        """Stop delivering data to the protocol."""
         self._paused = True
         self._raw.pause_reading()
 
     def resume_reading(self) -> None:
-        """Hand on bytes again, first those that wait."""
+        """Resume delivering data, starting with any that is buffered."""
         self._paused = False
         self._read()
         if not (self._paused or self._closing):

@@ -1,8 +1,8 @@
-"""A UDP socket on the event loop, which reads all waiting datagrams in one turn, up to a bound.
+"""A UDP socket for the event loop that reads a bounded batch of datagrams per iteration.
 
-asyncio's own datagram endpoint reads one datagram a turn: on a loop that is busy with guests they would wait
-in the system's buffer, and be lost there. And each datagram would wake the loop: where nothing is urgent,
-this socket rests, and is read when its owner is awake anyway.
+asyncio's datagram endpoint reads only one datagram per iteration, so on a busy loop the kernel buffer would
+overflow. It also wakes the loop for every datagram, whereas this socket can be left idle and polled when its
+owner is awake anyway.
 """
 
 from __future__ import annotations
@@ -18,19 +18,16 @@ if TYPE_CHECKING:
 
 __all__ = ["UdpSocket", "interfaces"]
 
-_LOOKED_AT: Final = 32
-"""Datagrams that are handled in one turn of the loop: other work waits meanwhile."""
+_MAX_HANDLED_PER_TURN: Final = 32
+"""The maximum number of datagrams handled per event loop iteration, since other work waits meanwhile."""
 _PER_TURN: Final = 1024
-"""Datagrams that are read in one turn, including those that are dropped unread."""
+"""The maximum number of datagrams read per iteration, including those that are dropped unread."""
 _BUFFER: Final = 4 << 20
 _LARGEST: Final = 65_536
 
 
 def interfaces() -> list[int]:
-    """The numbers of this machine's network interfaces.
-
-    0, the system's choice, where it does not list them.
-    """
+    """Return the indexes of this machine's network interfaces, or 0 (the default) if they are unknown."""
     try:
         return [number for number, _ in socket.if_nameindex()] or [0]
     except (AttributeError, OSError):
@@ -96,9 +93,9 @@ class UdpSocket:
                 self.behind = False
                 return
             except OSError:
-                continue  # the system's report that an earlier datagram found no receiver
+                continue  # an ICMP error for an earlier datagram
             looked_at += self._receive(datagram, address)
-            if looked_at >= _LOOKED_AT:
+            if looked_at >= _MAX_HANDLED_PER_TURN:
                 return
 
     def send(self, datagram: bytes, address: Any) -> None:

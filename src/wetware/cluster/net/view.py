@@ -1,13 +1,13 @@
 """The routing table as a capability: `cluster.capnp:View`.
 
-Rules that hold here:
+Invariants:
 
 1. Each call sees one state of the table from its beginning to its end; `snapshot` gives a view of which all
    calls see the same state (test_snapshot).
-2. What is wrong with a query is said before anything is sent (test_a_wrong_query_sends_nothing).
-3. `iter` sends no faster than the handler takes: a window of the stream is under way, and a handler's failure
-   ends the call with that failure (test_a_failing_handler_ends_the_call).
-4. `reverse` of `reverse` is the same order again (test_reverse).
+2. An invalid query is rejected before anything is sent (test_a_wrong_query_sends_nothing).
+3. `iter` applies backpressure with a window of streaming calls, and a handler's failure ends the call with
+   that failure (test_a_failing_handler_ends_the_call).
+4. Reversing twice restores the order (test_reverse).
 5. A `to` or a selector without its index, or with one that is unknown, is an error: nothing is guessed.
 
 The named tests are in `tests/cluster/test_view.py`.
@@ -72,7 +72,7 @@ class ViewServer(View_Server):
         constraints: Iterable[View_Constraint],
         context: Any,
     ) -> Any:
-        """Send the records that a query selects to a handler; answers when the handler has had them all."""
+        """Stream the selected records to a handler, and return once it has received them all."""
         if not handler:
             raise LocalError("iter requires a handler to receive the records")
         records = query(self._take(), _selector(selector), _constraints(constraints), reverse=self._reversed)
@@ -81,11 +81,11 @@ class ViewServer(View_Server):
         await drained(handler)
 
     async def reverse(self, *, context: Any) -> Any:
-        """The same in the opposite order."""
+        """Return this view in the opposite order."""
         return {"view": ViewServer(self._take, reverse=not self._reversed)}
 
     async def snapshot(self, *, context: Any) -> Any:
-        """The table as it is now."""
+        """Return an immutable view of the table's current state."""
         state = self._take()
         return {"view": ViewServer(lambda: state, reverse=self._reversed)}
 
