@@ -40,7 +40,7 @@ def job(number):
 
 def through(pool):
     async def run(numbers):
-        return [result.value async for result in pool.map(job, numbers, at_once=AT_ONCE)]
+        return [result.value async for result in pool.map(job, numbers, concurrency=AT_ONCE)]
 
     return run
 

@@ -49,7 +49,7 @@ async def main() -> None:
     parser.add_argument("--customer", choices=ORDERS, default="ada")
     parser.add_argument("--cluster", action="store_true")
     options = parser.parse_args()
-    shop = wetware.exported(Shop(options.customer), most={"email": 5})
+    shop = wetware.exported(Shop(options.customer), max_calls={"email": 5})
     async with (
         pool(cluster=options.cluster) as nodes,
         await nodes.serve(options.plugin, capabilities={"shop": shop}, on_output=sys.stdout.write) as site,

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
     from wetware.serving.settings import Serve
-    from wetware.spawn.host_objects import call_number, exported
+    from wetware.spawn.host_objects import call_number, exported, idempotency_key
     from wetware.spawn.spec import SpawnSpec
     from wetware.spawn.usage import Usage
 
@@ -71,6 +71,7 @@ __all__ = [
     "call_number",
     "connect",
     "exported",
+    "idempotency_key",
     "leash",
     "run",
 ]
@@ -99,6 +100,7 @@ _ELSEWHERE = {
     "call_number": "spawn.host_objects",
     "connect": "cluster_client",
     "exported": "spawn.host_objects",
+    "idempotency_key": "spawn.host_objects",
     "leash": "leashes.leash",
     "run": "blocking",
 }

@@ -29,6 +29,7 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.base.backoff import ExponentialBackoff
+from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE, cut_frozen
@@ -167,17 +168,18 @@ class ClusterClient:
                         self._others[peer] = known = await search.reach(peer)
         return None if known is None else RemoteNode(known.session)
 
-    def pool(self, *, where: Sequence[Condition | str] = (), each: int | None = None) -> Pool:
+    @renamed_keywords(each="per_node_concurrency")
+    def pool(self, *, where: Sequence[Condition | str] = (), per_node_concurrency: int | None = None) -> Pool:
         """A pool of the cluster's nodes, for work that any of them may do.
 
         Args:
             where: the conditions for a node, such as "gpu=yes" (see `placement.Condition`).
-            each: the most runs that the pool has on a node at a time; by default two for each processor.
+            per_node_concurrency: the maximum number of concurrent runs on one node; by default two per CPU.
         """
         from wetware.client.failover import SeenByClient
         from wetware.pool.pool import Pool
 
-        return Pool(SeenByClient(self), where=where, each=each)
+        return Pool(SeenByClient(self), where=where, per_node_concurrency=per_node_concurrency)
 
     async def jobs(self, name: str) -> Jobs:
         """A queue of jobs that the cluster does, by its name; each account has its own.

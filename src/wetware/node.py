@@ -11,6 +11,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack
 
 from wetware.base.records import record
+from wetware.base.renamed import renamed_keywords
 from wetware.errors import ClosedError, LocalError
 from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers
@@ -343,15 +344,16 @@ class Node:
 
         return await run(self, source, **spec)
 
-    def pool(self, *, each: int | None = None) -> Pool:
+    @renamed_keywords(each="per_node_concurrency")
+    def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """This node as a pool, with the calls of `ClusterClient.pool`: runs wait until there is room.
 
         Args:
-            each: the most runs that the pool has at a time; by default two for each processor.
+            per_node_concurrency: the maximum number of concurrent runs on one node; by default two per CPU.
         """
         from wetware.pool.pool import OneNode, Pool
 
-        return Pool(OneNode(self), each=each)
+        return Pool(OneNode(self), per_node_concurrency=per_node_concurrency)
 
     async def prepare(self, *, packages: Sequence[str | Path] = (), imports: Sequence[str] = ()) -> None:
         """Prepare runs with these packages, or with these modules imported, so that they start without delay.

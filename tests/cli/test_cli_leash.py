@@ -44,7 +44,7 @@ def test_without_a_file_nothing_changes():
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("[http]\nmust = 1", "unknown rule 'must'; valid rules: only, most"),
+        ("[http]\nmust = 1", "unknown rule 'must'; valid rules: only, max_calls"),
         ("[http]\nmost = -1", "0 or more"),
         ("[http]\nmost = { fetch = 1 }", "no method 'fetch'"),
         ("[http]\nonly = 'get'", "only must be a list of names"),

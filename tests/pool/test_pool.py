@@ -18,7 +18,7 @@ pytestmark = PYTHON_GUESTS
 async def test_cancelled_runs_leave_nothing():
     """On one node without a cluster."""
     async with Node() as node:
-        pool, places = node.pool(each=1), []
+        pool, places = node.pool(per_node_concurrency=1), []
         runs = [pool.run("n + 1", values={"n": n}, on_wait=places.append) for n in range(4)]
         assert [result.value for result in await asyncio.gather(*runs)] == [1, 2, 3, 4]
         assert set(places) <= {1, 2, 3}
@@ -62,7 +62,7 @@ async def test_one_try():
     with pytest.raises(NodeLostError, match="it is frozen"):
         await Pool(nodes).run("x")
     assert nodes.asked == ["a"]
-    assert await Pool(nodes).run("x", tries=2) == 7
+    assert await Pool(nodes).run("x", max_attempts=2) == 7
     nodes = Some(a=NodeLostError("it is closed", node="a", begun=False), b="asleep", c=7)
     assert await Pool(nodes).run("x") == 7
     assert nodes.asked == ["a", "b", "c"]
@@ -72,12 +72,12 @@ async def test_errors_that_another_node_would_not_change():
     for error in (LocalError("no such package"), LimitError("the files are too large", limit="files")):
         nodes = Some(a=error, b=7)
         with pytest.raises(type(error), match=str(error)):
-            await Pool(nodes).run("x", tries=3)
+            await Pool(nodes).run("x", max_attempts=3)
         assert nodes.asked == ["a"]
     with pytest.raises(NoNodeError, match="gpu=yes"):
         await Pool(Some(a=7), where=["gpu=yes"]).run("x")
-    with pytest.raises(LocalError, match="at least once"):
-        await Pool(Some(a=7)).run("x", tries=0)
+    with pytest.raises(LocalError, match="max_attempts must be at least 1, not 0"):
+        await Pool(Some(a=7)).run("x", max_attempts=0)
 
 
 async def test_a_node_without_room_is_not_asked_again_at_once():

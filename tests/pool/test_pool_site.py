@@ -65,7 +65,7 @@ async def test_a_site_keeps_its_address(tmp_path):
 async def test_on_one_node(tmp_path):
     printed, program = [], plugin(tmp_path / "plugin")
     async with Node() as node:
-        async with await node.pool().serve(program, copies=2, on_output=printed.append) as site:
+        async with await node.pool().serve(program, replicas=2, on_output=printed.append) as site:
             assert await get(site, "/hello") == (200, "/hello")
             with pytest.raises(LocalError, match="cannot listen on"):
                 await node.pool().serve(program, address=site.address.removeprefix("http://"))
@@ -89,7 +89,7 @@ async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
     async with (
         started(tmp_path, "n=0", "n=1", words=words) as (nodes, client),
         await client.pool().serve(
-            plugin(tmp_path / "plugin"), copies=2, at=Serve("127.0.0.1:0", fresh=fresh)
+            plugin(tmp_path / "plugin"), replicas=2, at=Serve("127.0.0.1:0", fresh=fresh)
         ) as site,
         contextlib.AsyncExitStack() as stack,
     ):

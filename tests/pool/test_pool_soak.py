@@ -23,7 +23,7 @@ import asyncio, sys, wetware
 
 async def main():
     async with wetware.connect([sys.argv[1]]) as client:
-        pool = client.pool(each=2)
+        pool = client.pool(per_node_concurrency=2)
         source = "print(1, flush=True)\\nimport asyncio\\nawait asyncio.sleep(1000)"
         begun = lambda _text: print("begun", flush=True)
         await asyncio.gather(*[pool.run(source, on_output=begun) for _ in range(6)])
@@ -57,7 +57,7 @@ async def test_each_result_once(tmp_path):
         disturbing = asyncio.create_task(disturb(tmp_path, nodes, ends, told, over))
         found = [
             (result.item, result.value)
-            async for result in client.pool().map("item ** 2", range(RUNS), ordered=False, tries=20)
+            async for result in client.pool().map("item ** 2", range(RUNS), ordered=False, max_attempts=20)
         ]
         assert not disturbing.done(), "the nodes could not be started again"
         over.set()

@@ -1,14 +1,14 @@
 """`--leash FILE`: rules for what a program is given: the network, and objects of Python.
 
     [http]
-    most = { POST = 5 }        # or 10, or { request = 10 }
+    max_calls = { POST = 5 }   # or 10, or { request = 10 }
     ask = true                 # me, about further ones: `ww approve`
     until = "1h"
     record = "requests.log"    # a line for each; "-" is standard error
 
     [mail]                     # `mail.email(…)` for snippets, `granted("mail")` for programs
     object = "tools.py:Mail"   # beside this file; a function, a class or an object
-    most = { email = 5 }
+    max_calls = { email = 5 }
 
 The tables are those of `leash`, by the names of the capabilities.
 """
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 __all__ = ["described", "leash_option", "on_leash"]
 
-RULES: Final = ("only", "most", "ask", "until", "record", "dry_run")
+RULES: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
 
 leash_option = click.option(
     "--leash",
@@ -130,11 +130,16 @@ def described(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
 
 
 def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:
+    from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
     from wetware.errors import LocalError
     from wetware.leashes.leash import leash
 
     if not isinstance(table, dict):
         raise click.UsageError(f"{where} must be a table")
+    try:
+        table = with_current_names(table, FORMER_LEASH_RULES)
+    except LocalError as error:
+        raise click.UsageError(f"{where}: {error}") from None
     if unknown := sorted(set(table) - set(RULES)):
         raise click.UsageError(
             f"{where} has the unknown rule {unknown[0]!r}; valid rules: {', '.join(RULES)}"
@@ -144,7 +149,7 @@ def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> 
         raise click.UsageError(f"{where}: only must be a list of names")
     if not isinstance(record, str | None):
         raise click.UsageError(f"{where}: record must be a file name")
-    given = {name: table[name] for name in ("most", "ask", "until", "dry_run") if name in table}
+    given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}
     try:
         told = None if record is None else _recorder(record, folder)
         made = leash(thing, only=only, record=told, shown=True, **given)

@@ -1,7 +1,7 @@
 """Grants that a policy has put on leashes.
 
     [accounts."12D3KooW…".leash.http]
-    most = { POST = 5 }
+    max_calls = { POST = 5 }
     ask = "ada"
 
 Rules that hold here:
@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
 from wetware.errors import LimitError, LocalError
 from wetware.leashes.leash import Leash
 from wetware.leashes.rules import Rules
@@ -32,7 +33,8 @@ MOST: Final = 10_000
 
 
 def _rules(table: Mapping[str, Any]) -> Rules:
-    return Rules(table.get("only"), table.get("most"), table.get("ask"))
+    table = with_current_names(table, FORMER_LEASH_RULES)
+    return Rules(table.get("only"), table.get("max_calls"), table.get("ask"))
 
 
 def check(policy: Policy) -> None:

@@ -1,6 +1,6 @@
 """A leash: something is handed over with rules, a record of what is done with it, and an end.
 
-    shop = leash(Shop(), only=["find", "email"], most={"email": 5}, ask="ada", record=print, until="10m")
+    shop = leash(Shop(), only=["find", "email"], max_calls={"email": 5}, ask="ada", record=print)
     await node.run(source, capabilities={"shop": shop})                 # Ada is asked before the sixth e-mail
     shop.revoke()
 
@@ -28,6 +28,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from wetware.base import plain_data
+from wetware.base.renamed import renamed_keywords
 from wetware.base.units import parse_duration
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import FailedError
@@ -61,11 +62,12 @@ MOST_ASKED: Final = 20_000
 """The most characters or bytes of a value that somebody is asked about."""
 
 
+@renamed_keywords(most="max_calls")
 def leash(
     thing: object,
     *,
     only: Collection[str] | None = None,
-    most: int | Mapping[str, int] | None = None,
+    max_calls: int | Mapping[str, int] | None = None,
     ask: Asked = None,
     record: Callable[[LeashedCall], object] | None = None,
     until: float | str | None = None,
@@ -78,8 +80,8 @@ def leash(
         thing: a function, an object or a class of this program; or a capability, such as an `Http`, a store
             or an executor.
         only: the names of the methods that can be called; by default all.
-        most: the most calls, of all methods together or of each that it names.
-        ask: who decides about calls beyond `most`, or about all where nothing is counted: the name of an
+        max_calls: the maximum number of calls, in total or per method.
+        ask: who approves calls beyond `max_calls`, or all calls if nothing is counted: the name of an
             account, True for the user who runs this program (`ww approve`), or a function of the call, which
             answers True to let it pass. Or, for single methods, a mapping of their names to that, or a list
             of names to ask the user about.
@@ -93,7 +95,7 @@ def leash(
         LocalError: the thing cannot be handed over, or has no method that is named here.
     """
     held = as_capability(thing)
-    rules = Rules(only, most, ask)
+    rules = Rules(only, max_calls, ask)
     name = getattr(thing, "__name__", "call")
     if not shown:
         return Leash(held, rules, record, until, dry_run=dry_run, name=name)

@@ -3,10 +3,10 @@
 Rules that hold here:
 
 1. What `only` leaves out is refused, and nobody is asked.
-2. A call that `most` counts passes while some are left. Beyond that it is refused, or asked about where `ask`
-   covers it.
-3. A method that `ask` names and `most` does not is asked about each time; so is everything where there is no
-   `most`. What somebody permits counts towards nothing.
+2. A call that `max_calls` counts is allowed until the count is used up. After that it is refused, or needs
+   approval if `ask` covers it.
+3. A method that `ask` names and `max_calls` does not needs approval every time; without `max_calls`, every
+   method does. Approved calls are not counted.
 4. A call has several names where it is a request of HTTP: its method there, such as POST, too. A rule for any
    of them holds (test_nothing_passes_that_the_rules_refuse).
 
@@ -30,7 +30,7 @@ __all__ = ["Ask", "Asked", "Rules", "Who"]
 Who: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
 """The decider: an account by its name, True for the user who runs this program, or a function of the call."""
 Asked: TypeAlias = "Who | Collection[str] | Mapping[str, Who] | None"
-"""The decider for calls that `most` does not permit; or the deciders for named ones."""
+"""The decider for calls that `max_calls` does not permit; or the deciders for named ones."""
 
 
 @record(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class Rules:
 
     Args:
         only: the names of the methods that can be called; None for all.
-        most: the most calls, of all methods together or of each that it names.
+        max_calls: the maximum number of calls, in total or per method.
         ask: who is asked, and about what.
 
     Raises:
@@ -57,11 +57,11 @@ class Rules:
     """
 
     def __init__(
-        self, only: Collection[str] | None, most: int | Mapping[str, int] | None, ask: Asked
+        self, only: Collection[str] | None, max_calls: int | Mapping[str, int] | None, ask: Asked
     ) -> None:
         self._only = None if only is None else frozenset(only)
-        self._counted = most is not None
-        self._allowance = Allowance(most, "calls")
+        self._counted = max_calls is not None
+        self._allowance = Allowance(max_calls, "calls")
         self._named: dict[str, Ask] = {}
         self._others: Ask | None = None
         if isinstance(ask, Mapping):
@@ -70,7 +70,7 @@ class Rules:
             self._others = None if ask is False else _asked(ask)
         elif ask is not None:
             self._named = {name: Ask("") for name in ask}
-        self.names = {*(only or ()), *(most if isinstance(most, Mapping) else ()), *self._named}
+        self.names = {*(only or ()), *(max_calls if isinstance(max_calls, Mapping) else ()), *self._named}
 
     @property
     def asks(self) -> bool:

@@ -24,6 +24,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
+from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.client.core.placement import PROCESSORS_KEY, Candidate, matching
 from wetware.cluster.net.addresses import parse_address
@@ -32,6 +33,7 @@ from wetware.pool.core.dispatch import Begin, Dispatch, Run
 from wetware.pool.mapping import each_of
 from wetware.sandbox.function_source import ITEM, call_of
 from wetware.sandbox.run import RunSpec
+from wetware.sandbox.source_text import reject_file_name
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Iterable, Sequence
@@ -53,7 +55,7 @@ LOOK: Final = 1.0
 """Seconds between two looks at the nodes, while there is work."""
 LINGER: Final = 5
 """Looks without work after which nobody looks any more."""
-AT_ONCE: Final = 256
+DEFAULT_CONCURRENCY: Final = 256
 """Items of `map` that are taken before the result of the first one is."""
 ROOM: Final = frozenset({"maps", "processes", "node-memory"})
 """The limits that say of a node that it has no room for now."""
@@ -62,7 +64,7 @@ ROOM: Final = frozenset({"maps", "processes", "node-memory"})
 class PoolRunSpec(RunSpec, total=False):
     """Arguments that `Pool.run` takes besides `RunSpec`; its documentation says more."""
 
-    tries: int
+    max_attempts: int
     on_wait: Callable[[int], object] | None
 
 
@@ -112,26 +114,28 @@ class Pool:
     Args:
         nodes: the nodes.
         where: the conditions for a node (see `placement.Condition`).
-        each: the most runs that the pool has on a node at a time; by default two for each processor.
+        per_node_concurrency: the maximum number of concurrent runs on one node; by default two per CPU.
     """
 
+    @renamed_keywords(each="per_node_concurrency")
     def __init__(
-        self, nodes: Nodes, *, where: Sequence[Condition | str] = (), each: int | None = None
+        self, nodes: Nodes, *, where: Sequence[Condition | str] = (), per_node_concurrency: int | None = None
     ) -> None:
-        if each is not None and each < 1:
-            raise LocalError(f"a node of a pool has at least one run at a time, not {each}")
+        if per_node_concurrency is not None and per_node_concurrency < 1:
+            raise LocalError(f"per_node_concurrency must be at least 1, not {per_node_concurrency}")
         self._nodes = nodes
         self._where = where
-        self._queue = Dispatch(each)
+        self._queue = Dispatch(per_node_concurrency)
         self._asked: dict[Run, _Asked] = {}
         self._looking: asyncio.Task[None] | None = None
         self._nowhere: WetwareError | None = None
 
+    @renamed_keywords(tries="max_attempts")
     async def run(
         self,
         source: str | Path | Program | bytes,
         *,
-        tries: int = 1,
+        max_attempts: int = 1,
         on_wait: Callable[[int], object] | None = None,
         **spec: Unpack[RunSpec],
     ) -> Result:
@@ -139,21 +143,21 @@ class Pool:
 
         Args:
             source: as for `Node.run`.
-            tries: how often the run may be begun: again, on another node, where one stops, dies or freezes
-                before the run has ended. What the run has done until then stays done.
+            max_attempts: the maximum number of attempts. The run is retried on another node if its node
+                stops, dies or freezes. Effects of a lost attempt remain, so the run must be idempotent.
             on_wait: called with the place of the run in the queue, while all nodes are busy: 1 for the next.
-            **spec: as for `Node.run`. `on_output` is told the output of every try.
+            **spec: as for `Node.run`. `on_output` receives the output of every attempt.
 
         Raises:
-            NodeLostError: the node of the last try was lost.
+            NodeLostError: the node of the last attempt was lost.
             NoNodeError: no node meets the conditions of the pool.
             LimitError: no node has room for the run, although the pool has nothing else there.
             BrokenError: no node can be reached.
             WetwareError: as `Node.run`.
         """
-        if tries < 1:
-            raise LocalError(f"a run is tried at least once, not {tries} times")
-        run, loop = Run(tries), asyncio.get_running_loop()
+        if max_attempts < 1:
+            raise LocalError(f"max_attempts must be at least 1, not {max_attempts}")
+        run, loop = Run(max_attempts), asyncio.get_running_loop()
         asked = self._asked[run] = _Asked(on_wait)
         problem: WetwareError | None = None
         try:
@@ -190,12 +194,13 @@ class Pool:
             result: Result = await node.run(source, **spec)
             return result
 
+    @renamed_keywords(at_once="concurrency", tries="max_attempts")
     def map(
         self,
         source: str | Callable[[Any], Any],
         items: Iterable[Any] | AsyncIterable[Any],
         *,
-        at_once: int = AT_ONCE,
+        concurrency: int = DEFAULT_CONCURRENCY,
         ordered: bool = True,
         **spec: Unpack[PoolRunSpec],
     ) -> AsyncIterator[Result]:
@@ -205,7 +210,7 @@ class Pool:
             source: Python source, which finds the item as the variable `item`; or a plain function, which is
                 called with the item. Of a function, its source alone is sent, and nothing else of its module.
             items: the items, which are plain data, within the limits of `values`.
-            at_once: the most items that are taken before the result of the first one is taken.
+            concurrency: the maximum number of items that are running, or finished and not yet consumed.
             ordered: whether the results come in the order of the items; if not, each comes as soon as it is
                 there. `Result.item` says which item it belongs to.
             **spec: as for `run`.
@@ -214,8 +219,10 @@ class Pool:
             LocalError: a function that needs more than itself.
             WetwareError: as `run`, in the place of a result; the other runs are ended then.
         """
-        if at_once < 1:
-            raise LocalError(f"at least one item is taken at a time, not {at_once}")
+        if concurrency < 1:
+            raise LocalError(f"concurrency must be at least 1, not {concurrency}")
+        if isinstance(source, str):
+            reject_file_name(source)
         options: dict[str, Any] = {**spec}
         given = options.pop("values", None) or {}
         text = (
@@ -227,15 +234,16 @@ class Pool:
         async def work(item: Any) -> Result:
             return replace(await self.run(text, values={**given, ITEM: item}, **options), item=item)
 
-        return each_of(items, work, at_once=at_once, ordered=ordered)
+        return each_of(items, work, at_once=concurrency, ordered=ordered)
 
+    @renamed_keywords(copies="replicas")
     async def serve(
         self,
         program: str | PathLike[str] | bytes,
         *,
         address: str = "127.0.0.1:0",
         at: str | Serve = "127.0.0.1:0",
-        copies: int = 1,
+        replicas: int = 1,
         on_output: Callable[[str], object] | None = None,
         **spec: Unpack[SpawnSpec],
     ) -> PoolSite:
@@ -245,8 +253,7 @@ class Pool:
             program: a program that answers HTTP requests: a file, a directory or bytes.
             address: the address of this machine at which it is reached, `HOST:PORT`; port 0 is any free one.
             at: the address that it takes on its node, which grants it (`ww start --serve`); or a `Serve`.
-            copies: the number of processes that serve at the same time, each on another node where there are
-                enough.
+            replicas: the number of processes that serve at the same time, on distinct nodes if possible.
             on_output: called with what they print, as text.
             **spec: what the program is given, as for `spawn`.
 
@@ -261,11 +268,11 @@ class Pool:
         from wetware.serving.settings import Serve
 
         serve = at if isinstance(at, Serve) else Serve(at)
-        if copies < 1:
-            raise LocalError(f"a program is served by at least one process, not {copies}")
+        if replicas < 1:
+            raise LocalError(f"replicas must be at least 1, not {replicas}")
         piped: dict[str, Any] = {**spec, "serve": serve, "stdout": "pipe", "stderr": "pipe"}
         start = await self._nodes.starter(program, self._where, piped)
-        return await PoolSite(start, copies, serve.scheme, on_output).open(parse_address(address))
+        return await PoolSite(start, replicas, serve.scheme, on_output).open(parse_address(address))
 
     def _obey(self, orders: list[Order]) -> None:
         for order in orders:

@@ -26,6 +26,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base.keyword_arguments import check_names
+from wetware.base.renamed import renamed_keywords
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import parse_duration
@@ -256,13 +257,14 @@ class Interpreter:
     async def _wake(self) -> None:
         """Begin the process again, where it ended to save room (`KeptInterpreter`)."""
 
-    async def save(self, *, copies: int = 1, expires: float | str | None = None) -> SavedSession:
+    @renamed_keywords(copies="replicas")
+    async def save(self, *, replicas: int = 1, expires: float | str | None = None) -> SavedSession:
         """Keep the session as it is now, with all its variables, files and tasks. It goes on meanwhile.
 
         `Node.interpreter(start=saved)` begins others from there, on this node and on others, today and later.
 
         Args:
-            copies: the number of nodes that keep it, before this returns.
+            replicas: the number of nodes that store the session before this returns.
             expires: the time after which it is removed: seconds, or text such as "30d"; by default, never.
 
         Raises:
@@ -270,10 +272,10 @@ class Interpreter:
             LimitError: the node's blobs have no room for it.
             BrokenError: fewer nodes can keep it; those that can do.
         """
-        if copies < 1:
-            raise LocalError(f"a session is kept by a number of nodes, not by {copies}")
+        if replicas < 1:
+            raise LocalError(f"replicas must be at least 1, not {replicas}")
         until, sessions = expiry(expires), sessions_of(self._node)
-        return await sessions.keep(await self._take_state(), copies=copies, expires=until)
+        return await sessions.keep(await self._take_state(), copies=replicas, expires=until)
 
     async def _take_state(self) -> SavedSession:
         sessions = sessions_of(self._node)

@@ -32,6 +32,7 @@ from wetware.sandbox.replies import (
 )
 from wetware.sandbox.result import Result
 from wetware.sandbox.running import Running
+from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.host_objects import as_capability
@@ -140,6 +141,8 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
     began = time.monotonic()
     limits = with_default_limits(options.get("limits"))
     on_output = options.pop("on_output", None)
+    if isinstance(source, str):
+        reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
     running = await start(node, source, limits, on_output, options)  # type: ignore[arg-type]  # as `start`
     reason, info = await running.finish()

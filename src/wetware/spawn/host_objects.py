@@ -9,8 +9,8 @@ Rules that hold here:
 3. `ValueError`, `LookupError`, `PermissionError` and `TypeError` of the arguments are told to the caller with
    their text. The text of any other exception may be secret: the exception is logged here, and the caller
    learns that the function has failed.
-4. The calls that `most` permits are counted here, whoever holds the object, and however often it was handed
-   on. A call counts once its arguments are right, also if the function fails then.
+4. Calls count against `max_calls` here, for all holders of the object together. A call counts as soon as its
+   arguments are valid, even if the function then fails.
 5. At most `MAX_CONCURRENT_CALLS` calls are under way for one object; the others wait. The arguments of a
    call have at most `MAX_ARGUMENTS` bytes.
 """
@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.base.allowance import Allowance
+from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -36,7 +37,7 @@ from wetware.spawn.typed import bind
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-__all__ = ["MAX_ARGUMENTS", "as_capability", "call_number", "exported", "methods_of"]
+__all__ = ["MAX_ARGUMENTS", "as_capability", "call_number", "exported", "idempotency_key", "methods_of"]
 
 MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENTS: Final = 4 << 20
@@ -47,17 +48,23 @@ _log = logging.getLogger(__name__)
 _number: Final[ContextVar[str]] = ContextVar("number of the call", default="")
 
 
-def call_number() -> str:
-    """The number of the call that the running function answers; empty where a call is made once.
+def idempotency_key() -> str:
+    """Return the idempotency key of the call that the running host function is handling.
 
-    A function that waits may repeat a call when its node was lost (`docs/functions.md`). It has the same
-    number then, so that whoever keeps the numbers of what was done does nothing twice.
+    A durable function may repeat a call after its node was lost (`docs/functions.md`). The repeated call has
+    the same key, so a host function that records the keys it has handled can skip duplicates. The key is
+    empty for calls that are never repeated.
     """
     return _number.get()
 
 
+call_number = idempotency_key
+"""The former name of `idempotency_key`."""
+
+
+@renamed_keywords(most="max_calls")
 def exported(
-    what: object, *, only: Collection[str] | None = None, most: int | Mapping[str, int] | None = None
+    what: object, *, only: Collection[str] | None = None, max_calls: int | Mapping[str, int] | None = None
 ) -> _Exported:
     """Make a capability of a function or an object; of a class, one of a new instance.
 
@@ -65,12 +72,12 @@ def exported(
         what: the function, object or class. A function that is no coroutine function runs on the event loop,
             so it should be quick.
         only: the names of the methods that can be called; by default all public methods.
-        most: the most calls, of all methods together or of each that it names: `{"email": 5}`. A call beyond
-            that is a `PermissionError` for the program.
+        max_calls: the maximum number of calls, in total or per method: `{"email": 5}`. Further calls raise
+            `PermissionError` in the guest.
 
     Raises:
-        LocalError: the object has no public method, or lacks a method that `only` or `most` names; the class
-            needs arguments.
+        LocalError: the object has no public method, or lacks a method that `only` or `max_calls` names; the
+            class needs arguments.
     """
     target = _instance_of(what) if inspect.isclass(what) else what
     methods: dict[str, Callable[..., Any]] = {}
@@ -84,7 +91,7 @@ def exported(
                 getattr(type(target), name, None)
             ):
                 methods["" if name == "__call__" else name] = getattr(target, name)
-    named = set(only or ()) | set(most if isinstance(most, Mapping) else ())
+    named = set(only or ()) | set(max_calls if isinstance(max_calls, Mapping) else ())
     if missing := named - methods.keys():
         raise LocalError(f"{type(target).__name__} has no public method {min(missing)!r}")
     if only is not None:
@@ -94,7 +101,7 @@ def exported(
             f"a value of type {type(target).__name__} has no method that could be called; "
             "plain data are handed over as `values` of a run, or as arguments"
         )
-    return _Exported(methods, Allowance(most, "calls"))
+    return _Exported(methods, Allowance(max_calls, "calls"))
 
 
 def _instance_of(kind: type) -> object:

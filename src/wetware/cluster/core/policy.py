@@ -13,7 +13,7 @@ A configuration file (TOML):
     limits = { memory = "1GiB", deadline = "1h" }   # or numbers: bytes, seconds
 
     [accounts."12D3KooW…".leash.http]   # rules for what is granted
-    most = { POST = 5 }
+    max_calls = { POST = 5 }
 
     [accounts."12D3KooX…"]
     deny = true
@@ -40,6 +40,7 @@ import math
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
 from wetware.base.text import toml
 from wetware.base.units import parse_duration, parse_size
 from wetware.cluster.keys.identity import PeerId
@@ -61,7 +62,7 @@ GRANTS: Final = frozenset(
 """The names that `ww start` can grant; one that ends in a colon is a prefix."""
 LEASHED: Final = {"exec", "capStore", "channels", "pubsub", "http", "tcp", "blobs", "store", "jobs"}
 """The capabilities that can be granted on a leash."""
-_LEASH_RULES: Final = {"only", "most", "ask", "dry_run"}
+_LEASH_RULES: Final = {"only", "max_calls", "ask", "dry_run"}
 TENANT: Final = "tenant"
 """The grant for customers: their own processes, data and work, and nothing of other accounts."""
 TENANTS: Final = "tenants/"
@@ -292,7 +293,8 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
 def _leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
     _known(f"leash of {where}", _table(f"leash of {where}", value), LEASHED)
     for name, rules in value.items():
-        _known(f"leash.{name} of {where}", _table(f"leash.{name} of {where}", rules), _LEASH_RULES)
+        leash = f"leash.{name} of {where}"
+        _known(leash, with_current_names(_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
     return dict(value)
 
 

@@ -1,0 +1,34 @@
+"""A file name in the place of Python source is rejected with advice."""
+
+import pytest
+
+from wetware.errors import LocalError
+from wetware.sandbox.source_text import reject_file_name
+
+
+@pytest.mark.parametrize(
+    "name", ["helo.wat", "examples/helo.wasm", "./app.py", "/srv/my-app.pyz", "~/APP.PY", " app.py\r\n"]
+)
+def test_name_of_a_missing_file_is_rejected(name):
+    with pytest.raises(LocalError, match=r"looks like a file name.*pathlib\.Path.*no such file"):
+        reject_file_name(name)
+
+
+def test_existing_file_with_spaces_in_its_name_is_rejected(tmp_path):
+    (path := tmp_path / "my app (1).py").touch()
+    with pytest.raises(LocalError, match=r"to run the file$"):
+        reject_file_name(str(path))
+
+
+@pytest.mark.parametrize(
+    "source", ["", "1 + 1", "import pkg.py", "'app.py'", "x = 1  # app.py", "x = 1\nx.py", "math.pi", "\0.py"]
+)
+def test_source_is_accepted(source):
+    reject_file_name(source)
+
+
+async def test_run_and_map_reject_a_file_name(node):
+    with pytest.raises(LocalError, match="looks like a file name"):
+        await node.run("hello.wat")
+    with pytest.raises(LocalError, match="looks like a file name"):
+        node.pool().map("hello.py", [1])
