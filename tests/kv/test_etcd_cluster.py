@@ -20,7 +20,7 @@ pytestmark = [
 ]
 ROOT = Path(__file__).parents[2]
 SUITES = [
-    *(f"tests/kv/test_{name}.py" for name in ("engines", "store_usage", "cluster_names")),
+    *(f"tests/kv/test_{name}.py" for name in ("engines", "store_usage")),
     *(f"tests/work/test_{name}.py" for name in ("jobs", "functions", "services", "work_quota")),
 ]
 

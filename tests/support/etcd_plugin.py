@@ -4,10 +4,8 @@ Each test gets a key prefix of its own below `wetware/`.
 """
 
 import secrets
-from unittest.mock import AsyncMock
 
 import pytest
-from store_nodes import Nodes
 
 from wetware.kv.cluster_store import ClusterStore
 from wetware.kv.etcd import EtcdEngine
@@ -25,4 +23,3 @@ def store_in_etcd(request, monkeypatch):
         ClusterStore, "__init__", lambda self, data, blobs, *_: store(self, data, blobs, address)
     )
     monkeypatch.setattr(EtcdEngine, "__init__", lambda self, place, ns: engine(self, place, f"{prefix}-{ns}"))
-    monkeypatch.setattr(Nodes, "voters", AsyncMock())  # no node has a replica to wait for
