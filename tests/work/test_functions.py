@@ -24,7 +24,7 @@ class Shop:
         self.paid = {}
 
     def pay(self, order):
-        self.paid[wetware.call_number()] = order
+        self.paid[wetware.idempotency_key()] = order
         return len(self.paid)
 
 
@@ -115,7 +115,7 @@ async def test_reused_name_gets_new_keys_and_addresses_and_keeps_early_answers(n
 
     class Bank:
         async def pay(self, address: str):
-            paid[wetware.call_number()] = address
+            paid[wetware.idempotency_key()] = address
             for earlier in list(paid.values())[:-1]:
                 with pytest.raises(LocalError, match="no function expects"):
                     await functions.answer(earlier, "stale")
