@@ -14,6 +14,22 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent
 
 FINISHED = (
+    "src/wetware/base/backoff.py",
+    "src/wetware/base/base58.py",
+    "src/wetware/base/compilers.py",
+    "src/wetware/base/deadline.py",
+    "src/wetware/base/installing.py",
+    "src/wetware/base/lines.py",
+    "src/wetware/base/locks.py",
+    "src/wetware/base/plain_data.py",
+    "src/wetware/base/process_group.py",
+    "src/wetware/base/records.py",
+    "src/wetware/base/scratch.py",
+    "src/wetware/base/snippet_request.py",
+    "src/wetware/base/stopwatch.py",
+    "src/wetware/base/text.py",
+    "src/wetware/base/uninterrupted.py",
+    "src/wetware/base/units.py",
     "src/wetware/capnp/generate",
     "src/wetware/capnp/wire",
     "src/wetware/client/core",

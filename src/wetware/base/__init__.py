@@ -1,4 +1,1 @@
-"""Helpers of several rooms that belong to none; they import `wetware.errors` and nothing else of the project.
-
-They import `wetware.errors` and nothing else of the project.
-"""
+"""Utilities shared by several packages. They import nothing from wetware except `wetware.errors`."""

@@ -1,4 +1,4 @@
-"""Exponential back-off: growing waits between attempts at something that has failed."""
+"""Exponential backoff between retries."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ if TYPE_CHECKING:
 __all__ = ["ExponentialBackoff", "exponential"]
 
 _JITTER: Final = 0.2
-"""The share of a wait by which it varies at random, so that many callers do not retry together."""
+"""The random fraction by which a delay varies, so that many callers do not retry in lockstep."""
 
 
 def exponential(attempt: int, first: float, most: float) -> float:
-    """Seconds before an attempt: `first` before attempt 0, then twice as long each time, up to `most`."""
+    """Return the delay before an attempt: `first` for attempt 0, then doubling up to `most`."""
     return float(min(most, first * 2 ** min(attempt, 60)))
 
 
 class ExponentialBackoff:
-    """The waits between the attempts at one thing. No clock is read: the time is an argument.
+    """The retry schedule of one operation. It reads no clock: the time is passed in.
 
     Args:
-        first: seconds of the first wait.
-        most: seconds of the longest one.
-        random: adds jitter; None for none.
+        first: the initial delay in seconds.
+        most: the maximum delay in seconds.
+        random: the source of jitter; None for no jitter.
 
     Attributes:
         next: the time of the next attempt.
@@ -40,7 +40,7 @@ class ExponentialBackoff:
         self.next = float("-inf")
 
     def wait(self) -> float:
-        """Seconds to wait now; the next wait is longer."""
+        """Return the delay in seconds, and increase the next one."""
         seconds = exponential(self._attempt, self.first, self.most)
         self._attempt += 1
         if self._random is not None:
@@ -59,5 +59,5 @@ class ExponentialBackoff:
         return True
 
     def reset(self) -> None:
-        """Begin anew with short waits: an attempt has succeeded."""
+        """Reset the delay after a successful attempt."""
         self._attempt = 0

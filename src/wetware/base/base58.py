@@ -1,10 +1,10 @@
 """Base58 with Bitcoin's alphabet (base58btc), as libp2p writes peer ids and CIDs.
 
-Rules that hold here:
+Invariants:
 
-1. Decoding takes what encoding gives, and nothing else; the work is bounded by the length that is allowed
+1. Decoding accepts only what encoding produces, and its work is bounded by the maximum length
    (`tests/cluster/test_identity.py`).
-2. Encoding takes two digits a division: it stands on the path of every program that is named.
+2. Encoding produces two digits per division, because it runs for every program's CID.
 
 Source: https://datatracker.ietf.org/doc/html/draft-msporny-base58-03
 """
@@ -29,7 +29,7 @@ def b58encode(data: bytes) -> str:
         number, pair = divmod(number, 3364)
         pairs.append(_PAIRS[pair])
     pairs.reverse()
-    digits = "".join(pairs).lstrip("1")  # the first pair may have a zero of its own
+    digits = "".join(pairs).lstrip("1")  # the first pair may have a leading zero digit
     return digits if data[:1] != b"\0" else "1" * (len(data) - len(data.lstrip(b"\0"))) + digits
 
 
@@ -37,7 +37,7 @@ def b58decode(text: str, *, longest: int = 128) -> bytes:
     """Read base58btc of at most `longest` characters.
 
     Raises:
-        LocalError: the text is too long, or holds a character that base58 has not.
+        LocalError: the text is too long, or contains a character outside the alphabet.
     """
     if len(text) > longest:
         raise LocalError(f"base58 text is too long: {len(text)} characters (maximum {longest})")

@@ -1,4 +1,4 @@
-"""The compilers of this machine: they are found, and never fetched."""
+"""Finds the compilers installed on this machine. Nothing is downloaded."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def find_go() -> str | None:
 
 
 def find_zig() -> list[str]:
-    """The command that runs zig, which compiles C, too; empty where there is none."""
+    """Return the command that runs zig, which also compiles C; empty if zig is not installed."""
     if find_spec("ziglang") is not None:
         return [sys.executable, "-P", "-m", "ziglang"]
     zig = shutil.which("zig")

@@ -1,4 +1,4 @@
-"""A limit of time that some time does not count towards, such as that in which a person is asked."""
+"""A deadline that excludes some periods, such as time spent waiting for a person's approval."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ if TYPE_CHECKING:
 __all__ = ["Deadline"]
 
 STEP: Final = 0.25
-"""Seconds between two looks at a limit that is nearly reached, while time does not count."""
+"""The polling interval in seconds for a nearly expired deadline whose clock is paused."""
 
 
 class Deadline:
-    """A limit of time, from now on.
+    """A deadline that starts now.
 
     Args:
         seconds: the limit.
-        uncounted: gives the seconds so far that do not count; what was there before is left out.
-        clock: tells the time in seconds.
+        uncounted: returns the total excluded seconds so far; its initial value is ignored.
+        clock: returns the time in seconds.
     """
 
     __slots__ = ("_before", "_began", "_clock", "_seconds", "_uncounted")
@@ -35,9 +35,9 @@ class Deadline:
         self._before = uncounted()
 
     def left(self, worked: float = 0.0) -> float:
-        """The seconds until the next look at the limit; 0 where it is reached.
+        """Return the seconds until the deadline should be checked again; 0 if it has expired.
 
-        `worked` are seconds of processor time, which count in any case: nobody computes while they wait.
+        `worked` is CPU time in seconds, which always counts, even during an excluded period.
         """
         counted = self._clock() - self._began - (self._uncounted() - self._before)
         left = self._seconds - max(counted, worked)

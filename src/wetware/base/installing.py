@@ -11,9 +11,9 @@ __all__ = ["install_command"]
 
 
 def install_command(package: str) -> str:
-    """The command that installs a package where this program finds it, however that was installed.
+    """Return the command that installs a package into the running Python environment.
 
-    A plain `pip` is often another Python's; and the environments that uv makes have none of their own.
+    A plain `pip` often belongs to another Python, and environments created by uv have no pip.
     """
     python, wanted = shlex.quote(sys.executable or "python3"), shlex.quote(package)
     if find_spec("pip") is None and shutil.which("uv"):

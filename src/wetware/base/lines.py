@@ -1,4 +1,4 @@
-"""The lines of a stream that is read piece by piece."""
+"""Splits a stream of chunks into lines."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ async def lines(read: Callable[[], Awaitable[bytes]]) -> AsyncIterator[bytes]:
     Args:
         read: gives the next piece; an empty one at the end of the stream.
     """
-    begun: list[bytes] = []  # the pieces of a line whose end has not come: joined once, however many they are
+    # the chunks of the current line, joined once at its end to avoid quadratic copying
+    begun: list[bytes] = []
     while piece := await read():
         first, *rest = piece.split(b"\n")
         begun.append(first)

@@ -1,6 +1,7 @@
-"""Locks on files, which the system releases however their holder ends.
+"""File locks, which the operating system releases however their holder exits.
 
-Some file systems have no locks (FUSE, some of NFS). There every lock is free, and `is_locked` answers None.
+Some file systems (FUSE, some NFS setups) have no locks. There, locking always succeeds and `is_locked`
+returns None.
 """
 
 from __future__ import annotations
@@ -21,15 +22,15 @@ CAN_LOCK = sys.platform != "win32"
 
 
 def lock(file: IO[bytes] | int) -> bool:
-    """Take the lock of an open file until it is closed; False where another process has it.
+    """Lock an open file until it is closed. Return False if another process holds the lock.
 
-    A directory, which can only be opened as a descriptor, is locked by that.
+    To lock a directory, pass its file descriptor.
     """
     return _take(file, shared=False)
 
 
 def share(file: IO[bytes] | int) -> bool:
-    """As `lock`, but shared: no process can take the lock for itself meanwhile."""
+    """Like `lock`, but take a shared lock, which prevents only exclusive ones."""
     return _take(file, shared=True)
 
 
@@ -48,7 +49,7 @@ def _take(file: IO[bytes] | int, *, shared: bool) -> bool:
 
 
 def is_locked(file: IO[bytes]) -> bool | None:
-    """Whether another process holds the lock of an open file; None where there are no locks."""
+    """Return whether another process holds a file's lock, or None if locks are not supported."""
     if sys.platform == "win32":  # pragma: no cover - not on this system
         return None
     import fcntl
@@ -64,9 +65,9 @@ def is_locked(file: IO[bytes]) -> bool | None:
 
 @contextlib.contextmanager
 def one_at_a_time(directory: Path) -> Iterator[None]:
-    """Wait until no other process is in such a block for this directory.
+    """Hold an exclusive lock on a directory for the block, waiting for it if necessary.
 
-    No effect where there are no locks.
+    No effect if locks are not supported.
     """
     if sys.platform == "win32":  # pragma: no cover - not on this system
         yield

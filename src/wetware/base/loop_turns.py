@@ -1,14 +1,14 @@
-"""Callbacks that run within the current turn of an event loop, instead of a turn of their own each.
+"""Runs callbacks within the current event loop iteration (turn), instead of one iteration each.
 
-Rules that hold here:
+Invariants:
 
-1. A loop's ready callbacks are looked at where the loop shows them, as asyncio's own do. This file alone
-   knows how.
-2. The code that prolongs a turn says for how long, and hands the rest back to the loop (`hand_back`).
-3. The error of a callback goes to the loop's handler, as from a turn of its own, and keeps no other callback
-   from running.
-4. Only the last callback of a turn may run callbacks that have become ready meanwhile (`run_ready`): the loop
-   counts the callbacks of a turn when it begins, and would miss one.
+1. Only this module inspects a loop's queue of ready callbacks, and only if the loop exposes it, as asyncio's
+   own loops do.
+2. The code that extends a turn decides for how long, and returns the remaining callbacks to the loop
+   (`hand_back`).
+3. A callback's exception goes to the loop's exception handler as usual, and does not stop other callbacks.
+4. Only the last callback of a turn may run newly ready callbacks (`run_ready`). The loop counts a turn's
+   callbacks when it starts, and would find one missing.
 """
 
 from __future__ import annotations

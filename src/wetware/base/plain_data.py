@@ -1,12 +1,12 @@
-"""Plain data as bytes: what a program and the snippets that it runs give each other.
+"""Serializes the plain data that a program exchanges with the snippets that it runs.
 
 Plain data are None, booleans, numbers, text, bytes, and lists, tuples and mappings of them. The form is JSON
 with these additions: `{"$bytes": base64}`; `{"$map": [[key, value], ...]}` for a mapping that JSON could not
-tell from these or whose keys are not all text; `{"$int": hexadecimal digits}` for whole numbers of thousands
-of digits, since reading them in decimal takes time with the square of their length; and `NaN` and `Infinity`.
-Tuples come back as lists.
+distinguish from these or whose keys are not all text; `{"$int": hexadecimal digits}` for integers of
+thousands of digits, since parsing them in decimal takes quadratic time; and `NaN` and `Infinity`. Tuples come
+back as lists.
 
-Reading runs no code, whoever wrote the bytes.
+Decoding never executes code, so it is safe for untrusted input.
 """
 
 from __future__ import annotations
@@ -21,19 +21,19 @@ __all__ = ["decode", "encode"]
 
 _SIMPLE = (str, int, float, bool, type(None))
 _LARGE: Final = 1 << 12_000
-"""Python writes numbers of up to 4,300 digits."""
+"""Python formats integers of up to 4,300 decimal digits."""
 
 
 def encode(value: object, *, large_numbers: bool = False) -> bytes:
-    """The bytes of plain data.
+    """Serialize plain data.
 
     Args:
         value: the data.
-        large_numbers: whether the reader knows `$int`, which commit `fc700e6` does not.
+        large_numbers: whether the reader supports `$int`, which commit `fc700e6` does not.
 
     Raises:
-        LocalError: a part of it is something else, contains itself, or is an integer of thousands of digits
-            that the reader does not know.
+        LocalError: the value is not plain data, contains itself, or has an integer that is too large for the
+            reader.
     """
     try:
         packed = _packed(value)
@@ -78,10 +78,10 @@ def _with_digits(packed: Any) -> Any:
 
 
 def decode(content: bytes) -> Any:
-    """The data of bytes that `encode` has made.
+    """Deserialize the output of `encode`.
 
     Raises:
-        ValueError: they are anything else.
+        ValueError: the content is invalid.
     """
     try:
         return _decoder.decode(content.decode("utf-8", "surrogatepass"))
@@ -100,11 +100,11 @@ def _unpacked(found: dict[str, Any]) -> Any:
     return found
 
 
-# what `json.dumps` and `json.loads` would make anew for each call
+# shared, because `json.dumps` and `json.loads` would construct them on every call
 _encoder: Final = json.JSONEncoder(separators=(",", ":"))
 _decoder: Final = json.JSONDecoder(object_hook=_unpacked)
 
 
 def _key(key: Any) -> Any:
-    """Keys that were tuples have come as lists."""
+    """Restore a tuple key, which was decoded as a list."""
     return tuple(map(_key, key)) if isinstance(key, list) else key

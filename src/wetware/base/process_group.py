@@ -1,4 +1,4 @@
-"""A program of this machine that is run as a child, together with all that it starts."""
+"""Runs a local command in its own process group, so that all its descendants can be killed."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ __all__ = ["process_group"]
 
 @contextlib.contextmanager
 def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess.Popen[str]]:
-    """Run a command for the length of the block; what interrupts the block kills it and its own children.
+    """Run a command for the duration of the block, and kill its process group if the block is interrupted.
 
-    Ctrl-C in the terminal reaches this process alone, which then ends the others. Their temporary files lie
-    in a directory of their own, and are removed with it: who is killed cleans nothing up.
+    Ctrl-C in the terminal reaches only this process, which then ends the others. Their temporary files go to
+    a private directory that is removed afterwards, since killed processes cannot clean up.
 
     Args:
         command: what to run.
@@ -32,10 +32,10 @@ def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess
     """
     environment = dict(options.pop("env", None) or os.environ)
     with contextlib.ExitStack() as cleanup:
-        with contextlib.suppress(OSError):  # a system that is read-only: it may need none
+        with contextlib.suppress(OSError):  # read-only file system: the command may not need one
             scratch = tempfile.TemporaryDirectory(prefix="ww-", ignore_cleanup_errors=True)
             environment["TMPDIR"] = cleanup.enter_context(scratch)
-        signals = _HeldSignals()  # one that came before the child is known here would leave it alone
+        signals = _HeldSignals()  # a signal before the child is known here would orphan it
         try:
             child = subprocess.Popen(command, start_new_session=True, env=environment, **options)  # noqa: S603 - the caller's
         except BaseException:
@@ -55,7 +55,7 @@ def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess
 
 
 class _HeldSignals:
-    """Signals that end this process, from now on until they are let go: those that Python handles."""
+    """Defers the terminating signals that Python handles, until `release` is called."""
 
     def __init__(self) -> None:
         self._came: list[int] = []
@@ -67,7 +67,7 @@ class _HeldSignals:
                     self._before[number] = signal.signal(number, lambda came, _frame: self._came.append(came))
 
     def release(self) -> None:
-        """Have them handled as before, those first that have come meanwhile."""
+        """Restore the previous handlers, and deliver any deferred signals."""
         for number, handler in self._before.items():
             signal.signal(number, handler)
         self._before.clear()

@@ -4,7 +4,7 @@ The standard decorator writes and compiles six functions for each class, which w
 processor time of `ww run` with a small program. Here `__init__` alone is written; the rest works from the
 fields' names.
 
-Rules that hold here:
+Invariants:
 
 1. A class is used as if `dataclass` had made it: `fields`, `replace`, `asdict`, `match`, pickling, and type
    checkers that take it for one (test: `test_records.py`).
@@ -29,7 +29,7 @@ _MISSING: Final = object()
 
 
 class _Factory:
-    """A default that is made anew for each object."""
+    """A default value that is created for each instance."""
 
     __slots__ = ("make",)
 
@@ -38,7 +38,7 @@ class _Factory:
 
 
 class _Fields:
-    """`__dataclass_fields__`, made when somebody asks for it."""
+    """A lazily created `__dataclass_fields__`."""
 
     __slots__ = ("_made", "_owner")
 

@@ -1,4 +1,4 @@
-"""A file for the time of one task, in memory where the system has that: then no full disk matters."""
+"""Temporary files that are held in memory if the system supports it, so a full disk does not matter."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ __all__ = ["scratch_file", "scratch_path"]
 
 
 def scratch_file() -> IO[bytes]:
-    """An open file that nobody else finds, and that is gone when it is closed.
+    """Return an anonymous open file, which is deleted when it is closed.
 
     Raises:
-        OSError: there is neither room in memory nor a temporary directory.
+        OSError: neither an in-memory file nor a temporary file can be created.
     """
     if hasattr(os, "memfd_create"):
         with contextlib.suppress(OSError):
@@ -28,10 +28,10 @@ def scratch_file() -> IO[bytes]:
 
 @contextlib.contextmanager
 def scratch_path() -> Iterator[Path]:
-    """As `scratch_file`, by a name under which other processes of this user can open it meanwhile.
+    """Like `scratch_file`, but yield a path that this user's other processes can open.
 
     Raises:
-        OSError: as there.
+        OSError: as for `scratch_file`.
     """
     with contextlib.ExitStack() as cleanup:
         if hasattr(os, "memfd_create"):

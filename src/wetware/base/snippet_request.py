@@ -1,7 +1,7 @@
-"""The first request to an interpreter of snippets, where it is the source alone, as most are.
+"""A fast encoding for the common first request to a snippet interpreter, which has only source code.
 
-It is plain data like any other request. But reading that takes a fresh interpreter as long as compiling some
-lines of source; so all that is the same in these requests stands behind what differs, and is compared only.
+It is plain data like any other request, but a fresh interpreter takes as long to parse that as to compile
+several lines of source. The constant part therefore comes last, and is only compared.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ __all__ = ["MAX_FILE_BYTES", "MAX_VALUE", "NAME", "decode", "encode", "usual"]
 NAME: Final = "<snippet>"
 """The name of a snippet in its tracebacks."""
 MAX_VALUE: Final = 4 << 20
-"""Bytes that the value of a snippet may come to as plain data."""
+"""The maximum size of a snippet's value, encoded as plain data."""
 MAX_FILE_BYTES: Final = 16 << 20
-"""Bytes that the files of a run may come to."""
+"""The maximum total size of a run's files."""
 
 _BEGIN: Final = '{"token":"'
 _BETWEEN: Final = '","source":"'
 _DIGITS: Final = 32
-"""Of the token that marks the reply."""
+"""The length of the token that marks the reply."""
 
 
 def usual() -> dict[str, Any]:
@@ -55,7 +55,7 @@ def encode(token: str, source: str) -> bytes:
 
 
 def decode(content: str) -> dict[str, Any] | None:
-    """The data of such a request; None of any other."""
+    """Decode a request in this encoding. Return None for any other request."""
     if not content.endswith(_END) or not content.startswith(_BETWEEN, _TOKEN_END):
         return None
     source, end = scanstring(content, _SOURCE_AT)

@@ -1,4 +1,4 @@
-"""A stopwatch that several can hold at once: it counts the time in which anybody does."""
+"""A reference-counted stopwatch, which runs while at least one holder has started it."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ __all__ = ["Stopwatch"]
 
 
 class Stopwatch:
-    """The time in which at least one of its holders wanted it to run.
+    """Measures the time during which at least one holder has it running.
 
     Attributes:
-        watchers: called when it has begun to run, or has stopped.
+        watchers: called when it starts or stops.
     """
 
     __slots__ = ("_clock", "_holders", "_since", "_sum", "watchers")
@@ -28,7 +28,7 @@ class Stopwatch:
         self.watchers: list[Callable[[], object]] = []
 
     def start(self) -> None:
-        """Run, until as many have stopped it as have started it."""
+        """Start the stopwatch. It runs until every `start` is matched by a `stop`."""
         if not self._holders:
             self._since = self._clock()
         self._holders += 1
@@ -36,7 +36,7 @@ class Stopwatch:
             self._tell()
 
     def stop(self) -> None:
-        """Want it to run no more."""
+        """Undo one `start`."""
         self._holders -= 1
         if not self._holders:
             self._sum += self._clock() - self._since

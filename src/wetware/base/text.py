@@ -1,15 +1,15 @@
-"""Text as people save it: the one place that turns the bytes of a file into characters.
+"""Decodes text files as editors actually save them. This is the only place that decodes file content.
 
-Rules that hold here:
+Invariants:
 
-1. A byte-order mark is no part of the text, and says how it is encoded: UTF-8, UTF-16 or UTF-32. Without one
-   it is UTF-8, or UTF-16 where it begins so with two letters, as some editors write it.
-2. What is neither is refused, with the line and the byte: a guess would change somebody's names in silence.
-3. Lines end in a line feed, whatever ended them in the file.
-4. Where Python does, a comment in the first two lines may name the encoding (PEP 263).
-5. What programs for letters put in the place of quotes and blanks is named where it makes TOML unreadable.
+1. A byte-order mark selects UTF-8, UTF-16 or UTF-32, and is stripped. Without one, the text is UTF-8, unless
+   its first two characters look like UTF-16, as some editors write it.
+2. Any other encoding is refused, with the line and the offending byte. Guessing would silently corrupt names.
+3. All line endings are normalized to line feeds.
+4. In files where Python allows it, a comment in the first two lines may declare the encoding (PEP 263).
+5. If a word processor's curly quotes or special spaces make TOML invalid, the error points them out.
 
-Without I/O; the tests are in `tests/cli/test_saved_text.py`.
+This module does no I/O. The tests are in `tests/cli/test_saved_text.py`.
 """
 
 from __future__ import annotations
@@ -31,26 +31,26 @@ _MARKS: Final = (
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 _LATIN: Final = (False, True, False, True)
-"""Which bytes of two letters are zero in UTF-16: no text in UTF-8 has any."""
+"""Which bytes of two ASCII characters are zero in UTF-16. UTF-8 text has no zero bytes."""
 _TYPED: Final = re.compile("[\u201c-\u201f\u2018-\u201b\xa0\u2000-\u200b\u202f\u3000]")
-"""Curved quotes, and blanks that are none to a program."""
+"""Curly quotes, and spaces that parsers do not treat as whitespace."""
 _COOKIE: Final = re.compile(rb"\A(?:[ \t\f]*#[^\r\n]*\r?\n)?[ \t\f]*#.*?coding[:=][ \t]*([-\w.]+)")
 
 
 class NotTextError(LocalError):
-    """The bytes are no text in an encoding that is marked or usual."""
+    """The content is not text in a declared or default encoding."""
 
 
 def decoded(content: bytes, called: str, *, python: bool = False) -> str:
-    """The text of a file.
+    """Decode a file's content.
 
     Args:
         content: its bytes.
-        called: how the user knows the file: messages begin with it.
+        called: the file's name as the user knows it, for error messages.
         python: whether a comment may name the encoding, as in Python and in requirements files.
 
     Raises:
-        NotTextError: it is no text, or in an encoding that nothing names.
+        NotTextError: the content is not text, or uses an undeclared encoding.
     """
     encoding, content = _encoding(content)
     named = _COOKIE.match(content) if python and encoding == "utf-8" else None
@@ -70,7 +70,7 @@ def decoded(content: bytes, called: str, *, python: bool = False) -> str:
 
 
 def without_mark(content: bytes) -> bytes:
-    """The same as UTF-8 without a mark; what is marked as nothing else stays as it is, to the byte."""
+    """Convert content with a byte-order mark to plain UTF-8. Other content is returned unchanged."""
     encoding, rest = _encoding(content)
     if encoding == "utf-8":
         return rest
@@ -84,7 +84,7 @@ def pem(content: bytes, called: str) -> bytes:
     """Keys and certificates in PEM form, as OpenSSL reads them; comments may be in any encoding.
 
     Raises:
-        NotTextError: they are in another form, or take a password.
+        NotTextError: the content is not PEM, or is protected by a password.
     """
     text = without_mark(content).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     if b"-----BEGIN " not in text:
@@ -101,8 +101,8 @@ def pem(content: bytes, called: str) -> bytes:
 
 
 def toml(text: str) -> dict[str, Any]:
-    """The tables of a TOML file. Raises `NotTextError`, which names the line."""
-    import tomllib  # 2 ms, which most commands need not spend
+    """Parse TOML. Raises `NotTextError` with the line number if it is invalid."""
+    import tomllib  # imported lazily: it takes 2 ms, and most commands do not need it
 
     try:
         return tomllib.loads(text)
@@ -118,13 +118,13 @@ def toml(text: str) -> dict[str, Any]:
 
 
 def lines_of(text: str, comment: str = "#") -> list[tuple[int, str]]:
-    """The lines that say something, by number from 1: without blanks around them, empty ones and comments."""
+    """Return the stripped lines with their 1-based numbers, omitting blank lines and comments."""
     found = [(number, line.strip()) for number, line in enumerate(text.split("\n"), 1)]
     return [(number, line) for number, line in found if line and not line.startswith(comment)]
 
 
 class SavedStream:
-    """Text that comes piece by piece, as UTF-8 without a mark; what is not marked stays, to the byte."""
+    """Incrementally converts a stream with a byte-order mark to plain UTF-8. Other streams are unchanged."""
 
     __slots__ = ("_decoder", "_head")
 
@@ -133,7 +133,10 @@ class SavedStream:
         self._decoder: codecs.IncrementalDecoder | None = None
 
     def feed(self, piece: bytes, *, final: bool = False) -> bytes:
-        """The next piece; a beginning that may become a mark is held back until that is known."""
+        """Convert the next chunk.
+
+        A prefix that could be a byte-order mark is held back until it is decided.
+        """
         if self._head is not None:
             piece = self._head + piece
             if not final and any(mark.startswith(piece) and mark != piece for mark, _ in _MARKS):
@@ -148,7 +151,7 @@ class SavedStream:
 
 
 def _encoding(content: bytes) -> tuple[str, bytes]:
-    """How bytes are encoded, and the bytes behind the mark."""
+    """Return the encoding, and the content after the byte-order mark."""
     for mark, encoding in _MARKS:
         if content.startswith(mark):
             return encoding, content[len(mark) :]

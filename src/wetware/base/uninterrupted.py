@@ -1,4 +1,4 @@
-"""Awaiting what must not be left half done."""
+"""Awaits work that must not be left half done."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ _T = TypeVar("_T")
 
 
 async def uninterrupted(work: Coroutine[Any, Any, _T], discard: Callable[[_T], object] | None = None) -> _T:
-    """Await to the end, whatever comes; a cancellation takes effect after it.
+    """Await `work` to completion. A cancellation takes effect only afterwards.
 
     Args:
-        work: what is done; nothing outside can cancel it but the end of the event loop.
+        work: the coroutine, which only the event loop's shutdown can cancel.
         discard: called with its result if that is lost to a cancellation.
     """
     task = asyncio.ensure_future(work)

@@ -43,13 +43,13 @@ def parse_size(text: str) -> int:
     """Read a size and return bytes, rounded down.
 
     Raises:
-        ValueError: it is no size; the message says what one looks like.
+        ValueError: the text is not a size; the message gives examples.
     """
     match = _SIZE.fullmatch(text.strip())
     factor = _SIZE_UNITS.get(match[2].lower()) if match else None
     if match is None or factor is None:
         raise ValueError(f"{text!r} is not a size; write it like 64MiB, 10MB or 4096")
-    # whole numbers are not put through a float: they would lose digits
+    # integers bypass float, which would lose digits
     number = match[1]
     size = int(number) * factor if "." not in number else int(float(number) * factor)
     if size > _LARGEST_SIZE:
@@ -61,7 +61,7 @@ def parse_duration(text: str) -> float:
     """Read a duration and return seconds.
 
     Raises:
-        ValueError: it is no duration; the message says what one looks like.
+        ValueError: the text is not a duration; the message gives examples.
     """
     stripped = text.strip()
     if re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", stripped):
@@ -77,7 +77,7 @@ def parse_duration(text: str) -> float:
 
 
 def format_size(size: float) -> str:
-    """Write bytes for a person: `512 B`, `1.5 KiB`, `64 MiB`."""
+    """Format a size for display: `512 B`, `1.5 KiB`, `64 MiB`."""
     if size < 1024:
         return f"{size:g} B"
     value = float(size)
@@ -89,7 +89,7 @@ def format_size(size: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """Write seconds for a person: `85 us`, `12.3 ms`, `4.5 s`, `2 m 5 s`."""
+    """Format a duration for display: `85 us`, `12.3 ms`, `4.5 s`, `2 m 5 s`."""
     if seconds < 1e-3:
         return f"{seconds * 1e6:.0f} us"
     if seconds < 1:
