@@ -30,7 +30,9 @@ class Allowance:
             self._most[None] = most
         for number in self._most.values():
             if type(number) is not int or number < 0:
-                raise LocalError(f"the most {what} are a number of 0 or more, not {number!r}")
+                raise LocalError(
+                    f"the maximum number of {what} must be an integer of 0 or more, not {number!r}"
+                )
         self._left = dict(self._most)
         self._what = what
 

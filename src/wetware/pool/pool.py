@@ -1,15 +1,16 @@
-"""A pool: work for whichever node of a cluster has room for it, and again elsewhere when that one is lost.
+"""Pools: run work on whichever node has capacity, and retry it on another node if that one is lost.
 
     pool = client.pool()                                       # node.pool() for one node
-    result = await pool.run(source, tries=4)
+    result = await pool.run(source, max_attempts=4)
     async for result in pool.map(source, orders): ...
 
-Rules that hold here:
+Invariants:
 
-1. Work is begun a second time only where `tries` says so: it may have sent an e-mail (test_one_try).
-2. A run takes place in the task that asks for it: who cancels that ends the run, wherever it is
+1. By default a run is started at most once, because it may have side effects. Retries require `max_attempts`
+   (test_one_try).
+2. A run belongs to the task that submitted it: cancelling that task ends the run on any node
    (test_cancelled_runs_leave_nothing).
-3. All decisions are made in `core/dispatch.py`.
+3. All scheduling decisions are made in `core/dispatch.py`.
 
 The named tests are in `tests/pool/test_pool.py`.
 """
@@ -51,18 +52,18 @@ if TYPE_CHECKING:
 
 __all__ = ["Nodes", "OneNode", "Pool"]
 
-LOOK: Final = 1.0
-"""Seconds between two looks at the nodes, while there is work."""
-LINGER: Final = 5
-"""Looks without work after which nobody looks any more."""
+POLL_INTERVAL_SECONDS: Final = 1.0
+"""The time between two refreshes of the node list while there is work."""
+MAX_IDLE_POLLS: Final = 5
+"""The number of idle refreshes after which polling stops."""
 DEFAULT_CONCURRENCY: Final = 256
-"""Items of `map` that are taken before the result of the first one is."""
-ROOM: Final = frozenset({"maps", "processes", "node-memory"})
-"""The limits that say of a node that it has no room for now."""
+"""The default maximum number of `map` items that are running or unread."""
+CAPACITY_LIMITS: Final = frozenset({"maps", "processes", "node-memory"})
+"""The limits whose errors mean that a node is temporarily full."""
 
 
 class PoolRunSpec(RunSpec, total=False):
-    """Arguments that `Pool.run` takes besides `RunSpec`; its documentation says more."""
+    """The arguments that `Pool.run` accepts in addition to `RunSpec`."""
 
     max_attempts: int
     on_wait: Callable[[int], object] | None
@@ -83,7 +84,7 @@ class Nodes(Protocol):
     async def starter(
         self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]
     ) -> Callable[[], Awaitable[Any]]:
-        """A function that starts a program on the node that fits best, each time anew."""
+        """Return a function that starts a program, choosing the best matching node on each call."""
 
 
 class OneNode:
@@ -109,7 +110,7 @@ class OneNode:
 
 
 class Pool:
-    """Runs work on the nodes that have room for it.
+    """Runs work on the nodes that have capacity for it.
 
     Args:
         nodes: the nodes.
@@ -127,7 +128,7 @@ class Pool:
         self._where = where
         self._queue = Dispatch(per_node_concurrency)
         self._asked: dict[Run, _Asked] = {}
-        self._looking: asyncio.Task[None] | None = None
+        self._polling: asyncio.Task[None] | None = None
         self._nowhere: WetwareError | None = None
 
     @renamed_keywords(tries="max_attempts")
@@ -139,19 +140,19 @@ class Pool:
         on_wait: Callable[[int], object] | None = None,
         **spec: Unpack[RunSpec],
     ) -> Result:
-        """Run Python source, or a program, to its end, on the node that has most room: as `Node.run`.
+        """Run Python source or a program to completion on the least loaded node, like `Node.run`.
 
         Args:
             source: as for `Node.run`.
             max_attempts: the maximum number of attempts. The run is retried on another node if its node
                 stops, dies or freezes. Effects of a lost attempt remain, so the run must be idempotent.
-            on_wait: called with the place of the run in the queue, while all nodes are busy: 1 for the next.
+            on_wait: called with the run's queue position, starting at 1, while all nodes are busy.
             **spec: as for `Node.run`. `on_output` receives the output of every attempt.
 
         Raises:
             NodeLostError: the node of the last attempt was lost.
             NoNodeError: no node meets the conditions of the pool.
-            LimitError: no node has room for the run, although the pool has nothing else there.
+            LimitError: no node has capacity for the run, even without any of this pool's other runs.
             BrokenError: no node can be reached.
             WetwareError: as `Node.run`.
         """
@@ -162,11 +163,11 @@ class Pool:
         problem: WetwareError | None = None
         try:
             orders = self._queue.ask(run, loop.time())
-            if self._queue.running:  # else the nodes are not known yet
+            if self._queue.running:  # otherwise the nodes are not known yet
                 asked.tell(self._queue.waiting)
             while True:
                 self._obey(orders)
-                self._look_on()
+                self._start_polling()
                 if not isinstance(order := await asked.next(), Begin):
                     raise problem or self._nowhere or BrokenError("no node can be reached")
                 try:
@@ -175,7 +176,7 @@ class Pool:
                     problem = error
                     orders = self._queue.lost(run, loop.time(), begun=error.begun)
                 except LimitError as error:
-                    if error.limit not in ROOM and not (
+                    if error.limit not in CAPACITY_LIMITS and not (
                         isinstance(error, OverloadedError) and not error.limit
                     ):
                         raise
@@ -204,20 +205,20 @@ class Pool:
         ordered: bool = True,
         **spec: Unpack[PoolRunSpec],
     ) -> AsyncIterator[Result]:
-        """Run the same for each item, in a sandbox of its own; gives the results.
+        """Run the same code for each item, each in its own sandbox, and yield the results.
 
         Args:
-            source: Python source, which finds the item as the variable `item`; or a plain function, which is
-                called with the item. Of a function, its source alone is sent, and nothing else of its module.
+            source: Python source, which receives the item in the variable `item`; or a plain function, which
+                is called with the item. Only the function's source is sent, not the rest of its module.
             items: the items, which are plain data, within the limits of `values`.
             concurrency: the maximum number of items that are running, or finished and not yet consumed.
-            ordered: whether the results come in the order of the items; if not, each comes as soon as it is
-                there. `Result.item` says which item it belongs to.
+            ordered: whether to yield results in item order rather than as they complete. `Result.item`
+                identifies a result's item.
             **spec: as for `run`.
 
         Raises:
-            LocalError: a function that needs more than itself.
-            WetwareError: as `run`, in the place of a result; the other runs are ended then.
+            LocalError: the function depends on something outside its own source.
+            WetwareError: as for `run`, raised instead of a result; the other runs are then cancelled.
         """
         if concurrency < 1:
             raise LocalError(f"concurrency must be at least 1, not {concurrency}")
@@ -247,17 +248,18 @@ class Pool:
         on_output: Callable[[str], object] | None = None,
         **spec: Unpack[SpawnSpec],
     ) -> PoolSite:
-        """Serve a program on a node that fits, and on another one when that is lost.
+        """Serve a web application on a matching node, with failover to another node if that one is lost.
 
         Args:
             program: a program that answers HTTP requests: a file, a directory or bytes.
-            address: the address of this machine at which it is reached, `HOST:PORT`; port 0 is any free one.
-            at: the address that it takes on its node, which grants it (`ww start --serve`); or a `Serve`.
+            address: the local `HOST:PORT` at which it is reachable; port 0 picks a free port.
+            at: the address that it listens on at its node, which must grant it (`ww start --serve`); or a
+                `Serve`.
             replicas: the number of processes that serve at the same time, on distinct nodes if possible.
-            on_output: called with what they print, as text.
-            **spec: what the program is given, as for `spawn`.
+            on_output: called with their output, as text.
+            **spec: the program's arguments and grants, as for `spawn`.
 
-        Returns the site, when the program is ready. Its `address` stays until it is closed.
+        Returns the site, once the program is ready. Its `address` stays valid until it is closed.
 
         Raises:
             RemoteError: the program cannot start; or no address is granted.
@@ -278,14 +280,14 @@ class Pool:
         for order in orders:
             self._asked[order.run].obey(order)
 
-    def _look_on(self) -> None:
-        """Have the nodes looked at, now and again and again."""
-        if self._looking is None or self._looking.done():
-            self._looking = asyncio.create_task(self._look(), name="look at the nodes of a pool")
+    def _start_polling(self) -> None:
+        """Start polling the node list, unless that is already running."""
+        if self._polling is None or self._polling.done():
+            self._polling = asyncio.create_task(self._poll(), name="look at the nodes of a pool")
 
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         loop, idle = asyncio.get_running_loop(), 0
-        while idle < LINGER:
+        while idle < MAX_IDLE_POLLS:
             found: list[Candidate] = []
             try:
                 found = matching(await self._nodes.nodes(), self._where)
@@ -295,12 +297,12 @@ class Pool:
             for run, place in self._queue.places().items() if self._queue.waiting else ():
                 self._asked[run].tell(place)
             idle = idle + 1 if self._queue.idle else 0
-            await asyncio.sleep(LOOK)
-        self._queue.seen((), loop.time())  # what was seen will be old when there is work again
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
+        self._queue.seen((), loop.time())  # the node list will be stale by the time there is new work
 
 
 class _Asked:
-    """Whoever waits for a run."""
+    """The caller that is waiting for a run."""
 
     def __init__(self, on_wait: Callable[[int], object] | None) -> None:
         self._on_wait = on_wait
@@ -308,8 +310,8 @@ class _Asked:
         self._order: asyncio.Future[Begin | GiveUp] = asyncio.get_running_loop().create_future()
 
     def obey(self, order: Order) -> None:
-        """Pass an order on."""
-        if not self._order.done():  # else whoever asked is leaving, and gives the node back
+        """Deliver an order to the caller."""
+        if not self._order.done():  # otherwise the caller was cancelled, and will release the node
             self._order.set_result(order)
 
     async def next(self) -> Order:
@@ -319,7 +321,7 @@ class _Asked:
         return order
 
     def tell(self, place: int) -> None:
-        """Tell the place in the queue, if it is news; an error of the listener ends his run, and no other."""
+        """Report a changed queue position. An error from the callback fails only this run."""
         if self._on_wait is None or place == self._place or self._order.done():
             return
         self._place = place
