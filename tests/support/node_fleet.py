@@ -27,7 +27,7 @@ CAP = 60.0
 NOTE = re.compile(
     rb"(?m)^ww: (compiling .*; the result is cached|done in \d+ s"
     rb"|building the interpreter for Python programs.*"
-    rb"|waiting for .* to be sent and compiled; each node keeps the result)\r?\n"
+    rb"|waiting for .* to be sent and compiled; each node caches the result)\r?\n"
 )
 """What `ww` says on stderr where loading a program takes long, as on a busy machine."""
 
