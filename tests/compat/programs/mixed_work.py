@@ -37,8 +37,6 @@ async def main(address):
         results = [done.value or [str(done.reason), done.stderr] async for done in jobs.results()]
         for name in NAMES:
             await functions.start(NODE_NAME + FUNCTION, name=name, network=True)
-        while any([state.state == "running" async for state in functions.states()]):  # noqa: ASYNC110
-            await asyncio.sleep(0.1)
         print(json.dumps(results))
 
 
