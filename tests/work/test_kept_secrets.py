@@ -136,5 +136,7 @@ class TestWork:
             jobs = await node.jobs("q")
             await jobs.use("1", secrets={"TOKEN": "mail"})
             await jobs.add(["a"])
-            (done,) = [done async for done in jobs.results()]
-        assert "granted no 'secrets'" in str(done.reason)
+            while not (state := await jobs.state("a")).waiting:  # noqa: ASYNC110 - the node writes it
+                await asyncio.sleep(0.02)
+        assert (state.state, state.begun) == ("waiting", 0)
+        assert "does not grant 'secrets'" in state.waiting[0].reason
