@@ -20,6 +20,9 @@ if TYPE_CHECKING:
     from wetware.client.supervisor import Backoff, Child, Supervisor
     from wetware.cluster_client import ClusterClient, connect
     from wetware.cluster_node import Cluster
+    from wetware.errors import WetwareError
+    from wetware.host.extension import Extension
+    from wetware.kv.client import Store
     from wetware.leashes.leash import leash
     from wetware.node import (
         Dir,
@@ -32,7 +35,11 @@ if TYPE_CHECKING:
         Program,
         UnreadableError,
     )
+    from wetware.pool.pool import Pool
+    from wetware.protocols import DataAccess, ProcessHandle, WorkAccess
+    from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
+    from wetware.services.blobs.client import Blobs
     from wetware.services.channels import Channel
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
@@ -40,21 +47,32 @@ if TYPE_CHECKING:
     from wetware.spawn.host_objects import call_number, exported, idempotency_key
     from wetware.spawn.spec import SpawnSpec
     from wetware.spawn.usage import Usage
+    from wetware.work.functions import Functions
+    from wetware.work.jobs import Jobs
+    from wetware.work.services import Service
 
 __all__ = [
     "Backoff",
+    "Blobs",
     "Channel",
     "Child",
     "Cluster",
     "ClusterClient",
+    "DataAccess",
     "Dir",
+    "Extension",
+    "Functions",
     "Http",
+    "Interpreter",
+    "Jobs",
     "Limits",
     "Membrane",
     "Node",
     "NotFoundError",
     "NotRunnableError",
+    "Pool",
     "Process",
+    "ProcessHandle",
     "ProcessInfo",
     "Program",
     "RemoteNode",
@@ -62,11 +80,15 @@ __all__ = [
     "Result",
     "Roaming",
     "Serve",
+    "Service",
     "SpawnSpec",
+    "Store",
     "Supervisor",
     "Tcp",
     "UnreadableError",
     "Usage",
+    "WetwareError",
+    "WorkAccess",
     "__version__",
     "call_number",
     "connect",
@@ -80,23 +102,35 @@ __version__ = "0.1.0"
 
 _ELSEWHERE = {
     "Backoff": "client.supervisor",
+    "Blobs": "services.blobs.client",
     "Channel": "services.channels",
     "Child": "client.supervisor",
     "Cluster": "cluster_node",
     "ClusterClient": "cluster_client",
+    "DataAccess": "protocols",
+    "Extension": "host.extension",
+    "Functions": "work.functions",
     "Http": "services.http.capability",
+    "Interpreter": "sandbox.interpreter",
+    "Jobs": "work.jobs",
     "Limits": "wasm.limits",
     "Membrane": "capnp.rpc.membrane",
+    "Pool": "pool.pool",
+    "ProcessHandle": "protocols",
     "ProcessInfo": "spawn.process_info",
     "RemoteNode": "client.remote",
     "RemoteProcess": "client.remote",
     "Result": "sandbox.result",
     "Roaming": "client.failover",
     "Serve": "serving.settings",
+    "Service": "work.services",
     "SpawnSpec": "spawn.spec",
+    "Store": "kv.client",
     "Supervisor": "client.supervisor",
     "Tcp": "services.tcp.capability",
     "Usage": "spawn.usage",
+    "WetwareError": "errors",
+    "WorkAccess": "protocols",
     "call_number": "spawn.host_objects",
     "connect": "cluster_client",
     "exported": "spawn.host_objects",

@@ -51,9 +51,11 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.kv.client import Store
     from wetware.pool.pool import Pool
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
+    from wetware.services.blobs.client import Blobs
     from wetware.work.functions import Functions
     from wetware.work.jobs import Jobs
     from wetware.work.secrets import Secrets
@@ -180,6 +182,23 @@ class ClusterClient:
         from wetware.pool.pool import Pool
 
         return Pool(SeenByClient(self), where=where, per_node_concurrency=per_node_concurrency)
+
+    @property
+    def store(self) -> Store:
+        """The cluster's key-value store. Raises `LocalError` if it was not granted.
+
+        The handle uses the current connection. After a `BrokenError`, await `reached` and read this again.
+        """
+        from wetware.kv.client import store_of
+
+        return store_of(self.session)
+
+    @property
+    def blobs(self) -> Blobs:
+        """The blobs of the connected node. Raises and reconnects as `store`."""
+        from wetware.services.blobs.client import blobs_of
+
+        return blobs_of(self.session)
 
     async def jobs(self, name: str) -> Jobs:
         """A queue of jobs that the cluster does, by its name; each account has its own.

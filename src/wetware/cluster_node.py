@@ -24,15 +24,13 @@ import os
 import secrets
 import socket
 import time
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-from wetware.accounts.admin import AccountsServer
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.core.messages import Joined, Left, Superseded
-from wetware.cluster.core.policy import LoginDeniedError, Policy
+from wetware.cluster.core.policy import Policy
 from wetware.cluster.environment import DEFAULT_NAMESPACE, usual_namespace
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -52,11 +50,9 @@ from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.account_sessions import AccountSessions
 from wetware.host.cluster_keys import ClusterKeys
 from wetware.host.cluster_peers import PEERING, ClusterPeers
+from wetware.host.cluster_services import ClusterServices
+from wetware.host.extension import ClusterContext
 from wetware.host.terminal import Terminal
-from wetware.kv.client import Store
-from wetware.kv.core.group import COPY_KEY, VOTER
-from wetware.leashes.approvals.cluster_questions import ClusterQuestions
-from wetware.leashes.approvals.server import QUESTIONS
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.channels.server import CHANNELS
 from wetware.services.outbound.grants import AccountNetwork
@@ -64,12 +60,7 @@ from wetware.services.pubsub.capabilities import PUBSUB, PubSub
 from wetware.services.pubsub.relay import RELAY, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
 from wetware.services.volumes import reserved
-from wetware.serving.capability import Addresses
-from wetware.spawn.spec import SERVE, VOLUME
-from wetware.work.core.records import JOBS
-from wetware.work.function_questions import FunctionQuestions
-from wetware.work.node.accounts import WorkAccounts
-from wetware.work.node.secret_store import SECRETS
+from wetware.spawn.spec import VOLUME
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Mapping
@@ -108,9 +99,6 @@ class Host(Protocol):
 
     async def drain(self) -> None:
         """End all processes, and start none any more."""
-
-    async def do_work(self, accounts: WorkAccounts, me: Callable[[], Heartbeat]) -> None:
-        """Do the work of the cluster, with the sessions of its accounts, until cancelled."""
 
 
 class Cluster:
@@ -191,21 +179,13 @@ class Cluster:
         self.host = socket.gethostname() if host is None else host
         self.server = secrets.randbits(64)
         self.pubsub = PubSub(self.me)
-        served = {SERVE: Addresses.of(serve, lambda: node.guests.loader)} if serve else {}
-        self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp, **served)
-        self._questions = ClusterQuestions(
-            self.policy,
-            lambda: node.guests.remote_nodes.cluster_peers,
-            partial(FunctionQuestions.for_account, self._work, self.policy),
-        )
+        self._serve = (serve,) if isinstance(serve, str) and serve else tuple(serve)
+        self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp)
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
             PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - it is made below
             PUBSUB: self.pubsub.router,
             CHANNELS: lambda account: node.guests.channels.maker(account),  # noqa: PLW0108 - once it runs
             RELAY: lambda account: RelayServer(self._running.relays, account),
-            QUESTIONS: self._questions.everywhere,
-            JOBS: lambda account: self._accounts.records(account),  # noqa: PLW0108 - it is made below
-            SECRETS: lambda account: node.guests.store.secrets.of(account),  # noqa: PLW0108 - once it runs
             **self._network.makers(),
         }
         self._sessions = AccountSessions(
@@ -214,10 +194,7 @@ class Cluster:
             self.policy,
             lambda: self.view,
             self.extras,
-            self._questions.here,
-            lambda account: AccountsServer(node.guests, self.policy, account),
         )
-        self._accounts = WorkAccounts(self.policy, self._sessions, lambda: node.guests.store)
         self._endpoint = Endpoint(wanted, None if advertise is None else _own_address(advertise))
         self.times_superseded = 0
         self._load: float | None = None
@@ -245,9 +222,17 @@ class Cluster:
                 volume = stack.enter_context(reserved(name, path, away))
                 self.extras[VOLUME + name] = _the_same(volume)
                 stack.callback(self.extras.pop, VOLUME + name)
-            store = self.node.guests.store
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
-            await store.open()
+            extensions = self.node.guests.extensions
+            # last in the list, so that an entry of `extras` replaces a feature's capability of the same name
+            services = ClusterServices(
+                self.extras, self.node.guests.blobs, (self.pubsub.revoke, self._network.revoke)
+            )
+            extensions.append(services)
+            stack.callback(extensions.remove, services)
+            context = self._context()
+            for extension in extensions:
+                await extension.open(context)
             self._voice = voice = KeyVoice(self.key, server=self.server, host=self.host, meta=self._said())
             membership = Membership(self.me, voice, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
@@ -262,9 +247,6 @@ class Cluster:
             stack.push_async_callback(relays.close)
             self._parts = _Parts(membership, vat, peers, listener, relays)
             stack.callback(self._clear)
-            for revoke in (self.pubsub.revoke, self._network.revoke, self.node.guests.store.service.revoke):
-                self.node.guests.revocations.add(revoke)
-                stack.callback(self.node.guests.revocations.discard, revoke)
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
             peers.connected = remote_nodes.resumption.watch
@@ -292,24 +274,24 @@ class Cluster:
             await discovery.start()
             stack.push_async_callback(discovery.close)
             self.discovery = discovery
-            stack.push_async_callback(store.leave)  # first of all: a leader hands over to another node
-            await store.join(
-                cluster_peers,
-                lambda: membership.core.table,
-                self.server,
-                self.ns,
-                self._restate,
-                self._is_node,
-            )
-            store.secrets.use_ring(self._keys.given)
-            sealing = asyncio.create_task(
-                store.secrets.follow_rotations(lambda: store.exists), name="secrets"
-            )
-            stack.push_async_callback(_ended, sealing)
-            working = asyncio.create_task(self.node.do_work(self._accounts, self._heartbeat), name="work")
-            stack.push_async_callback(_ended, working)
+            for extension in extensions:
+                await stack.enter_async_context(extension.joined())
             self._exits = stack.pop_all()
         return self
+
+    def _context(self) -> ClusterContext:
+        return ClusterContext(
+            policy=self.policy,
+            sessions=self._sessions,
+            namespace=self.ns,
+            start=self.server,
+            serve=self._serve,
+            peers=lambda: self.node.guests.remote_nodes.cluster_peers,
+            members=lambda: self.membership.core.table,
+            heartbeat=self._heartbeat,
+            keys=lambda: self._keys.given,
+            announce=self._restate,
+        )
 
     async def __aexit__(
         self,
@@ -322,8 +304,8 @@ class Cluster:
     async def drain(self, grace: float = 0.0) -> None:
         """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes."""
         # The node stays reachable meanwhile: it may be the one through which the results are stored.
-        if self._accounts.drain is not None:
-            await self._accounts.drain(grace)
+        for extension in reversed(self.node.guests.extensions):
+            await extension.finish_work(grace)
         self._running.listener.shut()
         await self.node.drain()
 
@@ -353,12 +335,12 @@ class Cluster:
             raise LocalError("this node was started without a cluster key: start it anew to use one")
         self._keys.given = ring
         self._use_keys()
-        self.node.guests.store.secrets.use_ring(ring)
+        for extension in self.node.guests.extensions:
+            extension.keys_changed(ring)
 
     def use_policy(self, policy: Policy) -> None:
         """Switch to another policy. An account that loses a capability is revoked on this node."""
         self._sessions.use_policy(policy, self.peers.cut)
-        self.node.guests.task(self._accounts.reload_limits())
 
     def _clear(self) -> None:
         self._parts = None
@@ -399,31 +381,16 @@ class Cluster:
         return (*self.meta, *self._stated(), f"{LOAD_KEY}={self._load:g}")
 
     def _stated(self) -> list[str]:
-        """The fields wetware itself adds to heartbeats: addresses, processors and copy of the store."""
+        """The fields wetware itself adds to heartbeats: addresses, CPUs, and those of extensions."""
         stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
         stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
-        replica = self.node.guests.store.copy
-        if self.node.guests.store.own.votes:
-            stated.append(VOTER)
-        return stated if replica is None else [*stated, f"{COPY_KEY}={replica}"]
+        return [*stated, *(entry for each in self.node.guests.extensions for entry in each.metadata())]
 
     def _heartbeat(self) -> Heartbeat:
         """The last heartbeat of this node."""
         record = self.membership.core.table.get(self.me)
         assert record is not None, "this node's own record never ends while it runs"
         return record.beat
-
-    def _work(self) -> Store | None:
-        """The records of work; None as long as the cluster has no store."""
-        store = self.node.guests.store
-        return Store(store.service.own("")) if store.exists else None
-
-    def _is_node(self, peer: PeerId) -> bool:
-        """Return whether the policy admits a peer as a node."""
-        try:
-            return PEERING in self.policy.decide(peer)
-        except LoginDeniedError:
-            return False
 
     def _restate(self) -> None:
         """Let the next heartbeat say what has changed."""

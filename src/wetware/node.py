@@ -34,8 +34,9 @@ from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import Directory as Dir
 
 if TYPE_CHECKING:
-    from wetware.cluster.core.heartbeat import Heartbeat
+    from wetware.features import Features
     from wetware.host.executor_capability import ProcessFacade
+    from wetware.host.extension import Extension
     from wetware.host.guest_sessions import Guests
     from wetware.kv.client import Store as KeyValueStore
     from wetware.pool.pool import Pool
@@ -43,7 +44,6 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.snapshots.saved import Start
-    from wetware.sandbox.snapshots.session_states import SessionStates
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.client import Blobs
     from wetware.services.capstore.store import Store
@@ -51,7 +51,6 @@ if TYPE_CHECKING:
     from wetware.work.access import NodeAccess
     from wetware.work.functions import Functions
     from wetware.work.jobs import Jobs
-    from wetware.work.node.names import Accounts
     from wetware.work.secrets import Secrets
     from wetware.work.services import Service
 
@@ -72,10 +71,6 @@ Source = str | os.PathLike[str] | bytes
 
 BURST: Final = 32
 """Processes spawned in a row before the event loop gets a turn, in which it learns which have ended."""
-DRAIN: Final = 5.0
-"""Seconds that programs have to answer the requests under way when the node ends."""
-LOOK_FOR_STORE: Final = 0.5
-"""Seconds between two looks whether the cluster has a store, which may have jobs."""
 
 
 @record(frozen=True, slots=True)
@@ -129,6 +124,10 @@ class Node:
             SIGBUS afterwards, a guest may end it. Without effect where the system limits addresses.
         standby: the number of Python interpreters that wait ready for `run`, from its first call on, for as
             long as the node runs. By default, two wait while there are runs.
+        features: whether the built-in features are attached: the key-value store, durable work, serving,
+            leashes of policies, saved sessions and account administration. Without them the node has only
+            processes, capabilities and the cluster.
+        extensions: functions that each make a further extension from `Node.guests`; see `Extension`.
 
     Example::
 
@@ -156,6 +155,8 @@ class Node:
         data: Path | None = None,
         store: str = "",
         blob_space: int | None = None,
+        features: bool = True,
+        extensions: Sequence[Callable[[Guests], Extension]] = (),
     ) -> None:
         if standby < 0:
             raise LocalError(f"the interpreters on standby are a number, not {standby}")
@@ -185,7 +186,9 @@ class Node:
         self._load_seconds = load_seconds
         self._parts: tuple[Engine, Linkage, Executor, Loader] | None = None
         self._guests: Guests | None = None
-        self._sessions: SessionStore | None = None
+        self._with_features = features
+        self._features: Features | None = None
+        self._extensions = tuple(extensions)
         self._burst = 0
         self._standby = standby
         self.bytecode = BytecodeCache()
@@ -227,8 +230,8 @@ class Node:
         if self._parts is None:
             return
         engine, linkage, executor, loader = self._parts
-        if self._guests is not None:
-            await self._guests.sites.close()
+        for extension in reversed(self._guests.extensions if self._guests else ()):
+            await extension.stop()
         await executor.close()
         if self._guests is not None:
             await self._guests.close()
@@ -237,15 +240,15 @@ class Node:
         await self._module_compilers.close()
         linkage.close()
         engine.close()
-        self._parts = self._sessions = None
+        self._parts = self._features = None
 
     async def drain(self) -> None:
         """End all processes, and start no more; callers that wait for a process get its exit reason.
 
         Programs that serve have some seconds to answer the requests that are under way.
         """
-        if self._guests is not None:
-            await self._guests.sites.drain(DRAIN)
+        for extension in reversed(self._guests.extensions if self._guests else ()):
+            await extension.drain()
         await self._running[2].close()
 
     @property
@@ -313,8 +316,9 @@ class Node:
             from wetware.serving.settings import Serve
             from wetware.serving.sites import reserve
 
+            sites = self.features.serving.sites  # first: if it fails, no address must stay reserved
             address = await reserve(serve if isinstance(serve, Serve) else Serve(serve), loader)
-            return self.guests.sites.open(address, plan)
+            return sites.open(address, plan)
         return await runs.start_soon(plan)
 
     async def _isolated(self, program: Program, isolation: str) -> WorkerCode | None:
@@ -418,11 +422,27 @@ class Node:
 
             _, _, runs, loader = self._running
             blobs = node_blobs(self._blob_dir, self._blob_space)
-            self._guests = Guests(
-                runs, loader, self.bytecode, socket.gethostname(), blobs, self._data, self._etcd
-            )
-            self._guests.states = self._states_of
+            parts = runs, loader, self.bytecode, socket.gethostname(), blobs
+            guests: Guests
+            if self._with_features:
+                from wetware.features import Features, GuestsWithFeatures
+
+                guests = full = GuestsWithFeatures(*parts)
+                self._features = full.features = Features(guests, self._data, self._etcd)
+                guests.extensions += self._features.ordered
+            else:
+                guests = Guests(*parts)
+            guests.extensions += [make(guests) for make in self._extensions]
+            self._guests = guests
         return self._guests
+
+    @property
+    def features(self) -> Features:
+        """The built-in extensions. Raises `LocalError` if the node runs without them."""
+        _ = self.guests  # which attaches them
+        if self._features is None:
+            raise LocalError("this node was created with features=False: remove that argument to use this")
+        return self._features
 
     @property
     def cap_store(self) -> Store:
@@ -436,22 +456,13 @@ class Node:
         """The keys and values that this node's cluster keeps; outside a cluster, those of `data`."""
         from wetware.kv.client import Store
 
-        return Store(self.guests.store.service.handle(), scope=("", False))
-
-    async def do_work(self, accounts: Accounts, me: Callable[[], Heartbeat]) -> None:
-        """Do the work of this node's cluster until cancelled: see `cluster_node.py`."""
-        store = self.guests.store
-        while not store.exists:  # noqa: ASYNC110 - nobody tells, and to look for jobs in it would found one
-            await asyncio.sleep(LOOK_FOR_STORE)
-        from wetware.work.node.all_kinds import do_work
-
-        await do_work(store.service, accounts, me, self.guests.revocations, self.sessions)
+        return Store(self.features.kv.store.service.handle(), scope=("", False))
 
     @property
     def _work(self) -> NodeAccess:
         from wetware.work.access import NodeAccess
 
-        return NodeAccess(self.guests.store.service, self.blobs)
+        return NodeAccess(self.features.kv.store.service, self.blobs)
 
     async def jobs(self, name: str) -> Jobs:
         """A queue of jobs that this node's cluster does, by its name. Raises `LocalError` outside of one."""
@@ -477,7 +488,7 @@ class Node:
         """The secrets that this node's cluster keeps for the node's own work. Raises as `jobs`."""
         from wetware.work.secrets import Secrets
 
-        return Secrets.at(self.guests.store.secrets.of(self._work.account))
+        return Secrets.at(self.features.work.secrets.of(self._work.account))
 
     @property
     def blobs(self) -> Blobs:
@@ -489,17 +500,7 @@ class Node:
     @property
     def sessions(self) -> SessionStore:
         """The saved sessions that this node keeps."""
-        if self._sessions is None:
-            from wetware.sandbox.snapshots.session_store import SessionStore
-
-            guests = self.guests
-            self._sessions = SessionStore(guests.blobs, self._running[3], lambda: guests.store.sessions)
-        return self._sessions
-
-    def _states_of(self, account: str, most: int | None) -> SessionStates:
-        from wetware.sandbox.snapshots.session_states import SessionStates
-
-        return SessionStates(self.sessions.of(account, most))
+        return self.features.sandbox.sessions
 
     def ps(self) -> list[ProcessInfo]:
         """All live processes, by pid."""

@@ -297,7 +297,7 @@ async def state_of(cluster, ada):
         "keys": [item async for item in ada.store.items()],
         "work": [item async for item in ada.node.work.items()],
         "names": to_dict(await names.list())["entries"],
-        "secret": await cluster.nodes[0].guests.store.secrets.value(ada.id, MARK),
+        "secret": await cluster.nodes[0].features.work.secrets.value(ada.id, MARK),
         "sessions": KeptSessions(await cluster.blob_store(), ada.id).all(),
     }
 

@@ -98,7 +98,7 @@ def test_a_missing_value_leads_to_the_help_of_its_command(capsys):
 def test_nothing_at_all_shows_the_help(ww):
     done = ww()
     assert done.returncode == ExitCode.USAGE
-    assert b"Commands:" in done.stderr
+    assert b"Programs:" in done.stderr
 
 
 def test_an_option_can_stand_in_the_environment(ww):

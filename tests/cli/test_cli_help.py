@@ -8,7 +8,7 @@ import pytest
 
 from wetware import Limits
 from wetware.base.units import format_size, parse_size
-from wetware.cli.app import app
+from wetware.cli.app import COMMANDS, TOPICS, app
 from wetware.cli.options import limit_options
 
 
@@ -37,6 +37,11 @@ def test_every_help_has_an_example_that_is_a_command_line(path):
         for option in (*parameter.opts, *parameter.secondary_opts)
     }
     assert {word for word in words if word.startswith("-")} <= options
+
+
+def test_every_command_is_listed_under_one_topic():
+    assert sorted(name for names in TOPICS.values() for name in names) == sorted(COMMANDS)
+    assert re.search(r"\nData:\n  kv +\w", ALL["ww"].get_help())
 
 
 def test_the_help_tells_the_default_limits():

@@ -2,10 +2,11 @@
 
 import pytest
 
-from wetware.cluster.core.policy import GRANTS, AccountLimits, Grant, LoginDeniedError, Policy
+from wetware.cluster.core.policy import AccountLimits, Grant, LoginDeniedError, Policy
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LocalError
+from wetware.features import grant_names
 
 A, B, C = (NodeKey(bytes([n]) * 32).peer for n in (1, 2, 3))
 
@@ -164,14 +165,14 @@ def test_what_nobody_can_grant():
     with pytest.raises(
         LocalError, match=r"'veiw' .did you mean 'view'..*'volume:'.*'exce' .did you mean 'exec'"
     ):
-        Policy.parse(text, grants=GRANTS)
+        Policy.parse(text, grants=grant_names())
     assert "veiw" in Policy.parse(text).default
-    assert "volume:x" in Policy.parse('[login]\ngrant = ["volume:x"]', grants=GRANTS).default
+    assert "volume:x" in Policy.parse('[login]\ngrant = ["volume:x"]', grants=grant_names()).default
 
 
 def test_what_can_be_granted():
-    names = [f"{name}kept" if name.endswith(":") else name for name in GRANTS]
-    assert Policy.parse(f"[login]\ngrant = {names}", grants=GRANTS).default.names == set(names)
+    names = [f"{name}kept" if name.endswith(":") else name for name in grant_names()]
+    assert Policy.parse(f"[login]\ngrant = {names}", grants=grant_names()).default.names == set(names)
 
 
 def test_limits_in_the_words_of_the_command_line():

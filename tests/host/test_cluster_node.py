@@ -8,7 +8,6 @@ import pytest
 from cluster_of_nodes import CAP, Place, all_see_all, until
 
 from wetware import Node
-from wetware.cluster.core.policy import GRANTS
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
@@ -17,6 +16,7 @@ from wetware.cluster.net.runtime_directory import Entry, RuntimeDirectory
 from wetware.cluster.net.tls import Tls
 from wetware.cluster_client import connect
 from wetware.errors import ClosedError, LocalError, WetwareError
+from wetware.features import grant_names
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.wasm.engine import wat_to_wasm
 
@@ -197,4 +197,4 @@ async def test_policies_know_all_that_can_be_granted(place, tmp_path):
     (tmp_path / "kept").mkdir()
     cluster = await place.start(volumes={"kept": tmp_path / "kept"})
     there = {"view", "exec", "capStore", *cluster.extras}
-    assert {name.partition(":")[0] for name in there} <= {name.partition(":")[0] for name in GRANTS}
+    assert {name.partition(":")[0] for name in there} <= {name.partition(":")[0] for name in grant_names()}

@@ -57,8 +57,8 @@ async def test_everything_by_default(place):
         assert session.local.host == node.host
         assert session.view
         assert session.exec
-        own = ["peering", "pubsub", "channels", "relay", "questions", "jobs", "secrets"]
-        assert [extra.name for extra in session.extra] == [*own, "thing", "blobs", "store", "backup"]
+        own = ["peering", "pubsub", "channels", "relay"]
+        assert [extra.name for extra in session.extra] == [*own, "thing", "blobs"]
 
 
 POLICY = f"""

@@ -10,9 +10,10 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from web_server import WebServer
 
 from wetware import Node, RemoteNode, connect
-from wetware.cluster.core.policy import GRANTS, Grant, Policy
+from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import RemoteError
+from wetware.features import grant_names
 from wetware.schema.http_capnp import Requester
 from wetware.schema.pubsub_capnp import Router
 from wetware.schema.tcp_capnp import Dialer
@@ -27,7 +28,7 @@ def held(session):
 @pytest.mark.parametrize("names", [{"view"}, {"http"}, {"tcp"}])
 async def test_a_policy_grants_it_by_name(tmp_path, names):
     policy = Policy("allow", Grant(frozenset(names)))
-    assert names <= GRANTS
+    assert names <= grant_names()
     async with asyncio.timeout(CAP), WebServer({"/": "hello"}) as web, Place(tmp_path) as place:
         options = {"http": f"site.test={web.at}", "tcp": web.at, "policy": policy}
         cluster = await place.start(**options)

@@ -9,10 +9,11 @@ from guests_fixtures import PYTHON_GUESTS
 from http_client import get
 
 from wetware import Node, RemoteNode, Serve, connect
-from wetware.cluster.core.policy import GRANTS, Grant, Policy
+from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import LocalError, RemoteError
+from wetware.features import grant_names
 from wetware.serving.core.addresses import AddressGrants
 
 APP = b"""
@@ -65,7 +66,7 @@ async def at(tmp_path, *, key=None, **options):
 
 @pytest.fixture(autouse=True)
 def names():
-    assert "serve" in GRANTS
+    assert "serve" in grant_names()
 
 
 def marked(test):

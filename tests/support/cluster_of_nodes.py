@@ -9,7 +9,6 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_node import Cluster
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade
-from wetware.kv.cluster_store import ClusterStore
 from wetware.services.blobs.server import NodeBlobs
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
@@ -45,9 +44,8 @@ class Idle:
             remote_nodes=RemoteNodes(),
             cap_store=NodeStore(),
             channels=NodeChannels(),
-            revocations=set(),
+            extensions=[],
             blobs=blobs,
-            store=ClusterStore(None, blobs),
         )
         self.guests.tenant = self._tenant
 
@@ -56,9 +54,6 @@ class Idle:
 
     async def drain(self):
         self.drained = True
-
-    async def do_work(self, _session, _me):
-        """There is no store to look for jobs in."""
 
 
 class Place:

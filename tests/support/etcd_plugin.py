@@ -20,6 +20,8 @@ def store_in_etcd(request, monkeypatch):
     address, prefix = request.config.getoption("--etcd"), secrets.token_hex(4)
     store, engine = ClusterStore.__init__, EtcdEngine.__init__
     monkeypatch.setattr(
-        ClusterStore, "__init__", lambda self, data, blobs, *_: store(self, data, blobs, address)
+        ClusterStore,
+        "__init__",
+        lambda self, data, blobs, _etcd="", *rest: store(self, data, blobs, address, *rest),
     )
     monkeypatch.setattr(EtcdEngine, "__init__", lambda self, place, ns: engine(self, place, f"{prefix}-{ns}"))

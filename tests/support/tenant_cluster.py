@@ -8,8 +8,9 @@ from types import SimpleNamespace
 from cluster_of_nodes import CAP, PATIENT, Place, all_see_all
 
 from wetware import Node, RemoteNode, connect
-from wetware.cluster.core.policy import GRANTS, Policy
+from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.features import grant_names
 from wetware.kv.client import Store
 from wetware.schema.accounts_capnp import Accounts
 from wetware.schema.store_capnp import Store as StoreClient
@@ -34,7 +35,7 @@ class TenantCluster:
         text += "".join(f'[accounts."{key.peer}"]\ngrant = "all"\n' for key in self.node_keys)
         for name, entry in {**self.entries, **changes}.items():
             text += f'[accounts."{self.keys[name].peer}"]\nname = "{name}"\n{entry}\n'
-        return Policy.parse(text, grants=GRANTS)
+        return Policy.parse(text, grants=grant_names())
 
     async def start(self):
         for number in range(len(self.node_keys)):

@@ -32,7 +32,7 @@ async def started(folder, *keys, **more):
         Node(data=folder) as node,
         Cluster(node, ring=KeyRing(keys), **where, **more) as cluster,
     ):
-        yield node, cluster, node.guests.store.secrets
+        yield node, cluster, node.features.work.secrets
 
 
 async def test_no_disk_has_the_value(tmp_path):

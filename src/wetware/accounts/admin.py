@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.policy import Policy
     from wetware.host.guest_sessions import Guests
+    from wetware.kv.cluster_store import ClusterStore
     from wetware.services.blobs.core.access import Hold
     from wetware.services.blobs.store import BlobStore
 
@@ -40,10 +41,19 @@ _COUNTED_KEYS: Final = "held/"
 class AccountsServer(Accounts_Server):
     """The accounts of a node, as one of them may see them."""
 
-    __slots__ = ("_account", "_guests", "_policy")
+    __slots__ = ("_account", "_guests", "_policy", "_secrets", "_store")
 
-    def __init__(self, guests: Guests, policy: Policy, account: PeerId) -> None:
+    def __init__(
+        self,
+        guests: Guests,
+        store: ClusterStore,
+        secrets: secret_store.KeptSecrets,
+        policy: Policy,
+        account: PeerId,
+    ) -> None:
         self._guests = guests
+        self._store = store
+        self._secrets = secrets
         self._policy = policy
         self._account = account
 
@@ -93,9 +103,9 @@ class AccountsServer(Accounts_Server):
         blobs = (await self._guests.blobs.opened()).store
         for name, size in (await asyncio.to_thread(blobs.usage)).items():
             usage[name]["blobs"] = size
-        if not self._guests.store.exists:  # reading would create a store
+        if not self._store.exists:  # reading would create a store
             return usage
-        service = self._guests.store.service
+        service = self._store.service
         async for item in Store(service.own(WORK)).items(prefix):
             usage[item.key.partition("/")[0]]["jobs"] += len(WORK + item.key) + len(item.value)
         async for item in Store(service.own(secret_store.RECORDS)).items(prefix):
@@ -111,8 +121,8 @@ class AccountsServer(Accounts_Server):
     async def purge(self, *, id: str, context: Any) -> None:  # noqa: A002 - the schema's name
         self._require_operator()
         account, guests = PeerId.parse(id), self._guests
-        if guests.store.exists:  # first, or nodes would restart the services that are ended below
-            service = guests.store.service
+        if self._store.exists:  # first, or nodes would restart the services that are ended below
+            service = self._store.service
             for records in (WORK, secret_store.RECORDS, _COUNTED_KEYS):
                 await _delete_all(Store(service.own(f"{records}{account}/")))
             await _delete_all(Store(service.handle().narrowed(tenant_prefix(account))))
@@ -122,8 +132,9 @@ class AccountsServer(Accounts_Server):
 
     async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:
         self._require_operator()
-        store = self._guests.store
-        return {"count": await store.secrets.count_sealed_with({*map(bytes, keys)}) if store.exists else 0}
+        if not self._store.exists:
+            return {"count": 0}
+        return {"count": await self._secrets.count_sealed_with({*map(bytes, keys)})}
 
 
 async def _delete_all(store: Store) -> None:

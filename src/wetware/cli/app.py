@@ -77,6 +77,17 @@ COMMANDS = {
     "help": ("wetware.cli.help", "help_", "Show the help of a command."),
 }
 
+TOPICS = {
+    "Programs": ("run", "new", "build", "inspect", "session", "mcp"),
+    "Nodes and clusters": ("start", "stop", "ls", "cluster", "ui", "doctor", "bench"),
+    "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
+    "Durable work": ("job", "service", "function", "approve", "work"),
+    "Data": ("kv", "blob", "cap", "secret"),
+    "Accounts": ("whoami", "account"),
+    "Help": ("help", "completion"),
+}
+"""The sections of `ww --help`, with their commands."""
+
 
 class LazyGroup(click.Group):
     """A group that knows its commands by name and help line, and imports a command only to run it."""
@@ -123,8 +134,11 @@ class LazyGroup(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002  # click's
         """Write the list of commands from the table alone."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, line) for name, (_, _, line) in self.table.items()])
+        topics = TOPICS if self.table is COMMANDS else {"Commands": tuple(self.table)}
+        width = max(map(len, self.table))  # the same in all sections, so that the descriptions line up
+        for title, names in topics.items():
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), self.table[name][2]) for name in names])
 
 
 def _typed_only(option: click.Option | None) -> click.Option | None:

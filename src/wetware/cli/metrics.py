@@ -79,7 +79,7 @@ def metrics_server(
                 return Response(body=b"ok\n")
             case "/readyz" if is_draining():
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, b"the node is stopping\n")
-            case "/readyz" if reason := await node.guests.store.not_ready():
+            case "/readyz" if reason := await node.features.kv.store.not_ready():
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, f"{reason}\n".encode())
             case "/readyz":
                 return Response(body=b"ok\n")

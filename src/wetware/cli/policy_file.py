@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.text import decoded
 from wetware.cli.command_error import CommandError
-from wetware.cluster.core.policy import GRANTS, Policy
+from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError
+from wetware.features import grant_names
 from wetware.leashes.grants import check
 
 if TYPE_CHECKING:
@@ -69,7 +70,7 @@ class PolicyFile:
         if isinstance(content, str):
             raise CommandError(f"cannot read the policy {self._path}: {content}")
         try:
-            policy = Policy.parse(decoded(content, "it"), grants=GRANTS)
+            policy = Policy.parse(decoded(content, "it"), grants=grant_names())
             check(policy)
         except LocalError as error:
             raise CommandError(f"the policy {self._path}: {error}") from None

@@ -41,6 +41,16 @@ class _Commands(LazyGroup):
     }
 
 
+class _SharedCommand(click.Command):
+    """A command of both `ww work` and `ww job`; its example names the group that was typed."""
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        group = ctx.parent.info_name if ctx.parent else "work"
+        formatter.write_paragraph()
+        with formatter.indentation():
+            formatter.write_text(str(self.epilog).replace("ww work", f"ww {group}"))
+
+
 @click.group(cls=_Commands, epilog="Example: ww work ls summaries")
 def work() -> None:
     """Jobs that the cluster does, whoever has asked for them (docs/jobs.md)."""
@@ -143,7 +153,9 @@ class States:
         }
 
 
-@click.command(short_help="List queues, or the jobs of one.", epilog="Example: ww work ls summaries")
+@click.command(
+    cls=_SharedCommand, short_help="List queues, or the jobs of one.", epilog="Example: ww work ls summaries"
+)
 @click.argument("queue", required=False)
 @client_options
 @json_option
@@ -197,7 +209,11 @@ class Output:
         }
 
 
-@click.command(short_help="Show what a job has written.", epilog="Example: ww work logs summaries ada")
+@click.command(
+    cls=_SharedCommand,
+    short_help="Show what a job has written.",
+    epilog="Example: ww work logs summaries ada",
+)
 @queue_argument
 @click.argument("key")
 @client_options
@@ -247,7 +263,9 @@ class Again:
         return {"again": self.count}
 
 
-@click.command(short_help="Have failed jobs done again.", epilog="Example: ww work retry summaries")
+@click.command(
+    cls=_SharedCommand, short_help="Have failed jobs done again.", epilog="Example: ww work retry summaries"
+)
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @client_options
@@ -268,7 +286,11 @@ class Removed(Removal):
     KEY = "removed"
 
 
-@click.command(short_help="Remove jobs and their results.", epilog="Example: ww work rm summaries ada")
+@click.command(
+    cls=_SharedCommand,
+    short_help="Remove jobs and their results.",
+    epilog="Example: ww work rm summaries ada",
+)
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @click.option("--all", "everything", is_flag=True, help="The whole queue, with its program.")

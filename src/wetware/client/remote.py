@@ -23,6 +23,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import re
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
@@ -51,7 +52,6 @@ from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec, capability_of
 from wetware.spawn.wire import new_request
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
-from wetware.work.core.records import JOBS
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Sequence
@@ -64,6 +64,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.running import EndedRun
     from wetware.sandbox.snapshots.saved import Start
     from wetware.schema.serve_capnp import Site
+    from wetware.services.blobs.client import Blobs
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
     from wetware.serving.settings import Serve
@@ -157,11 +158,18 @@ class RemoteNode:
         return keys_and_values_of(self.session)
 
     @property
+    def blobs(self) -> Blobs:
+        """The blobs of the node. Raises `LocalError` if they were not granted."""
+        from wetware.services.blobs.client import blobs_of
+
+        return blobs_of(self.session)
+
+    @property
     def work(self) -> KeyValueStore:
         """The records of this account's jobs (`jobs.py`). Raises `LocalError` where none were granted."""
         from wetware.kv.client import Store as KeyValueStore
 
-        return KeyValueStore(self.capability(JOBS))
+        return KeyValueStore(self.capability("jobs"))
 
     @property
     def cap_store(self) -> Store:
@@ -352,7 +360,7 @@ class RemoteNode:
         if not granted:
             raise LocalError(
                 f"{self.name} has granted no address to serve at; who runs it grants some with "
-                f"`ww start --serve {settings.address}`"
+                f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
             )
         addresses = granted[0]._as(Addresses)  # noqa: SLF001 - its way to cast
         return (await self.ask(addresses.reserve(how=Serving.new(**asdict(settings))))).site

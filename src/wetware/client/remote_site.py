@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 from wetware.capnp.client import release
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError
-from wetware.serving.settings import GRACE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,8 +37,11 @@ class RemoteSite:
         """Wait until the program has started. Raises `RemoteError` if it failed to start."""
         await self._capability.ready()
 
-    async def drain(self, seconds: float = GRACE) -> None:
+    async def drain(self, seconds: float | None = None) -> None:
         """Stop accepting requests, wait up to `seconds` for those in progress, and end the program."""
+        from wetware.serving.settings import GRACE  # not at the top: the core must load no feature
+
+        seconds = GRACE if seconds is None else seconds
         await self._capability.drain(seconds=seconds)
 
     async def connect(self) -> SiteStream:

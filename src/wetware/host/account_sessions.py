@@ -5,19 +5,16 @@ The capabilities that its policy grants, and null for the others.
 
 from __future__ import annotations
 
+import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import RemoteError, WetwareError
-from wetware.host.cluster_peers import PEERING
+from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.host.peering import PeeringServer
-from wetware.kv.server import STORE
-from wetware.leashes.approvals.server import QUESTIONS
-from wetware.leashes.grants import LeashedGrants
 from wetware.schema.core_capnp import Session
 from wetware.services.blobs.core.access import Viewer
-from wetware.services.blobs.rights import BLOBS, BlobRights
+from wetware.services.blobs.rights import BlobRights
 from wetware.spawn.wire import REVISION
 
 if TYPE_CHECKING:
@@ -28,8 +25,6 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.net.view import ViewServer
     from wetware.host.guest_sessions import Guests
-    from wetware.leashes.approvals.server import QuestionsServer
-    from wetware.schema.accounts_capnp import Accounts_Server
     from wetware.schema.core_capnp import Session_Builder
 
 __all__ = ["AccountSessions"]
@@ -47,8 +42,6 @@ class AccountSessions:
         policy: the login policy.
         view: gives the routing table as a capability.
         extras: further capabilities of sessions, by name: each a function of the account.
-        questions: gives the questions on this node that ask an account.
-        accounts: gives the capability with which an account sees itself, and an operator all accounts.
     """
 
     def __init__(
@@ -58,27 +51,21 @@ class AccountSessions:
         policy: Policy,
         view: Callable[[], ViewServer],
         extras: Mapping[str, Callable[[PeerId], Client | Server]],
-        questions: Callable[[PeerId], QuestionsServer],
-        accounts: Callable[[PeerId], Accounts_Server],
     ) -> None:
-        self._accounts = accounts
         self._active: dict[PeerId, None] = {}  # least recently active first
         self._guests = guests
         self._local = local
         self._policy = policy
         self._view = view
         self._extras = extras
-        self._questions = questions
-        self._leashes = LeashedGrants()
 
     def make(self, account: PeerId, grant: Grant, *, introduced: bool = False) -> Session_Builder:
         """The session of an account, which has logged in, or was introduced by another node."""
         builder, guests = Session.new(), self._guests()
-        held = partial(self._leashes.held, account, grant)
+        held = partial(self._restricted, account, grant)
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
         builder.local.revision = REVISION
-        builder.accounts = self._accounts(account)
         self._active.pop(account, None)
         self._active[account] = None
         if len(self._active) > MAX_TRACKED_ACCOUNTS:
@@ -90,33 +77,38 @@ class AccountSessions:
         elif grant.tenant:
             builder.exec = held("exec", guests.tenant(account, grant.limits, own_only=True))
         builder.cap_store = held("capStore", guests.cap_store.granted(account, grant))
-        named = {name: make for name, make in self._extras.items() if name in grant}
-        if introduced:  # a program may have asked for it
-            named.pop(QUESTIONS, None)
-            named.pop(PEERING, None)
-        if (blobs := guests.blobs.granted(account, grant)) is not None:
-            named[BLOBS] = lambda _: blobs
-        if (store := guests.store.service.granted(account, grant)) is not None:
-            named[STORE] = lambda _: store
-        if "backup" in grant and not introduced:
-            named["backup"] = lambda _: guests.store.backups
+        named: dict[str, Any] = {}
+        for extension in guests.extensions:
+            named.update(extension.capabilities(account, grant, introduced=introduced))
+        if "accounts" in named:  # a field of the session, not an extra
+            builder.accounts = named.pop("accounts")
         if named:
-            extra = builder.init_extra(len(named))
-            for item, (name, make) in zip(extra, named.items(), strict=True):
-                item.name, item.client = name, held(name, make(account))
+            for item, (name, capability) in zip(builder.init_extra(len(named)), named.items(), strict=True):
+                item.name, item.client = name, held(name, capability)
         return builder
+
+    def _restricted(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
+        """Return a capability as the extensions restrict it."""
+        given = capability
+        for extension in self._guests().extensions:
+            capability = extension.restrict(account, grant, name, capability)
+        # Without this, a node that runs without the feature would ignore the rules and grant everything.
+        if name in grant.leashes and given is not None and capability is given:
+            raise LocalError(f"the policy puts {name!r} on a leash, but this node runs without leashes")
+        return capability
 
     def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:
         """Switch to another policy. Revoke and disconnect the accounts that lose a capability."""
         for account in {*self._active, *self._policy.accounts}:
             old, new = self._policy.grant_of(account), policy.grant_of(account)
-            if old is not None and (new is None or new.leashes != old.leashes):
-                self._leashes.forget(account)
             if old is not None and (new is None or not new.covers(old)):
                 why = f"the policy of this node has changed, and grants less to the account {account}"
                 self._guests().revoke(account, why)
                 disconnect(account, why)
+        previous = copy.copy(self._policy)
         self._policy.update(policy)
+        for extension in self._guests().extensions:
+            extension.policy_changed(previous)
 
     def blob_rights(self, account: str) -> BlobRights:
         """Return an account's rights to blobs now. One that may not log in reads only what it holds."""
@@ -136,7 +128,7 @@ class AccountSessions:
             raise RemoteError(f"this node has granted no {name!r} to this account")
         made = self._extras[name](account)
         prepare(made)
-        return self._leashes.held(account, grant, name, made)
+        return self._restricted(account, grant, name, made)
 
     def peering(self, account: PeerId) -> PeeringServer:
         """The `Peering` for a node that has logged in.
@@ -147,5 +139,4 @@ class AccountSessions:
             self._guests(),
             account,
             lambda who: self.make(who, self._policy.decide(who), introduced=True),
-            self._questions,
         )

@@ -13,14 +13,14 @@ import contextlib
 import logging
 import weakref
 from collections.abc import Callable, Coroutine
-from functools import cached_property, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.base.deadline import Deadline
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.rpc.vat import Vat, local
 from wetware.cluster.net.view import NoView
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.guest_connection import GUEST_OPTIONS, GuestConnection
@@ -35,24 +35,19 @@ from wetware.schema.questions_capnp import Asking
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import InUse
-from wetware.serving.capability import own_site
-from wetware.serving.sites import Sites
 from wetware.spawn.asking import ASKING, follow
 from wetware.spawn.process_info import reason_fields
-from wetware.spawn.spec import SERVE
 from wetware.wasm.streams.outputs import Borrowed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from pathlib import Path
 
     from wetware.capnp.client import Client
     from wetware.cluster.core.policy import AccountLimits
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.executor import Executor
+    from wetware.host.extension import Extension
     from wetware.host.spawn_plan import SpawnPlan
-    from wetware.kv.cluster_names import ClusterNames
-    from wetware.kv.cluster_store import ClusterStore
     from wetware.process.entry import Entry
     from wetware.schema.core_capnp import MonitorHandler
     from wetware.services.blobs.server import NodeBlobs
@@ -85,7 +80,6 @@ class Guests:
 
     Attributes:
         executor: runs the processes.
-        sites: the sites of programs that serve.
         loader: compiles programs.
         bytecode: the cache of the programs' bytes.
         host: the name of this host, as sessions tell it.
@@ -95,7 +89,7 @@ class Guests:
         blobs: the blobs of the node.
         states: gives the sessions of an account (`sandbox/snapshots/session_states.py`), and is told how
             many bytes of them it may keep.
-        revocations: further functions to call, with the account and the reason, when an account is revoked.
+        extensions: the features of the node, in the order in which they start.
     """
 
     def __init__(
@@ -105,23 +99,18 @@ class Guests:
         bytecode: BytecodeCache,
         host: str,
         blobs: NodeBlobs[PeerId],
-        data: Path | None = None,
-        etcd: str = "",
     ) -> None:
         self.executor = executor
-        self.sites = Sites(executor)
         self.loader = loader
         self.bytecode = bytecode
         self.host = host
         self.blobs = blobs
         self.states: Callable[[str, int | None], Any] | None = None
-        self._data = data
-        self._etcd = etcd
         self._vat = Vat(options=GUEST_OPTIONS, max_connections=1 << 20)
         self.remote_nodes = RemoteNodes(executor, self._run, blobs, self._vat)
-        self.cap_store: NodeStore[PeerId] = NodeStore(self._cluster_names)
+        self.cap_store: NodeStore[PeerId] = NodeStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
-        self.revocations: set[Callable[[PeerId, str], None]] = set()
+        self.extensions: list[Extension] = []
         # an account's owner lives as long as the account has a session or a process here
         self._owners: weakref.WeakValueDictionary[PeerId, Owner] = weakref.WeakValueDictionary()
         self._client_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
@@ -129,18 +118,6 @@ class Guests:
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._in_use = InUse()
         executor.deliver = self._deliver
-
-    @cached_property
-    def store(self) -> ClusterStore:
-        """This node's part in the store of its cluster; Raft is imported at the first use."""
-        from wetware.kv.cluster_store import ClusterStore
-
-        return ClusterStore(self._data, self.blobs, self._etcd)
-
-    def _cluster_names(self) -> ClusterNames:
-        from wetware.kv.cluster_names import ClusterNames
-
-        return ClusterNames(self.cap_store, self.store)
 
     # --- sessions ---
     def tenant(self, account: PeerId, limits: AccountLimits, *, own_only: bool = False) -> ExecutorFacade:
@@ -176,8 +153,8 @@ class Guests:
         self.cap_store.revoke(account, why)
         self.channels.revoke(account, why)
         self.blobs.revoke(account, why)
-        for revoke in self.revocations:
-            revoke(account, why)
+        for extension in self.extensions:
+            extension.revoke(account, why)
         self.end_processes(account, why)
 
     def process_counts(self) -> dict[PeerId, int]:
@@ -257,23 +234,15 @@ class Guests:
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(ASKING, None)
         plan["capabilities"] = capabilities
-        given = plan.copy()  # as in `plan_of`
+        given = plan.copy()  # as in `plan_of`. It shares `capabilities`, so extensions can remove theirs.
         plan["connect"] = lambda process: self.attach(process, self.session(process, given))
-        if SERVE not in capabilities:
+        for extension in self.extensions:
+            if (process := extension.start_process(plan)) is not None:
+                break
+        else:
             process = self.executor.start(plan)
             if asking is not None and (client_session is None or client_session.limits.deadline is None):
                 self._leave_out(process, asking)
-        else:
-            site = own_site(capabilities.pop(SERVE))
-            plan["capabilities"] = capabilities
-            address = site.take()
-            if address.settings.processes > 1 and any(directory.writable for directory in dirs):
-                address.close()
-                raise LocalError(
-                    "one process at a time may write to a directory: serve with one, or let it be read only"
-                )
-            process = self.sites.open(address, plan)
-            site.serves(process)
         # where a program serves, `process` is the leader, which outlives the processes that answer requests
         self._in_use.given(process, dirs)
         if held := [volume for _, volume in volumes if volume.HELD]:
@@ -367,8 +336,8 @@ class Guests:
         await self.remote_nodes.close()
         await self.blobs.close()
         await self.cap_store.leave()
-        if "store" in self.__dict__:
-            await self.store.close()
+        for extension in reversed(self.extensions):
+            await extension.close()
         self.cap_store.close()
         for task in self._tasks:
             task.cancel()

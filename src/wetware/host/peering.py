@@ -24,9 +24,9 @@ from wetware.schema.peering_capnp import Peering_Server
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from wetware.capnp.runtime import Server
     from wetware.host.executor_capability import ProcessFacade
     from wetware.host.guest_sessions import Guests
-    from wetware.leashes.approvals.server import QuestionsServer
     from wetware.schema.core_capnp import Session_Builder
     from wetware.schema.peering_capnp import LinkEnd
 
@@ -41,22 +41,19 @@ class PeeringServer(Peering_Server):
         peer: the other node.
         session_for: gives the session of an account as the policy has it; raises where the account may not
             log in.
-        questions: gives the questions here that ask an account.
     """
 
-    __slots__ = ("_guests", "_peer", "_questions", "_session_for")
+    __slots__ = ("_guests", "_peer", "_session_for")
 
     def __init__(
         self,
         guests: Guests,
         peer: PeerId,
         session_for: Callable[[PeerId], Session_Builder],
-        questions: Callable[[PeerId], QuestionsServer],
     ) -> None:
         self._guests = guests
         self._peer = peer
         self._session_for = session_for
-        self._questions = questions
 
     async def session_for(self, *, account: Any, context: Any) -> Any:
         return {"session": self._session_for(PeerId(bytes(account)))}
@@ -96,10 +93,16 @@ class PeeringServer(Peering_Server):
         return {"source": NodeSource(self._guests.blobs, self._guests.bytecode)}
 
     async def store(self, *, context: Any) -> Any:
-        return {"member": self._guests.store.member()}
+        return {"member": self._of_extension("store", self._peer)}
 
     async def questions(self, *, account: Any, context: Any) -> Any:
-        return {"questions": self._questions(PeerId(bytes(account)))}
+        return {"questions": self._of_extension("questions", PeerId(bytes(account)))}
+
+    def _of_extension(self, method: str, account: PeerId) -> Server:
+        for extension in self._guests.extensions:
+            if (found := extension.peer_capability(method, account)) is not None:
+                return found
+        raise FailedError(f"this node runs without the feature {method!r}")
 
     def _addressed(self, reference: Any) -> ProcessFacade:
         found = self._guests.remote_nodes.addressed(bytes(reference))

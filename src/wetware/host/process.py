@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Self, TypeVar, overload
 
+from wetware.base.completed import COMPLETED, Completed
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
 from wetware.process.reasons import ExitReason
@@ -45,6 +46,9 @@ C = TypeVar("C", bound="Client")
 
 class Process:
     """A running program, or an ended one: the object stays valid, and its methods then return at once.
+
+    `kill`, `pause`, `resume`, `link` and `unlink` act when they are called. Their result may be awaited, so
+    that the same code works with a `RemoteProcess`.
 
     Attributes:
         pid: the process's number on this node, unique among the living processes.
@@ -216,34 +220,39 @@ class Process:
         offered = await self.offer.take(self)
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
 
-    def kill(self) -> None:
+    def kill(self) -> Completed:
         """End the process, and all below it, at its next yield. No effect on an ended process."""
         self.executor.apply(Kill(self.entry))
+        return COMPLETED
 
-    def pause(self, *, force: bool = False) -> None:
+    def pause(self, *, force: bool = False) -> Completed:
         """Pause the process, between two instructions.
 
         A program that handles the event pauses itself. If it has not done so within a second, or with
         `force`, the process is suspended.
         """
         self.executor.apply(Pause(self.entry, force))
+        return COMPLETED
 
-    def resume(self) -> None:
+    def resume(self) -> Completed:
         """Resume the process."""
         self.executor.apply(Resume(self.entry))
+        return COMPLETED
 
-    def link(self, other: Process) -> None:
+    def link(self, other: Process) -> Completed:
         """Link two processes: the end of either, for any reason, ends the other. Repeating it has no effect.
 
         Raises `LocalError` for a process of another node, `LimitError` for too many links.
         """
         self.executor.check_own(other)
         self.executor.apply(Link(self.entry, other.entry))
+        return COMPLETED
 
-    def unlink(self, other: Process) -> None:
+    def unlink(self, other: Process) -> Completed:
         """Undo `link`. No effect where there is no link."""
         self.executor.check_own(other)
         self.executor.apply(Unlink(self.entry, other.entry))
+        return COMPLETED
 
     def info(self) -> ProcessInfo:
         """A snapshot of the process."""

@@ -36,11 +36,9 @@ from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
 from wetware.kv.store_copy import StoreCopy
 from wetware.kv.store_neighbours import StoreNeighbours
-from wetware.sandbox.snapshots.session_copies import SessionCopies
 from wetware.schema.store_capnp import Member_Server
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.work.node.secret_store import KeptSecrets
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -53,6 +51,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
+    from wetware.sandbox.snapshots.session_copies import SessionCopies
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
 
@@ -81,20 +80,20 @@ class ClusterStore:
         data: the node's data directory; None: this node keeps no copy.
         blobs: the node's blobs.
         etcd: the address of an etcd that keeps the store in place of the nodes.
+        sessions: keeps the saved sessions that other nodes send; None if this node keeps none.
 
     Attributes:
         service: gives handles of the store to accounts.
         blobs: the blobs that the store names.
-        sessions: the saved sessions that several nodes keep.
-        secrets: the secrets of accounts.
         named: returns what this node keeps under a name of the whole cluster (`cluster_names.py`).
     """
 
-    def __init__(self, data: Path | None, blobs: NodeBlobs[Any], etcd: str = "") -> None:
+    def __init__(
+        self, data: Path | None, blobs: NodeBlobs[Any], etcd: str = "", sessions: SessionCopies | None = None
+    ) -> None:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
         self.blobs = NamedBlobs(blobs, self)
-        self.sessions = SessionCopies(blobs)
-        self.secrets = KeptSecrets(self.service, blobs, self.blobs.forget_everywhere)
+        self.sessions = sessions
         self.backups = BackupServer(self, blobs)
         self.service.at_hand = self._at_hand
         self.service.keep = self.blobs.reference
@@ -142,7 +141,8 @@ class ClusterStore:
         self.service.operations = Operations(self, self._neighbours)
         self.own.join(self._neighbours)
         self.blobs.follow(self._neighbours)
-        self.sessions.neighbours = self._neighbours
+        if self.sessions is not None:
+            self.sessions.neighbours = self._neighbours
         self._looking = asyncio.create_task(self._look_around(), name="other stores of the cluster")
         self._checking = asyncio.create_task(self._check_replica(), name="checks of the replica")
 
@@ -162,7 +162,9 @@ class ClusterStore:
         if self._remote is not None:
             await self._remote[1].close()
         await self.close()
-        self._neighbours = self.sessions.neighbours = self._remote = None
+        self._neighbours = self._remote = None
+        if self.sessions is not None:
+            self.sessions.neighbours = None
 
     async def close(self) -> None:
         """Stop this node's member, and let go of etcd."""
@@ -524,10 +526,13 @@ class _MemberServer(Member_Server):
     ) -> None:
         name = BlobCid(bytes(cid))
         if session:
+            if self._store.sessions is None:
+                raise RemoteError("this node does not keep saved sessions")
             await self._store.sessions.keep(name, owner, until)
         else:
             await self._store.blobs.keep(name, Hold(owner, "named", private=not shared), limited=limited)
 
     async def forget(self, *, cid: Any, owner: str, context: Any) -> None:
-        await self._store.sessions.forget(BlobCid(bytes(cid)), owner)
+        if self._store.sessions is not None:
+            await self._store.sessions.forget(BlobCid(bytes(cid)), owner)
         await self._store.blobs.forget(BlobCid(bytes(cid)), owner)

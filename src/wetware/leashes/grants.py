@@ -53,6 +53,10 @@ class LeashedGrants:
     def __init__(self) -> None:
         self._rules: dict[tuple[PeerId, str], Rules] = {}
 
+    def accounts(self) -> set[PeerId]:
+        """Return the accounts whose calls are being counted."""
+        return {account for account, _ in self._rules}
+
     def forget(self, account: PeerId) -> None:
         """Drop the rules and counts of an account, whose grant has changed."""
         self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}

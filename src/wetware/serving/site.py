@@ -53,7 +53,7 @@ START_SECONDS: Final = 120.0
 class Running(Protocol):
     """The methods of a process that a site calls."""
 
-    def kill(self) -> None:
+    def kill(self) -> object:
         """End the process."""
 
     async def monitor(self) -> ExitReason:

@@ -26,7 +26,7 @@ Rules that hold here:
    (test_what_is_not_understood).
 3. `deny` wins over everything, and `policy = "deny"` over every account (test_deny_wins).
 4. What a grant names are the session's fields (`view`, `exec`, `capStore`) and its extras by name. Whoever
-   knows all that there can be (`GRANTS`, for `ww start`) has other names refused.
+   knows all that there can be (`ww start`) has other names refused.
 5. A limit that an account does not name is `[login]`'s, and one that is not there either has a finite default
    where running without one would harm others (test_limits).
 
@@ -49,17 +49,16 @@ from wetware.errors import LocalError, RemoteError
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
-__all__ = ["GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
+__all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
 __all__ += ["TENANT", "TENANTS", "tenant_prefix"]
 
-GRANTS: Final = frozenset(
+CORE_GRANTS: Final = frozenset(
     {
         *("view", "exec", "capStore", "capStore:read", "capStore:write", "capStore:node", "capStore:cluster"),
-        *("channels", "peering", "pubsub", "relay", "volume:", "http", "tcp", "serve"),
-        *("blobs", "blobs:read", "store", "store:", "backup", "jobs", "secrets", "questions", "accounts"),
+        *("channels", "peering", "pubsub", "relay", "volume:", "http", "tcp", "blobs", "blobs:read"),
     }
 )
-"""The names that `ww start` can grant; one that ends in a colon is a prefix."""
+"""The grants of the core; a name that ends in a colon is a prefix. Extensions declare further ones."""
 LEASHED: Final = {"exec", "capStore", "channels", "pubsub", "http", "tcp", "blobs", "store", "jobs"}
 """The capabilities that can be granted on a leash."""
 _LEASH_RULES: Final = {"only", "max_calls", "ask", "dry_run"}
@@ -196,7 +195,7 @@ class Policy:
 
         Args:
             text: the policy.
-            grants: all names that can be granted, as in `GRANTS`; None where other names may have a meaning.
+            grants: all names that can be granted, as in `CORE_GRANTS`; None to accept any name.
 
         Raises:
             LocalError: something in it is not understood; the message says where.

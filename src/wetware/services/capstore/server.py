@@ -157,6 +157,10 @@ class NodeStore(Generic[K]):
             self._shared = self._make_shared()
         return self._shared if is_shared(name) else None
 
+    def share_through(self, shared: Callable[[], SharedNames]) -> None:
+        """Set the function that provides the cluster-wide names; it is called at their first use."""
+        self._make_shared = shared
+
     async def leave(self) -> None:
         """End the part of this node in the names of its cluster."""
         shared, self._shared, self._make_shared = self._shared, None, None

@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.host.account_sessions import AccountSessions
-    from wetware.kv.cluster_store import ClusterStore
-    from wetware.kv.server import StoreHandle
+    from wetware.kv.server import StoreHandle, StoreService
     from wetware.schema.core_capnp import Session_Builder
+    from wetware.work.node.secret_store import KeptSecrets
 
 __all__ = ["WorkAccounts"]
 
@@ -32,17 +32,21 @@ class WorkAccounts:
     Args:
         policy: the login policy.
         sessions: makes the sessions of accounts.
-        store: gives the node's part in the store, once the node runs.
+        service: the node's key-value store.
+        secrets: the secrets of all accounts.
 
     Attributes:
         quota: the bytes that the work of accounts holds.
         drain: `Worker.drain` of the node's job worker, once that runs.
     """
 
-    def __init__(self, policy: Policy, sessions: AccountSessions, store: Callable[[], ClusterStore]) -> None:
+    def __init__(
+        self, policy: Policy, sessions: AccountSessions, service: StoreService[PeerId], secrets: KeptSecrets
+    ) -> None:
         self._policy = policy
         self._sessions = sessions
-        self._store = store
+        self._service = service
+        self._secrets = secrets
         self.quota = WorkQuota(self._limit)
         self.drain: Callable[[float], Awaitable[None]] | None = None
 
@@ -62,15 +66,13 @@ class WorkAccounts:
         """Apply the limits of a reloaded policy to the records that exist."""
         for account in self.quota.reload_limits():
             with contextlib.suppress(WetwareError):  # the worker counts again when the store is back
-                async for item in Store(self._store().service.own("")).items(f"{WORK}{account}/"):
+                async for item in Store(self._service.own("")).items(f"{WORK}{account}/"):
                     if (place := Place.of(item.key)) is not None:
                         self.quota.take(place, item.value)
 
     def records(self, account: PeerId) -> StoreHandle:
         """The handle of an account for its records of work."""
-        return self._store().service.own(
-            f"{WORK}{account}/", account, partial(self.quota.admit, str(account))
-        )
+        return self._service.own(f"{WORK}{account}/", account, partial(self.quota.admit, str(account)))
 
     def grant(self, account: str) -> Grant:
         """Return what the policy grants to an account."""
@@ -86,7 +88,7 @@ class WorkAccounts:
         peer = PeerId.parse(account)
         if SECRETS not in self._policy.decide(peer):
             raise RemoteError(f"this node has granted no {SECRETS!r} to this account")
-        return await self._store().secrets.value(peer, name)
+        return await self._secrets.value(peer, name)
 
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
         """The HTTP of an account, with secret headers by host. Raises where that is not granted."""

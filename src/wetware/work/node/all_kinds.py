@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.cluster.core.heartbeat import Heartbeat
-    from wetware.cluster.keys.identity import PeerId
     from wetware.kv.server import StoreService
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.work.node.names import Accounts
@@ -31,7 +30,7 @@ async def do_work(
     service: StoreService[Any],
     accounts: Accounts,
     me: Callable[[], Heartbeat],
-    revocations: set[Callable[[PeerId, str], None]],
+    admission: Admission,
     sessions: SessionStore,
 ) -> None:
     """Do the work of a cluster on a node until cancelled.
@@ -40,12 +39,10 @@ async def do_work(
         service: the node's store.
         accounts: the rights of accounts on the node.
         me: gives what the node has published of itself last.
-        revocations: the functions that the node calls when an account is revoked: nothing more is begun for
-            it.
+        admission: decides whose work may start on the node.
         sessions: the saved sessions of the node.
     """
-    admission = Admission(accounts)
-    session_of, revoke = admission.session, admission.revoke
+    session_of = admission.session
 
     def candidate() -> Candidate:
         beat = me()
@@ -58,10 +55,6 @@ async def do_work(
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions),
     ]
-    revocations.add(revoke)
-    try:
-        worker = Worker(OwnRecords(service), str(me().peer), kinds, accounts.quota, admission)
-        accounts.drain = worker.drain
-        await worker.run()
-    finally:
-        revocations.discard(revoke)
+    worker = Worker(OwnRecords(service), str(me().peer), kinds, accounts.quota, admission)
+    accounts.drain = worker.drain
+    await worker.run()

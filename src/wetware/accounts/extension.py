@@ -1,0 +1,42 @@
+"""Attaches the administration of accounts to a node."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.host.extension import Extension
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.extension import ClusterContext
+    from wetware.host.guest_sessions import Guests
+    from wetware.kv.extension import KvExtension
+    from wetware.work.extension import WorkExtension
+
+__all__ = ["AccountsExtension"]
+
+
+class AccountsExtension(Extension):
+    """Lets every account see its own usage, and operators list and purge accounts."""
+
+    grants = frozenset({"accounts"})
+    _policy: Policy
+
+    def __init__(self, guests: Guests, kv: KvExtension, work: WorkExtension) -> None:
+        self._guests = guests
+        self._kv = kv
+        self._work = work
+
+    async def open(self, cluster: ClusterContext) -> None:
+        self._policy = cluster.policy
+
+    def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
+        from wetware.accounts.admin import AccountsServer
+
+        # Every account gets it for `whoami`. The other methods check the grant at each call.
+        server = AccountsServer(self._guests, self._kv.store, self._work.secrets, self._policy, account)
+        return {"accounts": server}

@@ -1,0 +1,22 @@
+"""The result of a method that has already acted, for callers that await it anyway."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+__all__ = ["COMPLETED", "Completed"]
+
+
+class Completed:
+    """An awaitable that returns None at once. Unlike a coroutine, it does not have to be awaited."""
+
+    __slots__ = ()
+
+    def __await__(self) -> Generator[Any, None, None]:
+        yield from ()
+
+
+COMPLETED: Final = Completed()

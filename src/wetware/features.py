@@ -1,0 +1,80 @@
+"""The built-in features of a node, in the order in which they start. There is no plugin discovery."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.accounts.extension import AccountsExtension
+from wetware.host.guest_sessions import Guests
+from wetware.kv.extension import KvExtension
+from wetware.leashes.extension import LeashExtension
+from wetware.sandbox.extension import SandboxExtension
+from wetware.serving.extension import ServingExtension
+from wetware.work.extension import WorkExtension
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from wetware.host.extension import Extension
+    from wetware.kv.cluster_store import ClusterStore
+    from wetware.serving.sites import Sites
+
+__all__ = ["Features", "GuestsWithFeatures", "grant_names"]
+
+
+class Features:
+    """The built-in extensions of one node. Each is handed the ones that it depends on.
+
+    Attributes:
+        ordered: all of them, in the order in which they start.
+    """
+
+    def __init__(self, guests: Guests, data: Path | None, etcd: str) -> None:
+        self.sandbox = SandboxExtension(guests)
+        self.serving = ServingExtension(guests)
+        self.kv = KvExtension(guests, data, etcd, lambda: self.sandbox.replicas)
+        self.work = WorkExtension(guests, self.kv, self.sandbox)
+        self.leashes = LeashExtension(self.work.approval_requests)
+        self.accounts = AccountsExtension(guests, self.kv, self.work)
+        self.ordered: list[Extension] = [
+            self.sandbox,
+            self.serving,
+            self.kv,
+            self.work,
+            self.leashes,
+            self.accounts,
+        ]
+
+
+def grant_names() -> frozenset[str]:
+    """Return every name that a policy can grant on a node with the built-in features."""
+    from wetware.cluster.core.policy import CORE_GRANTS
+
+    kinds = (
+        SandboxExtension,
+        ServingExtension,
+        KvExtension,
+        WorkExtension,
+        LeashExtension,
+        AccountsExtension,
+    )
+    return CORE_GRANTS.union(*(kind.grants for kind in kinds))
+
+
+class GuestsWithFeatures(Guests):
+    """`Node.guests` with the attributes that programs written for earlier versions use.
+
+    wetware itself does not use them: an extension is handed what it needs.
+    """
+
+    features: Features
+
+    @property
+    def store(self) -> ClusterStore:
+        """This node's part in the key-value store."""
+        return self.features.kv.store
+
+    @property
+    def sites(self) -> Sites:
+        """The web applications that this node serves."""
+        return self.features.serving.sites

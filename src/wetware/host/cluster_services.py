@@ -1,0 +1,57 @@
+"""The core's own capabilities in the sessions of a cluster, as an extension."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.host.cluster_peers import PEERING
+from wetware.host.extension import Extension
+from wetware.services.blobs.rights import BLOBS
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+
+    from wetware.capnp.client import Client
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.services.blobs.server import NodeBlobs
+
+__all__ = ["ClusterServices"]
+
+
+class ClusterServices(Extension):
+    """Grants the entries of `Cluster.extras`, and blobs.
+
+    Args:
+        extras: the function that makes each capability for an account, by the name of its grant.
+        blobs: the node's blobs.
+        revokers: the functions that revoke the capabilities of `extras`.
+    """
+
+    def __init__(
+        self,
+        extras: Mapping[str, Callable[[PeerId], Client | Server]],
+        blobs: NodeBlobs[PeerId],
+        revokers: Sequence[Callable[[PeerId, str], None]],
+    ) -> None:
+        self._extras = extras
+        self._blobs = blobs
+        self._revokers = revokers
+
+    def capabilities(
+        self, account: PeerId, grant: Grant, *, introduced: bool
+    ) -> Mapping[str, Client | Server]:
+        # With `peering`, a program that requested an introduced session could act as any account.
+        held = {
+            name: make(account)
+            for name, make in self._extras.items()
+            if name in grant and not (introduced and name == PEERING)
+        }
+        if (blobs := self._blobs.granted(account, grant)) is not None:
+            held[BLOBS] = blobs
+        return held
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        for revoke in self._revokers:
+            revoke(account, reason)

@@ -1,0 +1,133 @@
+"""The interface through which a feature attaches to a node. The core imports no feature.
+
+Rules that hold here:
+
+1. A node has one ordered list of extensions. They start in that order and stop in reverse, so an extension
+   may use the ones before it for as long as it runs.
+2. Deny by default: an extension returns only the capabilities that the account's grant names.
+3. The constructor runs as soon as a process holds a capability, so it must import nothing heavy.
+
+Tests: `tests/host/test_extension.py`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from wetware.capnp.client import Client
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.heartbeat import Heartbeat
+    from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.core.routing_table import Record
+    from wetware.cluster.keys.cluster_key import KeyRing
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.account_sessions import AccountSessions
+    from wetware.host.cluster_peers import ClusterPeers
+    from wetware.host.process import Process
+    from wetware.host.spawn_plan import SpawnPlan
+
+__all__ = ["ClusterContext", "Extension"]
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterContext:
+    """The part of a cluster that extensions use. The functions work from `Extension.joined` on.
+
+    Attributes:
+        policy: the login policy; it is updated in place when it is reloaded.
+        sessions: makes the sessions of accounts.
+        namespace: the cluster's namespace.
+        start: the random number that identifies this start of the node.
+        serve: the addresses at which the operator allows programs to serve.
+        peers: returns the other nodes, or None while this node is not connected to them.
+        members: returns the records of all nodes, with their last heartbeats.
+        heartbeat: returns this node's last heartbeat.
+        keys: returns the cluster keys, or None if the cluster has none.
+        announce: makes the next heartbeat carry the current `Extension.metadata`.
+    """
+
+    policy: Policy
+    sessions: AccountSessions
+    namespace: str
+    start: int
+    serve: Sequence[str]
+    peers: Callable[[], ClusterPeers | None]
+    members: Callable[[], Iterable[Record]]
+    heartbeat: Callable[[], Heartbeat]
+    keys: Callable[[], KeyRing | None]
+    announce: Callable[[], None]
+
+
+class Extension:
+    """A feature of a node. Override only the methods that the feature needs.
+
+    Attributes:
+        grants: the names that a policy may use for this feature; a name that ends in a colon is a prefix.
+    """
+
+    grants: ClassVar[frozenset[str]] = frozenset()
+
+    # --- authority ---
+    def capabilities(
+        self, account: PeerId, grant: Grant, *, introduced: bool
+    ) -> Mapping[str, Client | Server]:
+        """Return the capabilities to add to a new session, by name.
+
+        Args:
+            account: the account that gets the session.
+            grant: what the policy grants to the account.
+            introduced: True if another node vouches for the account. Programs can request such sessions, so
+                they must hold nothing that is meant only for a person or an operator.
+        """
+        return {}
+
+    def restrict(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
+        """Return a capability of a new session, wrapped if this feature restricts it."""
+        return capability
+
+    def peer_capability(self, method: str, account: PeerId) -> Server | None:
+        """Return the capability with which a method of `Peering` answers, or None if it is not this one's."""
+        return None
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        """Make every capability that an account got from this feature fail with `reason`."""
+
+    def start_process(self, plan: SpawnPlan) -> Process | None:
+        """Start a process that was requested over RPC, or return None to leave it to the executor."""
+        return None
+
+    # --- in a cluster ---
+    async def open(self, cluster: ClusterContext) -> None:
+        """Prepare to join a cluster. This runs before the first heartbeat and the first login."""
+
+    def joined(self) -> contextlib.AbstractAsyncContextManager[object]:
+        """Return a context that the node enters once it is a member, and exits first when it leaves."""
+        return contextlib.nullcontext()
+
+    def metadata(self) -> Sequence[str]:
+        """Return `key=value` entries for this node's heartbeat."""
+        return ()
+
+    def policy_changed(self, previous: Policy) -> None:
+        """Apply a reloaded policy. Accounts that lose a capability have already been revoked."""
+
+    def keys_changed(self, keys: KeyRing) -> None:
+        """Apply rotated cluster keys."""
+
+    # --- shutdown, in the order of the calls ---
+    async def finish_work(self, grace: float) -> None:
+        """Take no new work, and wait up to `grace` seconds for running work. The node is still reachable."""
+
+    async def drain(self) -> None:
+        """Finish the requests in progress. The node accepts no new connections; processes still run."""
+
+    async def stop(self) -> None:
+        """Stop starting processes. The executor kills the remaining ones next."""
+
+    async def close(self) -> None:
+        """Release everything. No process is running."""

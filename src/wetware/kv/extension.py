@@ -1,0 +1,111 @@
+"""Attaches the key-value store to a node."""
+
+from __future__ import annotations
+
+import contextlib
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from wetware.host.extension import Extension
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+    from pathlib import Path
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.extension import ClusterContext
+    from wetware.host.guest_sessions import Guests
+    from wetware.kv.cluster_names import ClusterNames
+    from wetware.kv.cluster_store import ClusterStore
+    from wetware.sandbox.snapshots.session_copies import SessionCopies
+
+__all__ = ["KvExtension"]
+
+
+class KvExtension(Extension):
+    """The node's part in the key-value store, and in the cluster-wide names of the capability store.
+
+    Args:
+        guests: the capability side of the node.
+        data: the directory for this node's replica; None if it has none.
+        etcd: the address of an etcd that holds the data; empty for the embedded engine.
+        sessions: returns the keeper of saved sessions, which other nodes reach through the store's `Member`.
+    """
+
+    grants = frozenset({"store", "store:", "backup"})
+    _cluster: ClusterContext
+
+    def __init__(
+        self, guests: Guests, data: Path | None, etcd: str, sessions: Callable[[], SessionCopies]
+    ) -> None:
+        self._guests = guests
+        self._data = data
+        self._etcd = etcd
+        self._sessions = sessions
+        guests.cap_store.share_through(self._cluster_names)
+
+    @cached_property
+    def store(self) -> ClusterStore:
+        """The store as this node reaches it. Raft is imported at the first use."""
+        from wetware.kv.cluster_store import ClusterStore
+
+        return ClusterStore(self._data, self._guests.blobs, self._etcd, self._sessions())
+
+    @property
+    def _in_use(self) -> bool:
+        return "store" in self.__dict__
+
+    def _cluster_names(self) -> ClusterNames:
+        from wetware.kv.cluster_names import ClusterNames
+
+        return ClusterNames(self._guests.cap_store, self.store)
+
+    def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
+        held: dict[str, Server] = {}
+        if (store := self.store.service.granted(account, grant)) is not None:
+            held["store"] = store
+        if "backup" in grant and not introduced:
+            held["backup"] = self.store.backups
+        return held
+
+    def peer_capability(self, method: str, account: PeerId) -> Server | None:
+        return self.store.member() if method == "store" else None
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        if self._in_use:
+            self.store.service.revoke(account, reason)
+
+    async def open(self, cluster: ClusterContext) -> None:
+        self._cluster = cluster
+        await self.store.open()
+
+    @contextlib.asynccontextmanager
+    async def joined(self) -> AsyncIterator[None]:
+        cluster, peers = self._cluster, self._cluster.peers()
+        assert peers is not None, "the node is a member"
+        try:
+            await self.store.join(
+                peers, cluster.members, cluster.start, cluster.namespace, cluster.announce, self._is_node
+            )
+            yield
+        finally:
+            await self.store.leave()  # while the connections are still open: a leader hands over
+
+    def _is_node(self, peer: PeerId) -> bool:
+        """Return whether the policy admits a peer as a node."""
+        from wetware.host.cluster_peers import PEERING
+
+        grant = self._cluster.policy.grant_of(peer)
+        return grant is not None and PEERING in grant
+
+    def metadata(self) -> Sequence[str]:
+        from wetware.kv.core.group import COPY_KEY, VOTER
+
+        voter, replica = [VOTER] if self.store.own.votes else [], self.store.copy
+        return voter if replica is None else [*voter, f"{COPY_KEY}={replica}"]
+
+    async def close(self) -> None:
+        if self._in_use:
+            await self.store.close()

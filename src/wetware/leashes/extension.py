@@ -1,0 +1,64 @@
+"""Attaches the leashes of a policy, and approval requests, to a node."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.host.extension import Extension
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.extension import ClusterContext
+    from wetware.leashes.approvals.cluster_questions import ClusterQuestions
+    from wetware.leashes.approvals.question import Source
+    from wetware.leashes.grants import LeashedGrants
+
+__all__ = ["LeashExtension"]
+
+_QUESTIONS: Final = "questions"
+
+
+class LeashExtension(Extension):
+    """Puts granted capabilities on the policy's leashes, and lets accounts answer approval requests.
+
+    Args:
+        stored_requests: returns the requests of durable functions that an account may see.
+    """
+
+    grants = frozenset({_QUESTIONS})
+    _policy: Policy
+    _leashes: LeashedGrants
+    _questions: ClusterQuestions
+
+    def __init__(self, stored_requests: Callable[[PeerId], Source]) -> None:
+        self._stored_requests = stored_requests
+
+    async def open(self, cluster: ClusterContext) -> None:
+        from wetware.leashes.approvals.cluster_questions import ClusterQuestions
+        from wetware.leashes.grants import LeashedGrants
+
+        self._policy = cluster.policy
+        self._leashes = LeashedGrants()
+        self._questions = ClusterQuestions(cluster.policy, cluster.peers, self._stored_requests)
+
+    def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
+        # A program can request an introduced session, and must not be able to approve its own calls.
+        if introduced or _QUESTIONS not in grant:
+            return {}
+        return {_QUESTIONS: self._questions.everywhere(account)}
+
+    def restrict(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
+        return self._leashes.held(account, grant, name, capability)
+
+    def peer_capability(self, method: str, account: PeerId) -> Server | None:
+        return self._questions.here(account) if method == _QUESTIONS else None
+
+    def policy_changed(self, previous: Policy) -> None:
+        for account in self._leashes.accounts():
+            old, new = previous.grant_of(account), self._policy.grant_of(account)
+            if old is None or new is None or new.leashes != old.leashes:
+                self._leashes.forget(account)

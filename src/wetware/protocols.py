@@ -1,0 +1,92 @@
+"""Protocols for code that works the same with a local node, a remote node and a cluster client."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from wetware.client.remote import RemoteNode, RemoteProcess
+    from wetware.cluster_client import ClusterClient
+    from wetware.host.process import Process
+    from wetware.kv.client import Store
+    from wetware.node import Node
+    from wetware.pool.pool import Pool
+    from wetware.process.reasons import ExitReason
+    from wetware.services.blobs.client import Blobs
+    from wetware.work.functions import Functions
+    from wetware.work.jobs import Jobs
+    from wetware.work.secrets import Secrets
+    from wetware.work.services import Service
+
+__all__ = ["DataAccess", "ProcessHandle", "WorkAccess"]
+
+
+class DataAccess(Protocol):
+    """A `Node`, a `ClusterClient` or a `RemoteNode`."""
+
+    @property
+    def store(self) -> Store:
+        """The cluster's key-value store."""
+
+    @property
+    def blobs(self) -> Blobs:
+        """The blobs of a node."""
+
+
+class WorkAccess(DataAccess, Protocol):
+    """A `Node` in a cluster, or a `ClusterClient`."""
+
+    @property
+    def functions(self) -> Functions:
+        """The account's durable functions."""
+
+    @property
+    def secrets(self) -> Secrets:
+        """The account's secrets."""
+
+    async def jobs(self, name: str) -> Jobs:
+        """Return a job queue by its name."""
+
+    async def service(self, name: str) -> Service:
+        """Return a service by its name."""
+
+    def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
+        """Return a pool for runs."""
+
+
+class ProcessHandle(Protocol):
+    """A `Process` or a `RemoteProcess`."""
+
+    def kill(self) -> Awaitable[None]:
+        """Kill the process and its descendants."""
+
+    def pause(self, *, force: bool = False) -> Awaitable[None]:
+        """Pause the process."""
+
+    def resume(self) -> Awaitable[None]:
+        """Resume the process."""
+
+    def link(self, other: Any) -> Awaitable[None]:
+        """Link two processes, so that the exit of either ends the other."""
+
+    def unlink(self, other: Any) -> Awaitable[None]:
+        """Remove a link."""
+
+    async def wait(self) -> int:
+        """Wait until the process exits, and return its exit code."""
+
+    async def monitor(self) -> ExitReason:
+        """Wait until the process exits, and return the reason."""
+
+
+if TYPE_CHECKING:
+
+    def _check(
+        node: Node, client: ClusterClient, remote: RemoteNode, near: Process, far: RemoteProcess
+    ) -> None:
+        """Make the type checker fail if a class stops satisfying its protocol."""
+        _data: list[DataAccess] = [node, client, remote]
+        _work: list[WorkAccess] = [node, client]
+        _processes: list[ProcessHandle] = [near, far]

@@ -1,0 +1,43 @@
+"""Attaches saved sessions to a node."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from wetware.host.extension import Extension
+
+if TYPE_CHECKING:
+    from wetware.host.guest_sessions import Guests
+    from wetware.sandbox.snapshots.session_copies import SessionCopies
+    from wetware.sandbox.snapshots.session_states import SessionStates
+    from wetware.sandbox.snapshots.session_store import SessionStore
+
+__all__ = ["SandboxExtension"]
+
+
+class SandboxExtension(Extension):
+    """Stores the saved sessions of a node, and offers them to accounts through the executor."""
+
+    def __init__(self, guests: Guests) -> None:
+        self._guests = guests
+        guests.states = self._states_of
+
+    @cached_property
+    def replicas(self) -> SessionCopies:
+        """This node's part in replicating saved sessions."""
+        from wetware.sandbox.snapshots.session_copies import SessionCopies
+
+        return SessionCopies(self._guests.blobs)
+
+    @cached_property
+    def sessions(self) -> SessionStore:
+        """The saved sessions on this node."""
+        from wetware.sandbox.snapshots.session_store import SessionStore
+
+        return SessionStore(self._guests.blobs, self._guests.loader, lambda: self.replicas)
+
+    def _states_of(self, account: str, max_bytes: int | None) -> SessionStates:
+        from wetware.sandbox.snapshots.session_states import SessionStates
+
+        return SessionStates(self.sessions.of(account, max_bytes))

@@ -1,0 +1,83 @@
+"""Attaches HTTP serving to a node."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import LocalError
+from wetware.host.extension import Extension
+from wetware.spawn.spec import SERVE
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.extension import ClusterContext
+    from wetware.host.guest_sessions import Guests
+    from wetware.host.process import Process
+    from wetware.host.spawn_plan import SpawnPlan
+    from wetware.services.outbound.grants import AccountNetwork
+
+from wetware.serving.capability import Addresses, own_site
+from wetware.serving.sites import Sites
+
+__all__ = ["ServingExtension"]
+
+DRAIN_SECONDS: Final = 5.0
+"""The time that web applications have to answer the requests in progress when the node stops."""
+
+
+class ServingExtension(Extension):
+    """Runs web applications, and grants the addresses at which they may listen.
+
+    Attributes:
+        sites: the applications that are being served.
+    """
+
+    grants = frozenset({SERVE})
+
+    def __init__(self, guests: Guests) -> None:
+        self._guests = guests
+        self._addresses: AccountNetwork[PeerId] | None = None
+        self.sites = Sites(guests.executor)
+
+    async def open(self, cluster: ClusterContext) -> None:
+        from wetware.services.outbound.grants import AccountNetwork
+
+        self._addresses = None
+        if cluster.serve:
+            granted = Addresses.of(cluster.serve, lambda: self._guests.loader)
+            self._addresses = AccountNetwork(None, None, **{SERVE: granted})
+
+    def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
+        if self._addresses is None or SERVE not in grant:
+            return {}
+        return {SERVE: self._addresses.makers()[SERVE](account)}
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        if self._addresses is not None:
+            self._addresses.revoke(account, reason)
+
+    def start_process(self, plan: SpawnPlan) -> Process | None:
+        capabilities: Any = plan.get("capabilities") or {}
+        if SERVE not in capabilities:
+            return None
+        site = own_site(capabilities.pop(SERVE))  # in place, so that the program's session does not hold it
+        address = site.take()
+        dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
+        if address.settings.processes > 1 and any(directory.writable for directory in dirs):
+            address.close()
+            raise LocalError(
+                "one process at a time may write to a directory: serve with one, or let it be read only"
+            )
+        leader = self.sites.open(address, plan)
+        site.serves(leader)
+        return leader
+
+    async def drain(self) -> None:
+        await self.sites.drain(DRAIN_SECONDS)
+
+    async def stop(self) -> None:
+        await self.sites.close()

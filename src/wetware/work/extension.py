@@ -1,0 +1,124 @@
+"""Attaches jobs, services, durable functions and secrets to a node."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
+
+from wetware.host.extension import Extension
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Mapping
+
+    from wetware.capnp.runtime import Server
+    from wetware.cluster.core.policy import Grant, Policy
+    from wetware.cluster.keys.cluster_key import KeyRing
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.host.extension import ClusterContext
+    from wetware.host.guest_sessions import Guests
+    from wetware.kv.client import Store
+    from wetware.kv.extension import KvExtension
+    from wetware.leashes.approvals.question import Source
+    from wetware.sandbox.extension import SandboxExtension
+    from wetware.work.node.accounts import WorkAccounts
+    from wetware.work.node.secret_store import KeptSecrets
+
+__all__ = ["WorkExtension"]
+
+STORE_POLL_INTERVAL_SECONDS: Final = 0.5
+
+
+class WorkExtension(Extension):
+    """Runs the cluster's durable work on this node, and gives accounts their records and secrets."""
+
+    grants = frozenset({"jobs", "secrets"})
+    _cluster: ClusterContext
+    _accounts: WorkAccounts
+
+    def __init__(self, guests: Guests, kv: KvExtension, sandbox: SandboxExtension) -> None:
+        self._guests = guests
+        self._kv = kv
+        self._sandbox = sandbox
+        self._revoked_in_worker: Callable[[PeerId, str], None] | None = None
+
+    @cached_property
+    def secrets(self) -> KeptSecrets:
+        """The secrets of all accounts."""
+        from wetware.work.node.secret_store import KeptSecrets
+
+        store = self._kv.store
+        return KeptSecrets(store.service, self._guests.blobs, store.blobs.forget_everywhere)
+
+    def approval_requests(self, account: PeerId) -> Source:
+        """Return the approval requests of durable functions that an account may see."""
+        from wetware.work.function_questions import FunctionQuestions
+
+        return FunctionQuestions.for_account(self._records, self._cluster.policy, account)
+
+    def _records(self) -> Store | None:
+        from wetware.kv.client import Store
+
+        store = self._kv.store
+        return Store(store.service.own("")) if store.exists else None
+
+    async def open(self, cluster: ClusterContext) -> None:
+        from wetware.work.node.accounts import WorkAccounts
+
+        self._cluster = cluster
+        self._accounts = WorkAccounts(cluster.policy, cluster.sessions, self._kv.store.service, self.secrets)
+
+    def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
+        makers: dict[str, Callable[[PeerId], Server]] = {
+            "jobs": self._accounts.records,
+            "secrets": self.secrets.of,
+        }
+        return {name: make(account) for name, make in makers.items() if name in grant}
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        # The handles of `capabilities` belong to the key-value store, which revokes them.
+        if self._revoked_in_worker is not None:
+            self._revoked_in_worker(account, reason)
+
+    @contextlib.asynccontextmanager
+    async def joined(self) -> AsyncIterator[None]:
+        store = self._kv.store
+        self.secrets.use_ring(self._cluster.keys())
+        sealing = asyncio.create_task(self.secrets.follow_rotations(lambda: store.exists), name="secrets")
+        working = asyncio.create_task(self._work(), name="work")
+        try:
+            yield
+        finally:
+            try:
+                working.cancel()
+                await asyncio.wait([working])
+            finally:
+                sealing.cancel()
+                await asyncio.wait([sealing])
+
+    async def _work(self) -> None:
+        store = self._kv.store
+        while not store.exists:  # noqa: ASYNC110 - there is no event for it, and a read would create a store
+            await asyncio.sleep(STORE_POLL_INTERVAL_SECONDS)
+        from wetware.work.node.admission import Admission
+        from wetware.work.node.all_kinds import do_work
+
+        admission = Admission(self._accounts)
+        self._revoked_in_worker = admission.revoke
+        try:
+            await do_work(
+                store.service, self._accounts, self._cluster.heartbeat, admission, self._sandbox.sessions
+            )
+        finally:
+            self._revoked_in_worker = None
+
+    def policy_changed(self, previous: Policy) -> None:
+        self._guests.task(self._accounts.reload_limits())
+
+    def keys_changed(self, keys: KeyRing) -> None:
+        self.secrets.use_ring(keys)
+
+    async def finish_work(self, grace: float) -> None:
+        if self._accounts.drain is not None:
+            await self._accounts.drain(grace)

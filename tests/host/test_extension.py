@@ -1,0 +1,137 @@
+"""The core runs without features, and an extension attaches without a change in the source."""
+
+import contextlib
+import subprocess
+import sys
+
+import pytest
+from cluster_of_nodes import QUICK
+
+from wetware import Cluster, Node, connect
+from wetware.cluster.core.policy import Grant, Policy
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError, WetwareError
+from wetware.host.extension import Extension
+from wetware.schema.cluster_capnp import Signer, Signer_Server
+
+CORE_ONLY = """
+import asyncio, contextlib, sys
+from pathlib import Path
+from wetware import Cluster, Node, connect
+from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+
+SPIN = b'(module (func (export "_start") (loop (br 0))))'
+
+async def main():
+    folder = Path(sys.argv[1])
+    runtime = RuntimeDirectory(folder / "run")
+    async with contextlib.AsyncExitStack() as stack:
+        clusters = []
+        for _ in range(2):
+            node = await stack.enter_async_context(Node(features=False, blob_dir=folder / "blobs"))
+            clusters.append(await stack.enter_async_context(Cluster(node, runtime=runtime)))
+        for cluster in clusters:
+            await cluster.wait_for(2, timeout=120)
+        client = await stack.enter_async_context(connect(runtime=runtime, key=ephemeral_key(), timeout=120))
+        nodes = [await client.at(cluster.me) for cluster in clusters]
+        first, second = [await node.spawn(SPIN) for node in nodes]
+        print([len(await node.ps()) for node in nodes])
+        await first.link(second)
+        await first.kill()
+        print([type(await process.monitor()).__name__ for process in (first, second)])
+
+asyncio.run(main())
+FEATURES = {"accounts", "features", "kv", "leashes", "pool", "raft", "sandbox", "serving", "work"}
+print([name for name in sys.modules if name.startswith("wetware.") and name.split(".")[1] in FEATURES])
+"""
+
+
+def test_core_runs_processes_links_and_monitors_without_importing_a_feature(tmp_path):
+    command = [sys.executable, "-c", CORE_ONLY, str(tmp_path)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.stdout.splitlines() == ["[1, 1]", "['Killed', 'Linked']", "[]"], done.stderr
+
+
+class Greeter(Signer_Server):
+    def __init__(self, revoked, account):
+        self.revoked, self.account = revoked, account
+
+    async def sign(self, *, challenge, context):
+        if self.account in self.revoked:
+            raise LocalError(self.revoked[self.account])
+        return {"signed": b"hello " + bytes(challenge)}
+
+
+class Greeting(Extension):
+    grants = frozenset({"greeting"})
+
+    def __init__(self, name="", events=None):
+        self.name, self.events, self.revoked = name, [] if events is None else events, {}
+
+    def capabilities(self, account, grant, *, introduced):
+        return {"greeting": Greeter(self.revoked, account)} if "greeting" in grant else {}
+
+    def revoke(self, account, reason):
+        self.revoked[account] = reason
+
+    @contextlib.asynccontextmanager
+    async def joined(self):
+        self.events.append(f"{self.name} joins")
+        yield
+        self.events.append(f"{self.name} leaves")
+
+    async def close(self):
+        self.events.append(f"{self.name} closes")
+
+
+@contextlib.asynccontextmanager
+async def started(tmp_path, policy=None, **options):
+    runtime = RuntimeDirectory(tmp_path / "run")
+    async with (
+        Node(blob_dir=tmp_path / "blobs", **options) as node,
+        Cluster(node, runtime=runtime, policy=policy, settings=QUICK) as cluster,
+    ):
+        yield node, cluster, runtime
+
+
+async def test_extension_adds_a_grant_and_a_revocable_capability(tmp_path):
+    ada, bob = ephemeral_key(), ephemeral_key()
+    text = f'[login]\npolicy = "allow"\n[accounts."{ada.peer}"]\ngrant = ["greeting"]'
+    policy = Policy.parse(text, grants=Greeting.grants)
+    async with started(tmp_path, policy, extensions=[lambda _: Greeting()]) as (node, _, runtime):
+        async with connect(runtime=runtime, key=bob) as client:
+            assert len(client.session.extra) == 0
+        async with connect(runtime=runtime, key=ada) as client:
+            greeter = (await client.reached()).capability("greeting", Signer)
+            assert bytes((await greeter.sign(challenge=b"ada")).signed) == b"hello ada"
+            node.guests.revoke(ada.peer, "ada has left")
+            with pytest.raises(WetwareError, match="ada has left"):
+                await greeter.sign(challenge=b"ada")
+
+
+async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
+    events = []
+    async with started(tmp_path, extensions=[lambda _, name=name: Greeting(name, events) for name in "ab"]):
+        pass
+    assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
+
+
+async def test_introduced_session_holds_nothing_meant_for_people_or_nodes(tmp_path):
+    async with started(tmp_path) as (_, cluster, _):
+        logged_in, introduced = (
+            {extra.name for extra in cluster._sessions.make(cluster.me, Grant(everything=True), **how).extra}
+            for how in ({}, {"introduced": True})
+        )
+    assert introduced == {"store", "jobs", "secrets", "pubsub", "channels", "relay", "blobs"}
+    assert logged_in - introduced == {"peering", "questions", "backup"}
+
+
+async def test_node_without_features_refuses_a_leashed_grant(tmp_path):
+    policy = Policy.parse('[login]\npolicy = "allow"\ngrant = ["exec"]\n[login.leash.exec]\nmax_calls = 1')
+    async with started(tmp_path, policy, features=False) as (node, cluster, _):
+        with pytest.raises(LocalError, match="runs without leashes"):
+            cluster._sessions.make(cluster.me, policy.default)
+        with pytest.raises(LocalError, match="features=False"):
+            _ = node.store
