@@ -14,6 +14,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent
 
 FINISHED = (
+    "docs/cluster.md",
+    "docs/leashes.md",
+    "docs/pool.md",
+    "docs/remote.md",
     "src/wetware/base/backoff.py",
     "src/wetware/base/base58.py",
     "src/wetware/base/compilers.py",
