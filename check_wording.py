@@ -14,10 +14,19 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent
 
 FINISHED = (
+    "docs/capstore.md",
+    "docs/channels.md",
     "docs/cluster.md",
+    "docs/glossary.md",
+    "docs/http.md",
+    "docs/isolation.md",
     "docs/leashes.md",
     "docs/pool.md",
+    "docs/python.md",
     "docs/remote.md",
+    "docs/run.md",
+    "docs/sandbox.md",
+    "docs/sessions.md",
     "src/wetware/base/backoff.py",
     "src/wetware/base/base58.py",
     "src/wetware/base/compilers.py",
