@@ -319,9 +319,9 @@ def fill(struct: Any, values: Mapping[str, Any]) -> None:
             if not isinstance(group, StructBuilder):
                 raise refusal(name, value)
             fill(group, value)
-        elif isinstance(value, (list, tuple)) and getattr(kind, name).fset is None:
-            raise refusal(name, value)  # a group
         elif value is not None or name in members(reader):
+            if getattr(kind, name).fset is None:  # a group, which takes only a mapping
+                raise refusal(name, value)
             fitting(value, partial(setattr, struct, name), partial(getattr, struct, name))
 
 
