@@ -26,6 +26,7 @@ FINISHED = (
     "docs/remote.md",
     "docs/run.md",
     "docs/sandbox.md",
+    "docs/serving.md",
     "docs/sessions.md",
     "src/wetware/base/backoff.py",
     "src/wetware/base/base58.py",

@@ -40,7 +40,13 @@ async def test_purge_needs_confirmation_and_reaches_every_node(tmp_path, ww):
         assert "--yes" in (await ww("account", "purge", "ada"))[1]
         assert (await ww("account", "purge", "nobody", "--yes"))[0] == 127
         assert all(store.cids() for store in stores)
-        assert await ww("account", "purge", "ada", "--yes") == (0, f"purged {entry['id']} on 2 nodes\n")
+        assert await ww("account", "purge", "ada", "--yes") == (
+            0,
+            (
+                f"purged {entry['id']} on 2 nodes\n"
+                "nodes that are stopped now keep its blobs: run the command again once they are back\n"
+            ),
+        )
         assert not any(store.cids() for store in stores)
 
 

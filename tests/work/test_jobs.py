@@ -139,3 +139,21 @@ async def test_a_job_has_its_own_files_and_returns_large_ones(jobs):
     )
     await jobs.add({"a": 400_000}, files={"a": {"own": "x"}})
     assert (await all_of(jobs.results()))["a"].files["out"] == b"s" + b"x" * 400_000
+
+
+async def test_add_that_fills_the_store_says_how_many_jobs_were_added(jobs, monkeypatch):
+    add_batch, batches = type(jobs)._add, []
+
+    async def only_one_batch(self, contents):
+        if batches:
+            raise LimitError("the store is full", limit="store")
+        batches.append(len(contents))
+        return await add_batch(self, contents)
+
+    monkeypatch.setattr(type(jobs), "_add", only_one_batch)
+    keys = [str(number) for number in range(100)]
+    with pytest.raises(LimitError, match="the store is full") as caught:
+        await jobs.add(keys)
+    assert f"the first {batches[0]} new jobs were added" in str(caught.value)
+    monkeypatch.setattr(type(jobs), "_add", add_batch)
+    assert await jobs.add(keys) == 100 - batches[0]

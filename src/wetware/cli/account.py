@@ -195,6 +195,7 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
             done, failed = await cluster.ask_all(others, ask)
         lines = [f"purged {target} on {counted(len(done) + 1, 'node', 'nodes')}"]
         lines += [f"not purged on {each.row.peer}: {each.why}; run the command again" for each in failed]
+        lines.append("nodes that are stopped now keep its blobs: run the command again once they are back")
         fields: dict[str, object] = {
             "id": target,
             "nodes": [cluster.here.peer, *done],

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, Unpack
 
 from wetware.base import plain_data
 from wetware.base.renamed import renamed_keywords
-from wetware.errors import LocalError
+from wetware.errors import LocalError, WetwareError
 from wetware.kv.client import Store, item_of
 from wetware.kv.core.transaction import MAX_KEYS, CompactedError, Item
 from wetware.process.reasons import Killed
@@ -239,7 +239,8 @@ class Jobs:
 
         Raises:
             LocalError: an argument is invalid; no job was added.
-            LimitError: an item is too large, or the store is full.
+            LimitError: an item is too large, or the store is full. Jobs are added in batches; the message
+                says how many were added before the store filled up.
         """
         items = items_of(self.name, jobs)
         check_integer("priority", priority)
@@ -256,19 +257,27 @@ class Jobs:
         for key, content in contents.items():
             check_size(f"the item of {key!r}", content, MOST)
         added, some, size = 0, dict[str, bytes](), 0
-        for key, content in contents.items():
-            alone = len(content) > INLINE or bool(own.get(key))
-            if some and (alone or len(some) == _AT_ONCE or size + len(content) > MOST_PROGRAM):
-                added += await self._add(some)
-                some, size = {}, 0
-            if alone:
-                added += await self._add_with_blobs(
-                    key, records[key], own.get(key), large=len(content) > INLINE
+        try:
+            for key, content in contents.items():
+                alone = len(content) > INLINE or bool(own.get(key))
+                if some and (alone or len(some) == _AT_ONCE or size + len(content) > MOST_PROGRAM):
+                    added += await self._add(some)
+                    some, size = {}, 0
+                if alone:
+                    added += await self._add_with_blobs(
+                        key, records[key], own.get(key), large=len(content) > INLINE
+                    )
+                else:
+                    some[key] = content
+                    size += len(content) + 3 * len(key)
+            added += await self._add(some) if some else 0
+        except WetwareError as error:
+            # Each batch is a transaction of its own, so the caller must not assume that nothing happened.
+            if added:
+                error.args = (
+                    f"{error} (the first {added} new jobs were added; adding them again is harmless)",
                 )
-            else:
-                some[key] = content
-                size += len(content) + 3 * len(key)
-        added += await self._add(some) if some else 0
+            raise
         if self._used:  # only once after `use`, since it costs a read
             self._used = False
             await self.warn_if_waiting()
