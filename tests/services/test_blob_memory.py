@@ -67,7 +67,8 @@ def test_a_killed_node_goes_on(fleet, tmp_path):
 
     def begun():
         found = [path for path in incoming.glob("*/*") if path.name not in {"manifest", "room"}]
-        return any(path.stat().st_blocks for path in found)
+        # A name with a leading dot is a temporary file: it holds no content, and can vanish at any moment.
+        return any(path.stat().st_blocks for path in found if not path.name.startswith("."))
 
     until(begun)
     two.kill()
