@@ -7,6 +7,8 @@ import pytest
 from blob_files import read_files, write_files
 from node_fleet import Fleet, until
 
+pytestmark = pytest.mark.slow
+
 FILES = {"a.txt": b"some\n", "deep/large": os.urandom(3_000_000)}
 
 

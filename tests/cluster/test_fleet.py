@@ -17,6 +17,8 @@ from node_fleet import CAP, EXAMPLES, HELLO, SPIN, SRC, finish, until
 
 from wetware.wasm.loading.cid import Cid
 
+pytestmark = pytest.mark.slow
+
 ENDING = ("dead", "expired")
 
 
@@ -286,7 +288,6 @@ def test_no_node(fleet):
 
 
 # --- many ---
-@pytest.mark.slow
 def test_ten_nodes_see_each_other(fleet):
     nodes = fleet.start_many(10)
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer for node in nodes}

@@ -7,7 +7,7 @@ from network_namespaces import Network, why_not
 from node_fleet import HELLO, SPIN, finish, until
 
 WHY_NOT = why_not()
-pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 
 
 @pytest.fixture
