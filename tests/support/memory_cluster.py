@@ -10,6 +10,7 @@ from wetware.client.remote import RemoteNode
 from wetware.cluster.core.policy import AccountLimits, LoginDeniedError, Policy
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.net.dialer import UnreachableError
+from wetware.host.extension import Extension
 from wetware.host.peering import PeeringServer
 from wetware.leashes.approvals.cluster_questions import ClusterQuestions
 from wetware.schema.core_capnp import Session, Terminal, Terminal_Server
@@ -50,6 +51,16 @@ class Listener(Terminal_Server):
         return {"session": self.member.session_for(self.account)}
 
 
+class MemberQuestions(Extension):
+    """Serves a member's approval requests to other nodes; the built-in extension needs a real cluster."""
+
+    def __init__(self, member):
+        self.member = member
+
+    def peer_capability(self, method, account):
+        return self.member.questions.here(account) if method == "questions" else None
+
+
 class Member:
     """A node's place in the cluster: the cluster_peers of its guests.
 
@@ -86,7 +97,7 @@ class Member:
             raise UnreachableError(f"cannot reach {peer}: no address of it is known")
         if peer not in self.connections:
             other = next(member for member in self.cluster.members if member.me == peer)
-            theirs = Vat(PeeringServer(other.node.guests, self.me, other.session_for, other.questions.here))
+            theirs = Vat(PeeringServer(other.node.guests, self.me, other.session_for))
             mine = Vat()
             connection, _ = mine.connect_memory(theirs)
             self.connections[peer] = mine, theirs, connection
@@ -153,6 +164,7 @@ class Cluster:
             await member.node.__aenter__()
             if len(self.members) > 1:
                 member.node.guests.remote_nodes.join(member)
+                member.node.guests.extensions.insert(0, MemberQuestions(member))
         return self
 
     async def client(self, at=0, name="somebody"):
