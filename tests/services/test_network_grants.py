@@ -45,8 +45,13 @@ async def test_a_policy_puts_it_on_a_leash(tmp_path):
     policy = Policy.parse(
         '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmost = { GET = 1 }'
     )
-    async with asyncio.timeout(CAP), WebServer({"/": "hello"}) as web, Place(tmp_path) as place:
-        cluster = await place.start(http=f"site.test={web.at}", policy=policy)
+    async with (
+        asyncio.timeout(CAP),
+        WebServer({"/": "hello"}) as web,
+        Node() as node,
+        Place(tmp_path) as place,
+    ):
+        cluster = await place.start(node, http=f"site.test={web.at}", policy=policy)
         key = ephemeral_key()
         for account, problem in ((key, ""), (key, "all 1 calls of GET"), (ephemeral_key(), "")):
             async with connect([cluster.address], runtime=place.runtime, key=account) as client:
