@@ -182,6 +182,7 @@ print("fine")
 """
 
 
+@pytest.mark.slow
 def test_files_that_import_each_other_and_names_that_collide(tmp_path):
     write(tmp_path, "nested.capnp", NESTED)
     write(tmp_path, "other.capnp", OTHER)

@@ -59,6 +59,7 @@ def ww(tmp_path):
     return ww
 
 
+@pytest.mark.slow
 async def test_looking_into_a_store(ww, tmp_path):
     async with started(tmp_path, "name=one", "name=two") as (nodes, client):
         store = store_of(client.session)

@@ -70,6 +70,7 @@ async def becomes(store, name, state, since=0):
         pytest.fail(f"{name} did not become {state} after version {since}: {seen}")
 
 
+@pytest.mark.slow
 async def test_http_for_a_cluster_whose_nodes_come_and_go(place):
     async with WebServer({"/": "hello"}) as server:
         one, first = await place.node()

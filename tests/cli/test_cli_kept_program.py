@@ -27,6 +27,7 @@ def test_a_damaged_name_is_told():
         cid_of(str(ABSENT)[:-1])
 
 
+@pytest.mark.slow
 def test_a_program_that_a_node_keeps(fleet):
     fleet.start()
     started = fleet.ww("cluster", "run", "--json", HELLO, code=0)

@@ -95,6 +95,7 @@ def test_what_is_no_template(template):
         Template(template)
 
 
+@pytest.mark.slow
 def test_ended_and_living_processes_of_a_node(fleet):
     fleet.start("--meta", "name=big")
     ended = fleet.ww("cluster", "run", "--detach", HELLO, code=0).stdout.decode().strip()

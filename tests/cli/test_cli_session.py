@@ -11,6 +11,7 @@ from wetware import Node
 pytestmark = PYTHON_GUESTS
 
 
+@pytest.mark.slow
 async def test_from_one_machine_to_another(ww, tmp_path):
     here, there = tmp_path / "here", tmp_path / "there"
     async with Node(blob_dir=here) as node, node.interpreter(keep="ada", files={"a.txt": "1"}) as python:

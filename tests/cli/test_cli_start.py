@@ -91,6 +91,7 @@ def ls(ww, env):
     return ls
 
 
+@pytest.mark.slow
 def test_nodes_with_nothing_configured(start, ls, ww, env):
     """Two nodes see each other, a client sees both, and a signal ends each in order."""
     one, other = start("--meta", "disk=big"), start()
@@ -127,6 +128,7 @@ def test_a_service_manager_is_told(start, tmp_path, abstract):
         assert manager.recv(1000) == b"STOPPING=1"
 
 
+@pytest.mark.slow
 def test_one_node_at_a_time_has_a_key(start, tmp_path):
     data = ["--data", str(tmp_path / "node")]
     first = start(*data)
@@ -188,6 +190,7 @@ def test_a_policy_keeps_others_out(start, ww, env, tmp_path):
     assert b"may not log in here" in done.stderr
 
 
+@pytest.mark.slow
 def test_an_entry_of_a_killed_node_misleads_nobody(start, ls, ww, env):
     node = start()
     node.event("started")

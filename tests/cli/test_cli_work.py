@@ -44,6 +44,7 @@ def python(fleet, program, cap=CAP):
 
 
 @pytest.mark.timeout(4 * CAP)
+@pytest.mark.slow
 def test_queues_and_their_jobs(fleet):
     fleet.start("--data", str(fleet.folder / "kept"))
     python(fleet, FILL.format(source="print('seen', item)\n1 / item", tries=1, items={"good": 1, "bad": 0}))

@@ -109,6 +109,7 @@ def test_a_program_runs(sh, name, program, tmp_path):
     ],
     ids=["no home directory", "a umask that takes all rights", "no stderr", "a system that is read-only"],
 )
+@pytest.mark.slow
 def test_a_node_serves(sh, prepare, tmp_path):
     """Its user's commands find it, and it ends in order."""
     (tmp_path / "run").mkdir(mode=0o700)

@@ -16,6 +16,7 @@ from wetware.errors import BrokenError, RemoteError
 from wetware.process.reasons import Exited, Linked, NodeLost, Shutdown
 
 
+@pytest.mark.slow
 async def test_restarted_on_another_node(tmp_path):
     """Three real nodes; one is killed. What ran there runs elsewhere; who was linked or waited is told."""
     async with started(tmp_path, "role=entry", "role=worker", "role=worker") as (nodes, client):

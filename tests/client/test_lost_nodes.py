@@ -23,6 +23,7 @@ async def running(node):
     return run
 
 
+@pytest.mark.slow
 async def test_a_frozen_node_is_lost_with_the_cluster(tmp_path):
     """Long before the connection's own patience ends; and a node that stops is left at once.
 

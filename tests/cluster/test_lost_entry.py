@@ -16,6 +16,7 @@ def speaks_and_stays(tmp_path):
     return path
 
 
+@pytest.mark.slow
 def test_commands_go_on_through_another_node(fleet, speaks_and_stays):
     """`ww logs --follow` and `ww wait` go on with a detached process, and `ww cluster run` with its own."""
     entry, home = fleet.start_many(2)

@@ -71,6 +71,7 @@ MIXED = {"anna": False, "bert": False, "cleo": True}
         pytest.param(MIXED, 1, id="mixed", marks=[pytest.mark.nightly, pytest.mark.timeout(3000)]),
     ],
 )
+@pytest.mark.slow
 async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_path, machines, each):
     depth, ns = 6, secrets.token_hex()
     async with AsyncExitStack() as stack:
@@ -170,6 +171,7 @@ async def demo(folder, *options, cap):
     return process.returncode, int(twice[1])
 
 
+@pytest.mark.slow
 async def test_a_node_is_killed_and_nothing_is_missing(program, tmp_path):
     code, twice = await demo(tmp_path, "--pages", "200", cap=250)
     assert code == 0

@@ -32,6 +32,7 @@ def port():
 
 @pytest.mark.timeout(400)  # the first Python guest has its interpreter built
 @NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
 def test_the_commands_do_what_it_says(tmp_path, port):
     programs = tmp_path / "bin"
     programs.mkdir()

@@ -42,6 +42,7 @@ def start(fleet, name):
 @pytest.mark.parametrize(
     "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.nightly)], ids=["128M", "5G"]
 )
+@pytest.mark.slow
 def test_memory_is_flat(fleet, tmp_path, size):
     nodes = [start(fleet, name) for name in "ab"]
     fleet.meet(nodes)
@@ -56,6 +57,7 @@ def test_memory_is_flat(fleet, tmp_path, size):
     assert max(grown) < GROWTH, grown
 
 
+@pytest.mark.slow
 def test_a_killed_node_goes_on(fleet, tmp_path):
     """kill -9 in the middle of a transfer: the node starts again, and fetches the rest."""
     large = write_large(tmp_path / "large", 64 << 20)

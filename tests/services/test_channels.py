@@ -125,6 +125,7 @@ async def test_close_and_drain(place):
 
 
 @pytest.mark.parametrize("capacity", [0, 1, 64])
+@pytest.mark.slow
 async def test_nobody_is_stranded(place, capacity):
     """Two senders and two receivers: each value comes once, and all of them end."""
     channel = Channel.make(str, capacity)
