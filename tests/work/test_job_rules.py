@@ -26,10 +26,10 @@ from wetware.work.core.records import Job
 from wetware.work.core.timetable import Times
 from wetware.work.core.waiting import RefusedError
 from wetware.work.jobs import Jobs
-from wetware.work.node import chore_runner, job_runner, task_runner, worker
+from wetware.work.node import job_runner, task_runner, timer_runners, worker
 from wetware.work.node.admission import fitted_limits
-from wetware.work.node.chore_runner import ExpiryRunner, ScheduleRunner
 from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
 
 
@@ -85,7 +85,7 @@ def simulate(scenario):
         world, loop = World(), asyncio.get_running_loop()
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(job_runner, "_run", world.run)
-            for module in (job_runner, chore_runner, task_runner, worker, jobs_module):
+            for module in (job_runner, timer_runners, task_runner, worker, jobs_module):
                 patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
             try:
                 async with asyncio.timeout(3600):

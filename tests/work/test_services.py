@@ -15,9 +15,9 @@ from wetware.work.services import Service, services
 
 @pytest.fixture
 async def node(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.copy_runner.LASTS", 0.05)
-    monkeypatch.setattr("wetware.work.node.copy_runner.PATIENCE", 0.01)
-    monkeypatch.setattr("wetware.work.core.copies.FIRST", 0.01)
+    monkeypatch.setattr("wetware.work.node.replica_runner.LASTS", 0.05)
+    monkeypatch.setattr("wetware.work.node.replica_runner.PATIENCE", 0.01)
+    monkeypatch.setattr("wetware.work.core.replicas.FIRST", 0.01)
     where = {"ns": "services", "runtime": RuntimeDirectory(tmp_path / "run")}
     async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
         yield node
@@ -67,8 +67,8 @@ async def test_one_that_does_not_stay(node):
 
 
 async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatch):
-    monkeypatch.setattr("wetware.work.core.copies.FIRST", 3600.0)
-    monkeypatch.setattr("wetware.work.core.copies.LONGEST", 3600.0)
+    monkeypatch.setattr("wetware.work.core.replicas.FIRST", 3600.0)
+    monkeypatch.setattr("wetware.work.core.replicas.LONGEST", 3600.0)
     monkeypatch.setattr("wetware.work.services.TIMES", 1)
     service = await node.service("mail")
     await service.run(EXIT_7)

@@ -17,8 +17,8 @@ from wetware.kv.own_records import OwnRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited, Killed
 from wetware.work.access import NodeAccess
-from wetware.work.node import copy_runner, worker
-from wetware.work.node.copy_runner import CopyRunner
+from wetware.work.node import replica_runner, worker
+from wetware.work.node.replica_runner import CopyRunner
 from wetware.work.node.worker import SECONDS, Worker
 from wetware.work.services import Service
 
@@ -111,9 +111,9 @@ async def disturb(nodes, chance):
 
 async def history(seed, monkeypatch):
     chance, loop, log = random.Random(seed), asyncio.get_running_loop(), []
-    for module in (copy_runner, worker):
+    for module in (replica_runner, worker):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
-    monkeypatch.setattr(copy_runner, "ProgramSource", lambda content: content)
+    monkeypatch.setattr(replica_runner, "ProgramSource", lambda content: content)
     store = SimulatedStore(chance, trouble=0.01)
     nodes = [Node(store.seen_by_one(), chance, log) for _ in range(NODES)]
     for node in nodes:

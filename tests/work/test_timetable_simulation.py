@@ -20,8 +20,8 @@ from wetware.work import jobs as jobs_module
 from wetware.work.access import NodeAccess
 from wetware.work.core.records import JOB
 from wetware.work.jobs import Jobs
-from wetware.work.node import chore_runner, clock_watch, worker
-from wetware.work.node.chore_runner import ScheduleRunner
+from wetware.work.node import clock_watch, timer_runners, worker
+from wetware.work.node.timer_runners import ScheduleRunner
 from wetware.work.node.worker import Worker
 
 NODES = 3
@@ -39,7 +39,7 @@ async def history(seed, monkeypatch):
     ways = [store.seen_by_one() for _ in range(NODES)]
     began = loop.time()
     clock = SimpleNamespace(time=lambda: START + loop.time() - began + ahead.get())
-    for module in (chore_runner, worker, jobs_module):
+    for module in (timer_runners, worker, jobs_module):
         monkeypatch.setattr(module, "time", clock)
 
     async def node(number):
@@ -104,7 +104,7 @@ def test_a_clock_that_jumps_by_a_year(monkeypatch, caplog):
         loop, wrong = asyncio.get_running_loop(), [0.0]
         began = loop.time()
         clock = SimpleNamespace(time=lambda: START + loop.time() - began + wrong[0])
-        for module in (chore_runner, worker, jobs_module):
+        for module in (timer_runners, worker, jobs_module):
             monkeypatch.setattr(module, "time", clock)
         monkeypatch.setattr(clock_watch, "_offset", lambda: wrong[0])
         store = SimulatedStore(random.Random(0), trouble=0)

@@ -8,8 +8,8 @@ from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
-from wetware.work.core.copies import SERVICE
 from wetware.work.core.records import WORK
+from wetware.work.core.replicas import SERVICE
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

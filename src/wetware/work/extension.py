@@ -102,7 +102,7 @@ class WorkExtension(Extension):
         while not store.exists:  # noqa: ASYNC110 - there is no event for it, and a read would create a store
             await asyncio.sleep(STORE_POLL_INTERVAL_SECONDS)
         from wetware.work.node.admission import Admission
-        from wetware.work.node.all_kinds import do_work
+        from wetware.work.node.runners import do_work
 
         admission = Admission(self._accounts)
         self._revoked_in_worker = admission.revoke

@@ -60,8 +60,8 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import has_later_names
 from wetware.work.guest_objects import FunctionsObject
 from wetware.work.jobs import JobResult, Jobs
-from wetware.work.kept_spec import NamedSpec, blobs_in, kept_spec
 from wetware.work.results import pack, unpack
+from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -329,7 +329,7 @@ def _given(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: 
             "the memory of a function is saved, and would have its `secrets` unencrypted: give "
             "`secret_headers`, which it never sees, or have it call an object that holds them"
         )
-    kept = kept_spec(spec, FunctionSpec, method)
+    kept = stored_spec(spec, FunctionSpec, method)
     variables = [*(spec.get("capabilities") or ()), *(kept.get("values") or ()), *BUILT_IN]
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from wetware.sandbox.result import Result
-from wetware.work.kept_spec import NamedSpec
+from wetware.work.stored_spec import NamedSpec
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

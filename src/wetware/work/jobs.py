@@ -36,7 +36,6 @@ from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
-from wetware.work.core.copies import SERVICE
 from wetware.work.core.records import (
     DONE,
     JOB,
@@ -52,6 +51,7 @@ from wetware.work.core.records import (
     has_later_names,
 )
 from wetware.work.core.records import ITEM as ITEM_BLOB
+from wetware.work.core.replicas import SERVICE
 from wetware.work.core.timetable import EVERY, Times, begin, standard_cron
 from wetware.work.core.waiting import WAITING, Waiting
 from wetware.work.guest_objects import QueueObject
@@ -68,9 +68,9 @@ from wetware.work.job_checks import (
 )
 from wetware.work.job_records import read_attempts, read_keep, read_result, read_runs, read_state
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
-from wetware.work.kept_spec import blobs_in, kept_spec, seconds_of
 from wetware.work.node.names import content_of
 from wetware.work.results import pack, unpack
+from wetware.work.stored_spec import blobs_in, seconds_of, stored_spec
 
 if TYPE_CHECKING:
     import datetime as dt
@@ -169,7 +169,7 @@ class Jobs:
             LocalError: something cannot be kept for later, or the file cannot be read.
             LimitError: the program is too large.
         """
-        kept = kept_spec(spec, JobSpec, "use")
+        kept = stored_spec(spec, JobSpec, "use")
         check_integer("max_attempts", max_attempts, 1)
         if concurrency is not None:
             check_integer("concurrency", concurrency, 1)

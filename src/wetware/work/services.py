@@ -8,7 +8,7 @@
 
 Rules that hold here:
 
-1. All of it lies in the cluster's store: there is no driver (`work/core/copies.py`).
+1. All of it lies in the cluster's store: there is no driver (`work/core/replicas.py`).
 2. A change is one transaction, on condition that nobody else has changed the service meanwhile.
 
 `tests/work/test_services.py` holds it to that.
@@ -31,12 +31,12 @@ from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import named
 from wetware.work.answers import remove_all
-from wetware.work.core.copies import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
-from wetware.work.core.copies import Service as Wished
 from wetware.work.core.records import PROGRAM, USE, has_later_names
+from wetware.work.core.replicas import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
+from wetware.work.core.replicas import Service as Wished
 from wetware.work.core.waiting import WAITING, Waiting
 from wetware.work.guest_objects import ServiceObject
-from wetware.work.kept_spec import NamedSpec, blobs_in, kept_spec
+from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -396,7 +396,7 @@ class Service:
                 raise LocalError(f"`{label}` must be a list of strings, not {texts!r}")
         for each in where:
             Condition.parse(each)
-        kept = kept_spec(spec, ServiceSpec, "run")
+        kept = stored_spec(spec, ServiceSpec, "run")
         if (serve := kept.get("serve")) is not None:
             serve = serve if isinstance(serve, Serve) else Serve(str(serve))
             if serve.key:

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
-from wetware.work.core.copies import (
+from wetware.work.core.records import HOLDERS
+from wetware.work.core.replicas import (
     COPY,
     PLACEMENT,
     SERVICE,
@@ -27,7 +28,6 @@ from wetware.work.core.copies import (
     surplus,
     twin_of,
 )
-from wetware.work.core.records import HOLDERS
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

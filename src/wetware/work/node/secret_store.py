@@ -11,7 +11,7 @@ Rules that hold here:
    deleted: old log entries still contain the old key (test_a_rotation).
 3. No handle reaches these records but those of nodes, and no call returns a value.
 
-The named tests are in `tests/work/test_kept_secrets.py`.
+The named tests are in `tests/work/test_work_secrets.py`.
 """
 
 from __future__ import annotations

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 from wetware.client.core.placement import Candidate
 from wetware.kv.own_records import OwnRecords
 from wetware.work.node.admission import Admission
-from wetware.work.node.chore_runner import ExpiryRunner, ScheduleRunner
-from wetware.work.node.copy_runner import CopyRunner
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.replica_runner import CopyRunner
+from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from wetware.work.core.copies import Copy, Service, Step, ended, next_step, surplus
+from wetware.work.core.replicas import Copy, Service, Step, ended, next_step, surplus
 
 
 def steps(service, copies, versions=2):

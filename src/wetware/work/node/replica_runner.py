@@ -5,7 +5,7 @@ Rules that hold here:
 1. A copy runs only while its record says that this node holds it, in this run. Where the store has not been
    reached for the time of a lease, the copy is ended: another node may have it by then
    (test_never_too_many_and_not_too_few_for_long).
-2. What the holder of a copy decides is said in `work/core/copies.py`.
+2. What the holder of a copy decides is said in `work/core/replicas.py`.
 3. Each run has a number, larger than that of all runs of the copy before it. The program finds it as
    `WW_FENCE`, and can give it to others, which refuse smaller ones than they have seen.
 
@@ -30,7 +30,7 @@ from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
 from wetware.serving.settings import GRACE, Serve
 from wetware.spawn.spec import SERVE
-from wetware.work.core.copies import (
+from wetware.work.core.replicas import (
     COPY,
     PLACEMENT,
     SERVICE,

@@ -20,7 +20,7 @@ Rules that hold here:
 4. A replica stops for an update only after a node has accepted its successor. With `max_surge`, the successor
    gets the replica's second slot (`twin_of`), and the replica stops only when the successor is ready.
 
-The named tests are in `tests/work/test_copies.py`.
+The named tests are in `tests/work/test_replicas.py`.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
 
-__all__ = ["NamedSpec", "blobs_in", "kept_spec", "seconds_of"]
+__all__ = ["NamedSpec", "blobs_in", "seconds_of", "stored_spec"]
 
 
 class NamedSpec(TypedDict, total=False):
@@ -42,7 +42,7 @@ class NamedSpec(TypedDict, total=False):
     secret_headers: Mapping[str, Mapping[str, str]]
 
 
-def kept_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[str, Any]:
+def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[str, Any]:
     """The arguments as plain data, with names for all that nodes have.
 
     Args:
