@@ -39,6 +39,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.errors import BrokenError, ClosedError, NodeLostError, WetwareError
 from wetware.schema.cluster_capnp import View_Handler_Server
+from wetware.work_methods import RemoteWorkMethods
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
@@ -56,10 +57,6 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
     from wetware.services.blobs.client import Blobs
-    from wetware.work.functions import Functions
-    from wetware.work.jobs import Jobs
-    from wetware.work.secrets import Secrets
-    from wetware.work.services import Service, ServiceState
 
 __all__ = ["DEFAULT_TIMEOUT", "ClusterClient", "connect"]
 
@@ -82,7 +79,7 @@ MOST_LOSSES: Final = 8
 _OPTIONS: Final = Options(keep_alive=KEEP_ALIVE, patience=15.0 - KEEP_ALIVE)
 
 
-class ClusterClient:
+class ClusterClient(RemoteWorkMethods):
     """A login at one node, and at another one when that is lost.
 
     Attributes:
@@ -185,71 +182,17 @@ class ClusterClient:
 
     @property
     def store(self) -> Store:
-        """The cluster's key-value store. Raises `LocalError` if it was not granted.
+        """The cluster's key-value store; it follows a failover. Raises `LocalError` if it was not granted."""
+        from wetware.client.failover_handles import FailoverStore
 
-        The handle uses the current connection. After a `BrokenError`, await `reached` and read this again.
-        """
-        from wetware.kv.client import store_of
-
-        return store_of(self.session)
+        return FailoverStore(self)
 
     @property
     def blobs(self) -> Blobs:
-        """The blobs of the connected node. Raises and reconnects as `store`."""
-        from wetware.services.blobs.client import blobs_of
+        """The blobs of the connected node. Raises `LocalError` if they were not granted."""
+        from wetware.client.failover_handles import FailoverBlobs
 
-        return blobs_of(self.session)
-
-    async def jobs(self, name: str) -> Jobs:
-        """A queue of jobs that the cluster does, by its name; each account has its own.
-
-        Raises:
-            LocalError: the node that is reached has granted no jobs to this account, or it is no name.
-            BrokenError: no node can be reached.
-        """
-        from wetware.work.access import ClientAccess
-        from wetware.work.jobs import Jobs
-
-        (await self.reached()).work  # noqa: B018 - or an error
-        return Jobs(ClientAccess(self), name)
-
-    async def queues(self) -> list[str]:
-        """The names of this account's queues of jobs. Raises as `jobs`."""
-        from wetware.work.access import named
-
-        return (await self.repeat(lambda node: named(node.work)))[0]
-
-    @property
-    def functions(self) -> Functions:
-        """The functions of this account that wait, and go on on any node."""
-        from wetware.work.access import ClientAccess
-        from wetware.work.functions import Functions
-
-        return Functions(ClientAccess(self))
-
-    @property
-    def secrets(self) -> Secrets:
-        """The secrets of this account, which its jobs, services and functions are given by name."""
-        from wetware.schema.secrets_capnp import Secrets as SecretsClient
-        from wetware.work.node.secret_store import SECRETS
-        from wetware.work.secrets import Secrets
-
-        return Secrets(lambda ask: self.repeat(lambda node: ask(node.capability(SECRETS, SecretsClient))))
-
-    async def service(self, name: str) -> Service:
-        """A service of this account by its name, which may not be there yet. Raises as `jobs`."""
-        from wetware.work.access import ClientAccess
-        from wetware.work.services import Service
-
-        (await self.reached()).work  # noqa: B018 - or an error
-        return Service(ClientAccess(self), name)
-
-    async def services(self) -> list[ServiceState]:
-        """The services of this account, with their copies. Raises as `jobs`."""
-        from wetware.work.access import ClientAccess
-        from wetware.work.services import services
-
-        return await services(ClientAccess(self))
+        return FailoverBlobs(self)
 
     async def process(self, address: str) -> NamedProcess:
         """A process by its name, `pid@peer id`, which is found again when the node between is lost.

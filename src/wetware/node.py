@@ -32,6 +32,7 @@ from wetware.wasm.program import Program
 from wetware.wasm.quick_write import QuickWrite
 from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import Directory as Dir
+from wetware.work_methods import WorkMethods
 
 if TYPE_CHECKING:
     from wetware.features import Features
@@ -49,10 +50,7 @@ if TYPE_CHECKING:
     from wetware.services.capstore.store import Store
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.work.access import NodeAccess
-    from wetware.work.functions import Functions
-    from wetware.work.jobs import Jobs
     from wetware.work.secrets import Secrets
-    from wetware.work.services import Service
 
 __all__ = [
     "Dir",
@@ -91,7 +89,7 @@ class NodeInfo:
     max_memory: int
 
 
-class Node:
+class Node(WorkMethods):
     """Runs WebAssembly programs as processes inside this program.
 
     Use it as an asynchronous context manager; leaving it kills what still runs and releases everything.
@@ -458,37 +456,17 @@ class Node:
 
         return Store(self.features.kv.store.service.handle(), scope=("", False))
 
-    @property
-    def _work(self) -> NodeAccess:
+    def _work_access(self) -> NodeAccess:
         from wetware.work.access import NodeAccess
 
         return NodeAccess(self.features.kv.store.service, self.blobs)
-
-    async def jobs(self, name: str) -> Jobs:
-        """A queue of jobs that this node's cluster does, by its name. Raises `LocalError` outside of one."""
-        from wetware.work.jobs import Jobs
-
-        return Jobs(self._work, name)
-
-    @property
-    def functions(self) -> Functions:
-        """The functions that wait, and go on on this node's cluster. Raises as `jobs`."""
-        from wetware.work.functions import Functions
-
-        return Functions(self._work)
-
-    async def service(self, name: str) -> Service:
-        """A service that this node's cluster keeps running, by its name. Raises as `jobs`."""
-        from wetware.work.services import Service
-
-        return Service(self._work, name)
 
     @property
     def secrets(self) -> Secrets:
         """The secrets that this node's cluster keeps for the node's own work. Raises as `jobs`."""
         from wetware.work.secrets import Secrets
 
-        return Secrets.at(self.features.work.secrets.of(self._work.account))
+        return Secrets.at(self.features.work.secrets.of(self._work_access().account))
 
     @property
     def blobs(self) -> Blobs:

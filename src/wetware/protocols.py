@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from wetware.work.functions import Functions
     from wetware.work.jobs import Jobs
     from wetware.work.secrets import Secrets
-    from wetware.work.services import Service
+    from wetware.work.services import Service, ServiceState
 
 __all__ = ["DataAccess", "ProcessHandle", "WorkAccess"]
 
@@ -36,7 +36,7 @@ class DataAccess(Protocol):
 
 
 class WorkAccess(DataAccess, Protocol):
-    """A `Node` in a cluster, or a `ClusterClient`."""
+    """A `Node` in a cluster, a `ClusterClient` or a `RemoteNode`."""
 
     @property
     def functions(self) -> Functions:
@@ -51,6 +51,12 @@ class WorkAccess(DataAccess, Protocol):
 
     async def service(self, name: str) -> Service:
         """Return a service by its name."""
+
+    async def queues(self) -> list[str]:
+        """Return the names of the account's job queues."""
+
+    async def services(self) -> list[ServiceState]:
+        """Return the account's services."""
 
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """Return a pool for runs."""
@@ -88,5 +94,5 @@ if TYPE_CHECKING:
     ) -> None:
         """Make the type checker fail if a class stops satisfying its protocol."""
         _data: list[DataAccess] = [node, client, remote]
-        _work: list[WorkAccess] = [node, client]
+        _work: list[WorkAccess] = [node, client, remote]
         _processes: list[ProcessHandle] = [near, far]

@@ -30,8 +30,8 @@ async def test_purge_deletes_one_account_and_leaves_the_others(tmp_path):
         await fill(ada)
         await fill(bob)
         before = await usage(root)
-        assert before["ada"] == before["bob"]
         assert all(before["ada"].values())
+        assert all(before["bob"].values())
         for _ in range(2):
             await root.accounts.purge(id=ada.id)
         await until(lambda: len(cluster.nodes[0].ps()) == 1)

@@ -122,7 +122,7 @@ async def test_a_limit_that_an_older_node_does_not_know(there, here, monkeypatch
         raise UnimplementedError("ended")
 
     monkeypatch.setattr(ExecutorFacade, "ended", unknown)
-    with pytest.raises(LocalError, match="too old to hold total_cpu"):
+    with pytest.raises(LocalError, match="too old to enforce total_cpu"):
         await there.spawn(SLEEP, limits=Limits(total_cpu=9))
     assert here.ps() == []
     await there.spawn(SLEEP, limits=Limits(cpu=9))

@@ -92,9 +92,9 @@ async def test_an_old_node_says_that_it_cannot():
     async with Cluster() as cluster:
         there = (await cluster.client()).node
         there.session = Session.new(exec=there.executor)
-        with pytest.raises(LocalError, match="too old to tell what programs use"):
+        with pytest.raises(LocalError, match="too old to report usage"):
             await there.spawn(EXIT_7, usage=Usage())
-        with pytest.raises(LocalError, match="too old to hand 'price' to a program"):
+        with pytest.raises(LocalError, match="too old to pass 'price' to a program"):
             await there.spawn(EXIT_7, capabilities={"price": price})
         assert await (await there.spawn(EXIT_7)).wait() == 7
 

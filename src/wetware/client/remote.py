@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar, Unpack, cast, overload
 from wetware.capnp.client import Client
 from wetware.capnp.pending import undone_if_cancelled
 from wetware.capnp.rpc.exceptions import MAX_REASON, DisconnectedError, UnimplementedError
-from wetware.capnp.runtime import Server
+from wetware.client.old_nodes import check_limits, check_revision
 from wetware.client.remote_process import RemoteProcess
 from wetware.client.remote_site import RemoteSite
 from wetware.cluster.keys.identity import PeerId
@@ -48,16 +48,18 @@ from wetware.spawn.arguments import check_arguments
 from wetware.spawn.asking import asking_of
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import info_of
-from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec, capability_of
+from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec
 from wetware.spawn.wire import new_request
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
+from wetware.work_methods import RemoteWorkMethods
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.client.remote_sessions import RemoteSession, RemoteSessions
     from wetware.kv.client import Store as KeyValueStore
+    from wetware.pool.pool import Pool
     from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
@@ -117,7 +119,7 @@ class RemoteSpawnSpec(SpawnSpec, total=False):
     isolation: Literal["shared", "process"]
 
 
-class RemoteNode:
+class RemoteNode(RemoteWorkMethods):
     """A node, as the holder of a session on it sees it.
 
     Attributes:
@@ -275,7 +277,7 @@ class RemoteNode:
             from wetware.client.sent_directories import with_sent_directories
 
             spec["dirs"] = await with_sent_directories(spec["dirs"], self)
-        self._check_revision(spec)
+        check_revision(self, spec)
         capabilities = with_network(spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None))
         site = None if spec.get("serve") is None else await self._reserve(spec["serve"])
         capabilities |= asking_of(capabilities.values())
@@ -292,7 +294,7 @@ class RemoteNode:
             request.program.cid = cid.binary
             if source is not None:
                 request.source = source
-        await self._check_known(spec.get("limits"))
+        await check_limits(self, spec.get("limits"))
         soon = soon and spec.get("usage") is None  # which follows the process itself
         request.soon = soon
         answer = self.executor.spawn(request=request)
@@ -321,35 +323,6 @@ class RemoteNode:
         if site is not None:
             spawned.site = RemoteSite(site, self.ask)
         return spawned
-
-    def _check_revision(self, spec: RemoteSpawnSpec) -> None:
-        """Raise `LocalError` for what nodes before revision 1 do not know."""
-        if self.session.local.revision:
-            return
-        if spec.get("usage") is not None:
-            raise LocalError(
-                f"{self.name} is too old to tell what programs use: run a newer version there, or leave out "
-                "`usage`"
-            )
-        for name, given in (spec.get("capabilities") or {}).items():
-            if not isinstance(capability_of(given), Client | Server):
-                raise LocalError(
-                    f"{self.name} is too old to hand {name!r} to a program: run a newer version there, or "
-                    "have a snippet call it"
-                )
-
-    async def _check_known(self, limits: object) -> None:
-        """Raise `LocalError` for a limit that the node does not know: commit `6cadd7c` has no totals."""
-        if not isinstance(limits, Limits) or limits.budget is None:
-            return
-        try:
-            await self.ask(self.executor.ended())  # which came later than they
-        except UnimplementedError:
-            asked = [name for name in limits.__dataclass_fields__ if name.startswith("total_")]
-            named = ", ".join(name for name in asked if getattr(limits, name) is not None)
-            raise LocalError(
-                f"{self.name} is too old to hold {named}: run a newer version there, or leave the limit out"
-            ) from None
 
     async def _reserve(self, serve: str | Serve | None) -> Site:
         """Take an address there."""
@@ -483,6 +456,16 @@ class RemoteNode:
         """
         answer = await self.ask(self.executor.introduce(process=client_of(process)))
         return answer.capability if kind is None else answer.capability._as(kind)  # noqa: SLF001 - its way to cast
+
+    def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
+        """Return this node as a pool, like `Node.pool`: runs wait until the node has capacity."""
+        from wetware.pool.pool import OneNode, Pool
+
+        return Pool(OneNode(self), per_node_concurrency=per_node_concurrency)
+
+    async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Send a request to this node. Unlike `ClusterClient.repeat`, this cannot fail over."""
+        return await question(self)
 
     async def ask(self, question: Awaitable[T]) -> T:
         """Wait for an answer that the node can give at once. Raises `NodeLostError` where it does not."""

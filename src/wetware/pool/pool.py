@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.client.core.placement import PROCESSORS_KEY, Candidate, matching
+from wetware.client.remote import RemoteNode
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
 from wetware.pool.core.dispatch import Begin, Dispatch, Run
@@ -106,6 +107,8 @@ class OneNode:
     async def starter(
         self, program: Any, _where: Sequence[Condition | str], spec: dict[str, Any]
     ) -> Callable[[], Awaitable[Any]]:
+        if isinstance(self._node, RemoteNode):
+            return partial(self._node.spawn, program, **spec)
         return partial(self._node.spawn, await self._node.load(program), **spec)
 
 

@@ -14,8 +14,8 @@ from wetware.work.core.replicas import SERVICE
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.cluster_client import ClusterClient
     from wetware.kv.server import StoreService
+    from wetware.work_methods import RemoteWorkMethods
 
 __all__ = ["Access", "ClientAccess", "NodeAccess", "named"]
 
@@ -35,7 +35,7 @@ class Access(Protocol):
 class ClientAccess:
     """The ways of a client, which asks another node when one is lost."""
 
-    def __init__(self, client: ClusterClient) -> None:
+    def __init__(self, client: RemoteWorkMethods) -> None:
         self._client = client
 
     async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:

@@ -1,0 +1,80 @@
+"""Handles for the key-value store and for blobs that keep working when a client fails over to another node.
+
+Both read the capability from the client's current session at each use. A handle that is passed to a program
+therefore hands over the node's own capability, and the program's calls do not travel through the client.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from wetware.kv.client import Store, store_of
+from wetware.services.blobs.client import Blobs, blobs_of
+
+if TYPE_CHECKING:
+    from wetware.cluster_client import ClusterClient
+    from wetware.kv.core.transaction import Committed, Event, Item
+    from wetware.schema.blobs_capnp import Blobs as BlobsClient
+    from wetware.schema.core_capnp import Session
+    from wetware.schema.store_capnp import Store as StoreClient
+
+__all__ = ["FailoverBlobs", "FailoverStore"]
+
+
+class FailoverStore(Store):
+    """A `Store` whose reads and watches are retried on another node.
+
+    Writes wait for a connection, but are never sent twice. Leases and locks end with their connection.
+    """
+
+    __slots__ = ("_client", "_session", "_store")
+
+    def __init__(self, client: ClusterClient, prefix: str = "", *, read_only: bool = False) -> None:
+        self._client = client
+        self.scope = (prefix, read_only)
+        self._session: Session | None = None
+        self._current()  # raises now if the store was not granted
+
+    def _current(self) -> Store:
+        if self._session is not (session := self._client.session):
+            root, (prefix, read_only) = store_of(session), self.scope or ("", False)
+            self._store = root.narrowed(prefix, read_only=read_only) if prefix or read_only else root
+            self._session = session
+        return self._store
+
+    @property
+    def capability(self) -> StoreClient:  # type: ignore[override]  # read-only here
+        """The store's capability on the current connection."""
+        return self._current().capability
+
+    async def get(self, key: str) -> Item | None:
+        return await self._client.repeat(lambda _: self._current().get(key))
+
+    async def revision(self) -> int:
+        return await self._client.repeat(lambda _: self._current().revision())
+
+    async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
+        return await self._client.repeat(lambda _: self._current().changes(prefix, since))
+
+    async def commit(self, **transaction: Any) -> Committed:
+        await self._client.reached()
+        return await self._current().commit(**transaction)
+
+    def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
+        outer, was_read_only = self.scope or ("", False)
+        return FailoverStore(self._client, outer + prefix, read_only=was_read_only or read_only)
+
+
+class FailoverBlobs(Blobs):
+    """The blobs of the node to which a client is connected at the time of each call."""
+
+    __slots__ = ("_client",)
+
+    def __init__(self, client: ClusterClient) -> None:
+        self._client = client
+        blobs_of(client.session)  # raises now if blobs were not granted
+
+    @property
+    def capability(self) -> BlobsClient:  # type: ignore[override]  # read-only here
+        """The blob store's capability on the current connection."""
+        return blobs_of(self._client.session).capability

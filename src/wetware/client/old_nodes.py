@@ -1,0 +1,44 @@
+"""Rejects spawn arguments that an older node would silently ignore."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.capnp.client import Client
+from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.capnp.runtime import Server
+from wetware.errors import LocalError
+from wetware.spawn.spec import capability_of
+from wetware.wasm.limits import Limits
+
+if TYPE_CHECKING:
+    from wetware.client.remote import RemoteNode, RemoteSpawnSpec
+
+__all__ = ["check_limits", "check_revision"]
+
+
+def check_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
+    """Raise `LocalError` if the request needs revision 1 and the node is older."""
+    if node.session.local.revision:
+        return
+    if spec.get("usage") is not None:
+        raise LocalError(f"{node.name} is too old to report usage: upgrade it, or omit `usage`")
+    for name, given in (spec.get("capabilities") or {}).items():
+        if not isinstance(capability_of(given), Client | Server):
+            raise LocalError(
+                f"{node.name} is too old to pass {name!r} to a program: upgrade it, or call it from a snippet"
+            )
+
+
+async def check_limits(node: RemoteNode, limits: object) -> None:
+    """Raise `LocalError` for `total_*` limits if the node is too old to enforce them."""
+    if not isinstance(limits, Limits) or limits.budget is None:
+        return
+    try:
+        await node.ask(node.executor.ended())  # this method is newer than those limits
+    except UnimplementedError:
+        asked = [name for name in limits.__dataclass_fields__ if name.startswith("total_")]
+        named = ", ".join(name for name in asked if getattr(limits, name) is not None)
+        raise LocalError(
+            f"{node.name} is too old to enforce {named}: upgrade it, or omit the limit"
+        ) from None

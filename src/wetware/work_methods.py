@@ -1,0 +1,104 @@
+"""The methods for durable work, written once for `Node`, `ClusterClient` and `RemoteNode`.
+
+Each method imports `wetware.work` when it is called. Importing it at the top would load the feature into
+every program that merely creates a node or a client.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.client.remote import RemoteNode
+    from wetware.work.access import Access
+    from wetware.work.functions import Functions
+    from wetware.work.jobs import Jobs
+    from wetware.work.secrets import Secrets
+    from wetware.work.services import Service, ServiceState
+
+__all__ = ["RemoteWorkMethods", "WorkMethods"]
+
+T = TypeVar("T")
+
+
+class WorkMethods:
+    """An account's job queues, services, durable functions and secrets."""
+
+    def _work_access(self) -> Access:
+        """Return the access to the account's records of work."""
+        raise NotImplementedError
+
+    async def _checked_access(self) -> Access:
+        """Return `_work_access`, or raise if the account cannot use it."""
+        return self._work_access()
+
+    async def jobs(self, name: str) -> Jobs:
+        """Return a job queue by its name. The queue need not exist yet, and each account has its own.
+
+        Raises:
+            LocalError: the name is invalid, the node is not in a cluster, or `jobs` was not granted.
+            BrokenError: no node can be reached.
+        """
+        from wetware.work.jobs import Jobs
+
+        return Jobs(await self._checked_access(), name)
+
+    async def queues(self) -> list[str]:
+        """Return the names of the account's job queues. Raises the same errors as `jobs`."""
+        from wetware.work.access import named
+
+        return (await self._work_access().work(named))[0]
+
+    async def service(self, name: str) -> Service:
+        """Return a service by its name. The service need not exist yet. Raises the same errors as `jobs`."""
+        from wetware.work.services import Service
+
+        return Service(await self._checked_access(), name)
+
+    async def services(self) -> list[ServiceState]:
+        """Return the account's services and their replicas. Raises the same errors as `jobs`."""
+        from wetware.work.services import services
+
+        return await services(self._work_access())
+
+    @property
+    def functions(self) -> Functions:
+        """The account's durable functions."""
+        from wetware.work.functions import Functions
+
+        return Functions(self._work_access())
+
+    @property
+    def secrets(self) -> Secrets:
+        """The account's secrets, which its jobs, services and functions refer to by name."""
+        raise NotImplementedError
+
+
+class RemoteWorkMethods(WorkMethods):
+    """`WorkMethods` over a session on another node."""
+
+    async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Send an idempotent request to a node."""
+        raise NotImplementedError
+
+    def _work_access(self) -> Access:
+        from wetware.work.access import ClientAccess
+
+        return ClientAccess(self)
+
+    async def _checked_access(self) -> Access:
+        async def check(node: RemoteNode) -> None:
+            node.capability("jobs")
+
+        await self.repeat(check)
+        return self._work_access()
+
+    @property
+    def secrets(self) -> Secrets:
+        """The account's secrets, which its jobs, services and functions refer to by name."""
+        from wetware.schema.secrets_capnp import Secrets as SecretsClient
+        from wetware.work.secrets import Secrets
+
+        return Secrets(lambda ask: self.repeat(lambda node: ask(node.capability("secrets", SecretsClient))))
