@@ -1,6 +1,6 @@
-"""wetware: WebAssembly programs as isolated processes that hold exactly the capabilities they were handed.
+"""wetware: run WebAssembly programs and untrusted Python as isolated processes with object capabilities.
 
-The names below are loaded when they are first used, so that `import wetware` costs nothing.
+The names below are imported on first use, so that `import wetware` is fast.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ __all__ = [
 
 __version__ = "0.1.0"
 
-_ELSEWHERE = {
+_MODULE_OF = {
     "Backoff": "client.supervisor",
     "Blobs": "services.blobs.client",
     "Channel": "services.channels",
@@ -144,7 +144,7 @@ install()
 
 @atexit.register
 def _close() -> None:
-    """End what `run` keeps, after all that the program has registered since it imported this."""
+    """Close the node behind `run`. Exit handlers registered after `import wetware` run before this one."""
     if "wetware.blocking" in sys.modules:
         sys.modules["wetware.blocking"].close()
 
@@ -152,7 +152,7 @@ def _close() -> None:
 def __getattr__(name: str) -> Any:
     if name not in __all__:
         raise AttributeError(f"module 'wetware' has no attribute {name!r}")
-    where = _ELSEWHERE.get(name, "node")
+    where = _MODULE_OF.get(name, "node")
     found = globals()[name] = getattr(import_module(f"wetware.{where}"), name)
     return found
 

@@ -1,7 +1,7 @@
-"""Modules that have moved: the old import path gives the same module, with a `DeprecationWarning`.
+"""Keeps former import paths working: they return the moved module, with a `DeprecationWarning`.
 
-`MOVED` lists every module that an earlier version documented, or whose classes its public API returned, and
-that has another path today. `tests/compat` imports them all.
+`MOVED` lists every moved module that an earlier version documented, or whose classes its public API returned.
+`tests/compat` imports them all.
 """
 
 from __future__ import annotations
@@ -65,30 +65,30 @@ def _new_path(old: str) -> str | None:
 
 
 class _Alias:
-    """Gives the module at its new path in place of one at the old path."""
+    """A loader that returns the module at its new path."""
 
     def __init__(self, new: str) -> None:
         self._new = new
         self._spec: ModuleSpec | None = None
 
-    def create_module(self, spec: ModuleSpec) -> ModuleType:  # noqa: ARG002 - the protocol's
+    def create_module(self, spec: ModuleSpec) -> ModuleType:  # noqa: ARG002 - required by the protocol
         module = import_module(self._new)
         self._spec = module.__spec__
         return module
 
     def exec_module(self, module: ModuleType) -> None:
-        # the import system has just given the module the spec of its old path
+        # The import system has just overwritten the module's spec with that of the old path.
         module.__spec__ = self._spec
 
 
 class _MovedFinder:
-    """Asked before the finder of files, which would load the modules of a moved package a second time."""
+    """Runs before the path finder, which would load the modules of a moved package a second time."""
 
     def find_spec(
         self,
         fullname: str,
-        path: Sequence[str] | None = None,  # noqa: ARG002 - the protocol's
-        target: ModuleType | None = None,  # noqa: ARG002 - the protocol's
+        path: Sequence[str] | None = None,  # noqa: ARG002 - required by the protocol
+        target: ModuleType | None = None,  # noqa: ARG002 - required by the protocol
     ) -> ModuleSpec | None:
         new = _new_path(fullname.removeprefix("wetware.")) if fullname.startswith("wetware.") else None
         if new is None:

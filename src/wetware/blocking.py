@@ -1,4 +1,4 @@
-"""`wetware.run` for programs without asyncio, and for notebooks: one node, kept in a thread of its own."""
+"""`wetware.run` for synchronous programs and notebooks, backed by one node in a background thread."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ __all__ = ["close", "do", "run"]
 
 T = TypeVar("T")
 
-CLOSING: Final = 5.0
-"""Seconds that the node has for closing when this program ends."""
+CLOSE_TIMEOUT_SECONDS: Final = 5.0
+"""How long to wait for the node to shut down when the program exits."""
 
 
 class _Background:
-    """A node on an event loop of its own."""
+    """A node with its own thread and event loop."""
 
     def __init__(self) -> None:
         started: Future[tuple[Node, asyncio.AbstractEventLoop]] = Future()
@@ -52,11 +52,11 @@ class _Background:
             started.set_exception(error)
 
     def close(self) -> None:
-        """End what runs, and the thread."""
+        """Kill all processes and stop the thread."""
         self.closed = True
-        if os.getpid() == self.pid:  # a forked child has no such thread
+        if os.getpid() == self.pid:  # the thread does not exist in a forked child
             self.loop.call_soon_threadsafe(self._ended.set)
-            self._thread.join(CLOSING)
+            self._thread.join(CLOSE_TIMEOUT_SECONDS)
 
 
 _lock = threading.Lock()
@@ -64,42 +64,41 @@ _background: _Background | None = None
 
 
 def _running() -> _Background:
-    global _background  # noqa: PLW0603 - there is one for the whole program
+    global _background  # noqa: PLW0603 - one node per program
     with _lock:
         if _background is None or _background.pid != os.getpid():
             _background = _Background()
         if _background.closed:
             raise ClosedError(
-                "this program is ending, and the node of wetware.run has ended: what is registered with "
-                "atexit after `import wetware` can still call it"
+                "wetware.run cannot be used after its node has shut down at exit: register your atexit "
+                "handler after `import wetware`"
             )
         return _background
 
 
 def close() -> None:
-    """End the node, if there is one: this program ends (`wetware/__init__.py`)."""
+    """Shut down the background node, if it was started. Called at exit by `wetware/__init__.py`."""
     if _background is not None:
         _background.close()
 
 
 def do(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
-    """Have the node of this program do something in its thread, and wait for the result.
+    """Run `work(node)` on the background node's event loop, and wait for the result.
 
-    `work` makes the coroutine, given the node. The node is started with the first call, and ends with this
-    program.
+    The node starts on the first call, and shuts down when the program exits.
     """
     background = _running()
     running = asyncio.run_coroutine_threadsafe(work(background.node), background.loop)
     try:
         return running.result()
-    except BaseException:  # Ctrl-C: what runs is ended
+    except BaseException:  # such as Ctrl-C; the process must not keep running
         running.cancel()
         raise
 
 
 def run(source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
-    """As `Node.run`, for callers that do not use asyncio; waits for the result.
+    """Run Python source or a program to completion: the blocking form of `Node.run`.
 
-    Functions that are handed over as `capabilities` are called in the node's thread (see `do`).
+    Functions passed as `capabilities` are called in the node's background thread.
     """
     return do(lambda node: node.run(source, **spec))

@@ -1,24 +1,24 @@
-"""A client: finds a node, shows that it holds the key, logs in; and goes on through another node.
+"""A cluster client: finds a node, proves that it holds the cluster key, logs in, and fails over.
 
     async with connect() as client:
         for record in await client.nodes():
             print(record.peer, record.heartbeat.host)
 
-A client is no member of the cluster: it sees it through the node that it has reached.
+A client is not a member of the cluster. It sees the cluster through the node to which it is connected.
 
-Rules that hold here:
+Invariants:
 
-1. When the connection to that node is lost, another one is looked for at once, for at most `timeout`. Where
-   none is found, whoever asks next has it looked for again.
-2. `repeat` asks again, since its caller says that the question is safe to ask twice. Nothing else is sent
-   twice: a call under way raises `OutcomeUnknownError` (test_a_call_under_way_may_have_happened). A node that
-   is stopping is left at once, and answers what it was asked before.
-3. The members to go on through are those that the node has told of: at the login, at every `nodes()`, and
-   every `LOOK` seconds.
-4. Another node that is asked for gets a connection of its own, so that nobody stands between. One that is not
-   reached within `DIRECTLY` is dialled through the node that is, then and later (test_a_way_of_its_own).
+1. When the connection is lost, the client immediately searches for another node, for at most `timeout`. If it
+   finds none, the next request starts a new search.
+2. Only requests made through `repeat` are retried, because the caller declares them idempotent. Any other
+   call in flight raises `OutcomeUnknownError` (test_a_call_under_way_may_have_happened). The client stops
+   sending requests to a node that is shutting down, but receives its pending responses.
+3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
+   `REFRESH_INTERVAL_SECONDS`.
+4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT`, it is dialled
+   through the connected node from then on (test_a_way_of_its_own).
 
-The named tests are in `tests/client/test_reconnecting.py`.
+Tests: `tests/client/test_reconnecting.py`.
 """
 
 from __future__ import annotations
@@ -62,32 +62,32 @@ __all__ = ["DEFAULT_TIMEOUT", "ClusterClient", "connect"]
 
 T = TypeVar("T")
 
-DIRECTLY: Final = 1.0
-"""Seconds in which another node is to be reached directly."""
-ANOTHER: Final = 3.0
-"""Seconds in which another node than a silent one is to be reached."""
-LOOK: Final = 1.0
-"""Seconds between two looks at the members, for every `LEARNED` of them.
+DIRECT_CONNECT_TIMEOUT: Final = 1.0
+"""The timeout for a direct connection to another node, in seconds."""
+FAILOVER_TIMEOUT: Final = 3.0
+"""The timeout for finding a replacement for an unresponsive node, in seconds."""
+REFRESH_INTERVAL_SECONDS: Final = 1.0
+"""The time between two refreshes of the member list, per `MEMBERS_PER_INTERVAL` members.
 
-In a rolling restart each node may come back at another address: a client that knew only the old ones would
-find none when its own node stops.
+In a rolling restart, every node may come back at a new address. A client that knew only the old addresses
+would find no node when its own one stops.
 """
-LEARNED: Final = 5
-"""Members for which a look may come every `LOOK` seconds: a larger cluster is asked less often."""
-MOST_LOSSES: Final = 8
-"""Nodes that are lost one soon after the other before a question is given up."""
+MEMBERS_PER_INTERVAL: Final = 5
+"""Larger clusters are polled proportionally less often."""
+MAX_CONSECUTIVE_FAILOVERS: Final = 8
+"""The number of nodes that may be lost in quick succession before a request fails."""
 _OPTIONS: Final = Options(keep_alive=KEEP_ALIVE, patience=15.0 - KEEP_ALIVE)
 
 
 class ClusterClient(RemoteWorkMethods):
-    """A login at one node, and at another one when that is lost.
+    """A connection to a cluster. It is logged in to one node, and fails over to another if that one is lost.
 
     Attributes:
-        session: what the node grants to this account.
-        node: the node.
-        address: where it was reached.
-        key: the account.
-        connection: the connection.
+        session: the capabilities that the node has granted to the account.
+        node: the peer id of the connected node.
+        address: the address of the connected node.
+        key: the account's key.
+        connection: the current RPC connection.
     """
 
     def __init__(
@@ -104,10 +104,10 @@ class ClusterClient(RemoteWorkMethods):
         self._timeout = DEFAULT_TIMEOUT
         self._watching: asyncio.Task[None] | None = None
         self._finding: asyncio.Task[None] | None = None
-        self._left: Connection | None = None  # of a node that is stopping
+        self._abandoned: Connection | None = None  # to a node that is shutting down
 
     async def nodes(self, **query: Any) -> list[View_Record]:
-        """The nodes of the cluster, as this one sees them: by peer id, or as a query of `View.iter` says."""
+        """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query."""
         return await self._repeat(lambda: self._nodes(query))
 
     async def _nodes(self, query: dict[str, Any]) -> list[View_Record]:
@@ -120,11 +120,11 @@ class ClusterClient(RemoteWorkMethods):
         return collected.records
 
     async def reached(self) -> RemoteNode:
-        """The node that this client speaks with; after a loss another one, as soon as it is found.
+        """Return the connected node. After a lost connection, wait until another node is found.
 
         Raises:
-            UnreachableError: none was found in time; the message says what was tried.
-            RemoteError: those that were reached do not let this account in.
+            UnreachableError: no node was found in time; the message lists the attempts.
+            RemoteError: every reachable node rejects the account.
         """
         from wetware.client.remote import RemoteNode
 
@@ -132,8 +132,8 @@ class ClusterClient(RemoteWorkMethods):
         return RemoteNode(self.session)
 
     async def _connected(self) -> None:
-        """Wait until a node is reached. Errors as `reached`."""
-        while self._search is not None and (self.connection.is_closed or self.connection is self._left):
+        """Wait until a node is connected. Raises the same errors as `reached`."""
+        while self._search is not None and (self.connection.is_closed or self.connection is self._abandoned):
             if self._finding is None or self._finding.done():
                 self._finding = asyncio.create_task(self._find(self._search), name="find another node")
             finding = self._finding
@@ -143,25 +143,26 @@ class ClusterClient(RemoteWorkMethods):
             finding.result()
 
     async def at(self, peer: PeerId | str) -> RemoteNode:
-        """A node of the cluster, over a connection of its own where that is possible (rule 4).
+        """Return a node of the cluster, over a direct connection if possible.
 
-        Errors as `reached` and `dial`.
+        Raises the same errors as `reached` and `RemoteNode.dial`.
         """
         here = await self.reached()
         if str(peer) == here.peer:
             return here
-        return await self._directly(PeerId.parse(str(peer))) or await here.dial(peer) or here
+        return await self._connect_directly(PeerId.parse(str(peer))) or await here.dial(peer) or here
 
-    async def _directly(self, peer: PeerId) -> RemoteNode | None:
+    async def _connect_directly(self, peer: PeerId) -> RemoteNode | None:
         from wetware.client.remote import RemoteNode
 
         search = self._search
-        async with self._reaching[peer]:  # whoever asks meanwhile would take the node for one out of reach
+        # a concurrent caller would mistake the placeholder for an unreachable node
+        async with self._reaching[peer]:
             known = self._others.get(peer)
             if search is not None and (peer not in self._others or (known and known.connection.is_closed)):
                 self._others[peer] = known = None
                 with contextlib.suppress(WetwareError, TimeoutError):
-                    async with asyncio.timeout(DIRECTLY):
+                    async with asyncio.timeout(DIRECT_CONNECT_TIMEOUT):
                         if not search.knows(peer):
                             await self._nodes({})
                         self._others[peer] = known = await search.reach(peer)
@@ -169,7 +170,7 @@ class ClusterClient(RemoteWorkMethods):
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, where: Sequence[Condition | str] = (), per_node_concurrency: int | None = None) -> Pool:
-        """A pool of the cluster's nodes, for work that any of them may do.
+        """Return a pool that runs work on any matching node of the cluster.
 
         Args:
             where: the conditions for a node, such as "gpu=yes" (see `placement.Condition`).
@@ -195,26 +196,26 @@ class ClusterClient(RemoteWorkMethods):
         return FailoverBlobs(self)
 
     async def process(self, address: str) -> NamedProcess:
-        """A process by its name, `pid@peer id`, which is found again when the node between is lost.
+        """Return a process by its address, `pid@peer id`. The handle survives a failover of this client.
 
         Raises:
-            LocalError: the name is none.
-            RemoteError: there is no such process.
-            BrokenError: its node cannot be reached.
+            LocalError: the address is invalid.
+            RemoteError: the process does not exist.
+            BrokenError: the process's node is unreachable.
         """
         from wetware.client.reconnecting import find_process
 
         return await find_process(self, address)
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
-        """Ask something that is safe to ask twice; if the node is lost meanwhile, another one is asked.
+        """Send an idempotent request, and retry it on another node if the connection is lost.
 
         Args:
-            question: asks it of the node that is reached.
+            question: sends the request to the node that it is given.
 
         Raises:
             UnreachableError: no other node was found in time.
-            WetwareError: as the question.
+            WetwareError: any error of the request.
         """
 
         async def ask() -> T:
@@ -236,20 +237,20 @@ class ClusterClient(RemoteWorkMethods):
                     raise
                 if not connection.is_closed:
                     if not isinstance(error, NodeLostError) or error.node != str(node):
-                        raise  # something behind the node is lost
-                    self._left = connection
+                        raise  # the failure is behind the node, so another node would not help
+                    self._abandoned = connection
                 if loop.time() - began > self._timeout:
                     losses = 0
                     backoff.reset()
                 losses += 1
-                if losses >= MOST_LOSSES:
+                if losses >= MAX_CONSECUTIVE_FAILOVERS:
                     raise
             if losses > 1:
                 await asyncio.sleep(backoff.wait())
 
     @contextlib.asynccontextmanager
-    async def _going_on(self, search: NodeSearch, timeout: float) -> AsyncIterator[None]:  # noqa: ASYNC109 - for later
-        """Look for another node whenever this one is lost."""
+    async def _failing_over(self, search: NodeSearch, timeout: float) -> AsyncIterator[None]:  # noqa: ASYNC109 - stored, not awaited
+        """Enable failover for the duration of the block."""
         self._search, self._timeout = search, timeout
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
         cutting = asyncio.create_task(cut_frozen(self), name="cut off frozen nodes")
@@ -263,36 +264,36 @@ class ClusterClient(RemoteWorkMethods):
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _watch(self) -> None:
-        """Learn of members until the connection is lost; then find another node."""
+        """Refresh the member list until the connection is lost, then find another node."""
         connection = self.connection
         while not connection.is_closed:
             members = MAX_MEMBERS
-            with contextlib.suppress(WetwareError):  # it may have granted no view
+            with contextlib.suppress(WetwareError):  # `view` may not be granted
                 members = len(await self._nodes({}))
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LOOK * max(members / LEARNED, 1)):
+                async with asyncio.timeout(REFRESH_INTERVAL_SECONDS * max(members / MEMBERS_PER_INTERVAL, 1)):
                     await connection.closed()
-        with contextlib.suppress(WetwareError):  # whoever asks next has it looked for again, and is told
+        with contextlib.suppress(WetwareError):  # the next request searches again, and gets the error
             await self._connected()
 
     async def _find(self, search: NodeSearch) -> None:
         found = await search.find(self._timeout, lost=self.node)
         self.session, self.node, self.address, self.connection = found
         if self._watching is not None:
-            self._watching.cancel()  # it may watch a node that is stopping
+            self._watching.cancel()  # it may still be watching a node that is shutting down
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
 
     def logins(self) -> dict[PeerId, tuple[Session, Connection]]:
-        """The sessions at nodes that are reached directly, with their connections that stand."""
+        """Return the session and the connection of each directly connected node."""
         reached = [(peer, known.session, known.connection) for peer, known in self._others.items() if known]
         reached.append((self.node, self.session, self.connection))
         return {peer: (session, by) for peer, session, by in reached if not by.is_closed}
 
     async def another(self, silent: PeerId) -> Reached | None:
-        """A login at another node than the silent one; None where none is reached in time."""
+        """Log in to any node except the unresponsive one. Return None if none is reached in time."""
         if self._search is not None:
             with contextlib.suppress(WetwareError):
-                found = await self._search.find(ANOTHER, lost=silent)
+                found = await self._search.find(FAILOVER_TIMEOUT, lost=silent)
                 self._others[found.node] = found
                 return found
         return None
@@ -316,26 +317,25 @@ async def connect(
     key: NodeKey | None = None,
     ring: KeyRing | None = None,
     runtime: RuntimeDirectory | None = None,
-    timeout: float | None = None,  # noqa: ASYNC109 - whoever waits is told what was tried
+    timeout: float | None = None,  # noqa: ASYNC109 - the error lists the attempts
     reconnect: bool = True,
 ) -> AsyncIterator[ClusterClient]:
-    """Connect to a node, and log in.
+    """Connect to a node and log in.
 
     Args:
-        peers: the address of a node, or several; by default those in `WW_PEERS`, or else the nodes that this
-            user runs on this machine.
-        ns: the namespace; by default that in `WW_NS`, or `ww`.
-        key: the account; by default this user's.
-        ring: the cluster key; by default that in `WW_CLUSTER_KEY` or this user's, and that of the run-time
-            directory.
-        runtime: the run-time directory, if it is not this user's usual one.
-        timeout: seconds until a node is to be reached; by default those in `WW_TIMEOUT`, or 15.
-        reconnect: whether the client goes on through another node when this one is lost. Without it every
-            call fails from then on, `nodes()` too.
+        peers: one or more node addresses. The default is `WW_PEERS`, or else this user's nodes on this
+            machine.
+        ns: the namespace. The default is `WW_NS`, or `ww`.
+        key: the account's key. The default is this user's key.
+        ring: the cluster key. The default is `WW_CLUSTER_KEY` or this user's cluster key, together with the
+            key of the runtime directory.
+        runtime: the runtime directory, if it differs from this user's default.
+        timeout: the connection timeout in seconds. The default is `WW_TIMEOUT`, or 15.
+        reconnect: fail over to another node if the connection is lost. If false, all later calls fail.
 
     Raises:
-        UnreachableError: no node was reached; the message says what was tried.
-        RemoteError: a node was reached, and does not let this account in.
+        UnreachableError: no node was reached; the message lists the attempts.
+        RemoteError: a node was reached, but rejects the account.
     """
     found = addresses_of(peers) or (addresses_of(usual_peers()) if runtime is None else ())
     ns, timeout = usual_namespace() if ns is None else ns, usual_timeout() if timeout is None else timeout
@@ -346,5 +346,5 @@ async def connect(
         if not reconnect:
             yield client
             return
-        async with client._going_on(search, timeout):  # noqa: SLF001 - this file's own
+        async with client._failing_over(search, timeout):  # noqa: SLF001 - same module
             yield client

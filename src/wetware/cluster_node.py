@@ -1,17 +1,16 @@
-"""A node of a cluster: the part that connects a running `Node` with the others.
+"""`Cluster`: connects a running `Node` to the other nodes of a cluster.
 
     async with Node() as node, Cluster(node) as cluster:
         await cluster.wait_for(3)
         session = await cluster.peers.session(cluster.members()[1].beat.peer)
 
-Rules that hold here:
+Invariants:
 
-1. Beyond loopback a node listens only with a cluster key: without one it serves this machine's user alone.
-2. The policy decides what an account gets. Without a policy, every holder of the key gets everything: the key
-   is the cluster's trust.
-3. At the end of the block the node tells the others that it leaves, and closes everything in bounded time.
+1. A node listens beyond loopback only if it has a cluster key. Without one, it serves only the local user.
+2. The policy decides what an account gets. Without a policy, every holder of the cluster key gets everything.
+3. At the end of the block, the node announces that it is leaving, and shuts down in bounded time.
 
-The tests are in `tests/host/test_cluster_node.py`.
+Tests: `tests/host/test_cluster_node.py`.
 """
 
 from __future__ import annotations
@@ -84,53 +83,53 @@ if TYPE_CHECKING:
 __all__ = ["DEFAULT_NAMESPACE", "Cluster"]
 
 RESERVED: Final = "ww."
-_UPKEEP: Final = 5.0
-"""Seconds between two checks of the node's entry in the run-time directory, and of its addresses."""
+_REFRESH_INTERVAL_SECONDS: Final = 5.0
+"""The interval at which the node refreshes its entry in the runtime directory, its keys and its addresses."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
 
 class Host(Protocol):
-    """The interface of a node that a cluster needs."""
+    """The part of `Node` that a cluster uses."""
 
     @property
     def guests(self) -> Guests:
-        """The capability side of the node's executor."""
+        """The RPC side of the node's executor."""
 
     async def drain(self) -> None:
-        """End all processes, and start none any more."""
+        """End all processes and refuse new ones."""
 
 
 class Cluster:
-    """The membership of one node in a cluster.
+    """Makes a node a member of a cluster for the duration of an `async with` block.
 
     Args:
-        node: the node, which runs the processes.
-        listen: the address to listen on; by default loopback without a cluster key, everywhere with one. Port
-            0 is any free one.
-        ring: the cluster key, or keys; by default the key of this user's run-time directory, for this machine
-            alone.
-        key: the node's own key; by default a new one.
-        peers: addresses of nodes to join by, in addition to those that are found.
-        meta: metadata that the node publishes, `key=value` each.
-        ns: the namespace; nodes of different ones do not meet. By default that in `WW_NS`, or `ww`.
+        node: the node that runs the processes.
+        listen: the address to listen on; by default loopback without a cluster key, and all interfaces with
+            one. Port 0 selects a free port.
+        ring: the cluster keys; by default the key of this user's runtime directory, which works only on this
+            machine.
+        key: the node's identity; by default a new key.
+        peers: addresses of nodes to join, in addition to those that are discovered.
+        meta: metadata to publish, as `key=value` strings.
+        ns: the namespace. Nodes in different namespaces ignore each other. The default is `WW_NS`, or `ww`.
         policy: the login policy; by default, every account gets everything.
-        runtime: the run-time directory; False for none.
-        multicast: whether to look for nodes in the local network; by default with a cluster key.
-        advertise: the published address, where other nodes cannot reach the one that is listened on.
-        settings: the settings of the membership.
-        host: the name of this host.
-        volumes: directories of this machine that programs may be given, by name (see `volumes.py`).
-        http: hosts to which sessions may send HTTP requests from here, or an `Http`.
-        tcp: hosts and ports to which sessions may connect from here, or a `Tcp`.
-        serve: addresses at which programs of sessions may answer requests here, `HOST:PORT` or `HOST:*` each.
+        runtime: the runtime directory, or False to use none.
+        multicast: discover nodes on the local network; on by default if there is a cluster key.
+        advertise: the address to publish, if other nodes cannot reach the listening address.
+        settings: the timing of the membership protocol.
+        host: the host name to publish.
+        volumes: local directories that can be granted to programs, by name (see `volumes.py`).
+        http: the hosts to which sessions may send HTTP requests from this node, or an `Http`.
+        tcp: the hosts and ports to which sessions may connect from this node, or a `Tcp`.
+        serve: the addresses at which programs may serve HTTP on this node, each `HOST:PORT` or `HOST:*`.
 
     Attributes:
-        me: this node.
+        me: this node's peer id.
         peers: the connections to other nodes.
-        pubsub: the topics of this node (see `topic`).
-        extras: capabilities that sessions hold besides the executor and the view, by name: each a function of
-            the account.
+        pubsub: this node's topics (see `topic`).
+        extras: further capabilities for sessions, by name. Each value takes an account and returns its
+            capability.
     """
 
     def __init__(
@@ -159,32 +158,32 @@ class Cluster:
         wanted = None if listen is None else _own_address(listen)
         if ring is None and wanted is not None and not wanted.is_loopback:
             raise LocalError(
-                f"without a cluster key a node serves this machine alone, and not {wanted}: "
-                "make one with `ww cluster key create`"
+                f"cannot listen on {wanted} without a cluster key: create one with `ww cluster key create`"
             )
         self.meta = tuple(meta)
         for entry in self.meta:
             if entry.startswith(RESERVED):
-                raise LocalError(f"{entry!r}: names that begin with {RESERVED} are wetware's own")
+                raise LocalError(f"invalid metadata {entry!r}: the prefix {RESERVED} is reserved")
             if entry.find("=") < 1:
-                raise LocalError(f"{entry!r} of meta is not of the form key=value")
+                raise LocalError(f"invalid metadata {entry!r}: use key=value")
         ns = usual_namespace() if ns is None else ns
         if not ns or len(ns) > 64 or not ns.isprintable():
-            raise LocalError("a namespace has 1 to 64 printable characters")
+            raise LocalError(f"invalid namespace {ns[:80]!r}: use 1 to 64 printable characters")
         self.node = node
         self.ns = ns
         self.key = key or ephemeral_key()
         self.me = self.key.peer
-        self.policy = copy.copy(policy) if policy else Policy.allow_all()  # `use_policy` changes it
+        # a copy, since `use_policy` mutates it
+        self.policy = copy.copy(policy) if policy else Policy.allow_all()
         self.host = socket.gethostname() if host is None else host
         self.server = secrets.randbits(64)
         self.pubsub = PubSub(self.me)
         self._serve = (serve,) if isinstance(serve, str) and serve else tuple(serve)
         self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp)
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
-            PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - it is made below
+            PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
             PUBSUB: self.pubsub.router,
-            CHANNELS: lambda account: node.guests.channels.maker(account),  # noqa: PLW0108 - once it runs
+            CHANNELS: lambda account: node.guests.channels.maker(account),  # noqa: PLW0108 - `guests` exists once the node runs
             RELAY: lambda account: RelayServer(self._running.relays, account),
             **self._network.makers(),
         }
@@ -207,10 +206,10 @@ class Cluster:
         self._parts: _Parts | None = None
         self._registration: Registration | None = None
 
-    # --- life ---
+    # --- start and shutdown ---
     async def __aenter__(self) -> Self:
         if self._parts is not None:
-            raise LocalError("this node has joined already")
+            raise LocalError("this node has already joined a cluster")
         self._keys.open()
         directory, ring = self._keys.directory, self._keys.ring
         streams, datagrams = await self._endpoint.bind()
@@ -220,7 +219,7 @@ class Cluster:
             for name, path in self._volumes.items():
                 away = () if directory is None else (directory.path,)
                 volume = stack.enter_context(reserved(name, path, away))
-                self.extras[VOLUME + name] = _the_same(volume)
+                self.extras[VOLUME + name] = _constant(volume)
                 stack.callback(self.extras.pop, VOLUME + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
             extensions = self.node.guests.extensions
@@ -233,7 +232,9 @@ class Cluster:
             context = self._context()
             for extension in extensions:
                 await extension.open(context)
-            self._voice = voice = KeyVoice(self.key, server=self.server, host=self.host, meta=self._said())
+            self._voice = voice = KeyVoice(
+                self.key, server=self.server, host=self.host, meta=self._metadata()
+            )
             membership = Membership(self.me, voice, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
             vat = Vat(self._terminal)
@@ -257,7 +258,7 @@ class Cluster:
                 await listener.open(sock)
             await membership.start()
             stack.push_async_callback(membership.close)
-            stack.callback(membership.subscribe(self._noticed))
+            stack.callback(membership.subscribe(self._on_membership_event))
             discovery = Discovery(
                 membership,
                 static=self._static,
@@ -269,8 +270,8 @@ class Cluster:
                 entry = Entry(self.me, self._endpoint.told_to_clients(), os.getpid(), self.ns, time.time())
                 self._registration = directory.register(entry)
                 stack.callback(self._registration.close)
-            task = asyncio.get_running_loop().create_task(self._keep(), name="cluster upkeep")
-            stack.push_async_callback(_ended, task)
+            task = asyncio.get_running_loop().create_task(self._refresh_periodically(), name="cluster upkeep")
+            stack.push_async_callback(_cancel_and_wait, task)
             await discovery.start()
             stack.push_async_callback(discovery.close)
             self.discovery = discovery
@@ -290,7 +291,7 @@ class Cluster:
             members=lambda: self.membership.core.table,
             heartbeat=self._heartbeat,
             keys=lambda: self._keys.given,
-            announce=self._restate,
+            announce=self._announce,
         )
 
     async def __aexit__(
@@ -309,15 +310,15 @@ class Cluster:
         self._running.listener.shut()
         await self.node.drain()
 
-    async def _keep(self) -> None:
-        """Keep up to date what this node has published: its entry, its keys and its metadata."""
+    async def _refresh_periodically(self) -> None:
+        """Periodically refresh the node's runtime directory entry, keys and metadata."""
         while True:
-            await asyncio.sleep(_UPKEEP)
+            await asyncio.sleep(_REFRESH_INTERVAL_SECONDS)
             if self._registration is not None:
                 self._registration.refresh()
             if self._keys.follow():
                 self._use_keys()
-            self._voice.meta = self._said()
+            self._voice.meta = self._metadata()
 
     def _use_keys(self) -> None:
         parts = self._running
@@ -326,13 +327,13 @@ class Cluster:
         parts.listener.ring = self._keys.accepted
 
     def use_ring(self, ring: KeyRing) -> None:
-        """Use other cluster keys from now on, as in a rotation; existing connections stay.
+        """Switch to other cluster keys, for example during a rotation. Existing connections stay open.
 
         Raises:
-            LocalError: the node has no cluster key, since it serves the user of its own machine alone.
+            LocalError: the node was started without a cluster key.
         """
         if self._keys.given is None:
-            raise LocalError("this node was started without a cluster key: start it anew to use one")
+            raise LocalError("this node was started without a cluster key: restart it to use one")
         self._keys.given = ring
         self._use_keys()
         for extension in self.node.guests.extensions:
@@ -359,48 +360,45 @@ class Cluster:
         return found
 
     async def _why_silent(self, address: Address) -> str:
-        """The reason why an address that the user named is silent.
-
-        Empty where a member or this node answers.
-        """
+        """Explain why a configured peer address does not respond; empty if a member or this node responds."""
         parts = self._running
         found = await why_silent(address, parts.listener.tls, parts.peers.ring, self.ns)
         if isinstance(found, str):
             return found
         if found == self.me or found in parts.membership.core.table:
             return ""
-        return f"{address} answers over TCP and not over UDP: a firewall has to let both pass"
+        return f"{address} responds over TCP but not over UDP: allow both in the firewall"
 
-    def _said(self) -> tuple[str, ...]:
-        """The metadata that this node publishes."""
+    def _metadata(self) -> tuple[str, ...]:
+        """Return the metadata that this node publishes."""
         try:
             running = os.getloadavg()[0] / (os.cpu_count() or 1)
-        except (AttributeError, OSError):  # this system does not tell
-            return (*self.meta, *self._stated())
+        except (AttributeError, OSError):  # not available on this system
+            return (*self.meta, *self._builtin_metadata())
         self._load = coarse_load(running, self._load)
-        return (*self.meta, *self._stated(), f"{LOAD_KEY}={self._load:g}")
+        return (*self.meta, *self._builtin_metadata(), f"{LOAD_KEY}={self._load:g}")
 
-    def _stated(self) -> list[str]:
-        """The fields wetware itself adds to heartbeats: addresses, CPUs, and those of extensions."""
+    def _builtin_metadata(self) -> list[str]:
+        """Return the built-in heartbeat fields: addresses, CPU count, and the fields of extensions."""
         stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
         stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
         return [*stated, *(entry for each in self.node.guests.extensions for entry in each.metadata())]
 
     def _heartbeat(self) -> Heartbeat:
-        """The last heartbeat of this node."""
+        """Return this node's latest heartbeat."""
         record = self.membership.core.table.get(self.me)
-        assert record is not None, "this node's own record never ends while it runs"
+        assert record is not None, "a running node's own record never expires"
         return record.beat
 
-    def _restate(self) -> None:
-        """Let the next heartbeat say what has changed."""
-        self._voice.meta = self._said()
+    def _announce(self) -> None:
+        """Make the next heartbeat carry the current metadata."""
+        self._voice.meta = self._metadata()
 
-    # --- what others ask ---
+    # --- queries ---
     @property
     def _running(self) -> _Parts:
         if self._parts is None:
-            raise ClosedError("this node is in no cluster; use it inside `async with Cluster(node):`")
+            raise ClosedError("this node is not in a cluster; use it inside `async with Cluster(node):`")
         return self._parts
 
     @property
@@ -410,7 +408,7 @@ class Cluster:
 
     @property
     def membership(self) -> Membership:
-        """The membership, for code that builds on it."""
+        """The membership protocol, for code that builds on it."""
         return self._running.membership
 
     @property
@@ -420,7 +418,7 @@ class Cluster:
 
     @property
     def multicast(self) -> bool:
-        """Whether nodes are looked for in the local network."""
+        """True if the node discovers others on the local network."""
         return self._multicast
 
     @property
@@ -429,61 +427,62 @@ class Cluster:
         return ViewServer(self.membership.core.table.snapshot)
 
     def members(self) -> list[Record]:
-        """All nodes, this one included, by peer id."""
+        """Return all nodes, including this one, ordered by peer id."""
         return sorted(self.membership.core.table, key=lambda record: record.beat.peer)
 
     async def events(self) -> AsyncIterator[Event]:
-        """The events of the membership from now on.
+        """Yield membership events from now on.
 
-        A reader that falls behind by more than some thousands of events loses the oldest.
+        A consumer that falls several thousand events behind loses the oldest ones.
         """
         async for event in events_of(self.membership):
             yield event
 
     async def wait_for(self, count: int, *, timeout: float = 15.0) -> None:  # noqa: ASYNC109 - as Peers.session
-        """Wait until the cluster has at least `count` nodes, this one included.
+        """Wait until the cluster has at least `count` nodes, including this one.
 
         Raises:
-            UnreachableError: the cluster has fewer after the timeout; the message says what was tried.
+            UnreachableError: the timeout expired; the message lists the discovery attempts.
         """
         try:
             async with asyncio.timeout(timeout):
                 await has_nodes(self.membership, count)
         except TimeoutError:
             raise UnreachableError(
-                f"there are {len(self.members())} nodes after {timeout:g} s, and not {count}: {self.tried()}"
+                f"found only {len(self.members())} of {count} nodes in {timeout:g} s: {self.tried()}"
             ) from None
 
     def tried(self) -> str:
-        """The ways in which nodes were looked for, in words."""
+        """Describe how the node has searched for others, for error messages."""
         parts = []
         if self._runtime:
             parts.append("other nodes of this user on this machine")
         if self._multicast:
             parts.append("the local network by multicast")
         parts += [f"{peer} ({self.discovery.resolved.get(peer, 'not tried')})" for peer in self._static]
-        return "looked for " + ", ".join(parts) if parts else "there is nowhere to look: name peers"
+        return "looked for " + ", ".join(parts) if parts else "no discovery method is enabled: specify peers"
 
-    # --- who comes in ---
+    # --- incoming connections ---
     def _admit(self, secured: Secured) -> None:
-        with contextlib.suppress(BrokenError, LimitError):  # the connection is lost already, or one too many
+        with contextlib.suppress(BrokenError, LimitError):  # already closed, or over the connection limit
             self._running.peers.admit(secured)
 
     def _terminal(self, connection: Connection) -> Terminal:
         return Terminal(channel_of(connection), self.policy, self._sessions.make)
 
     async def topic(self, name: str) -> Topic:
-        """Join a topic of the cluster. Raises `LimitError` where there are too many."""
+        """Join a pub/sub topic. Raises `LimitError` if there are too many topics."""
         return await join(Router(hook_of(self.pubsub.router(self.me))), name)
 
-    def _noticed(self, event: Event) -> None:
+    def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Joined):
             self._running.relays.joined(event.peer)
         elif isinstance(event, Left):
             self._running.relays.gone(event.peer)
         if isinstance(event, Superseded):
             self.times_superseded = event.times
-            # once after a start means that the clock was behind; more than that, that there are two
+            # Being superseded once after a start means that the clock was behind. More often means a
+            # duplicate key.
             if event.times > 1 and event.times.bit_count() == 1:
                 log.warning(
                     "another node uses the key of this one (%s): stop it, or give it a key of its own",
@@ -504,7 +503,7 @@ class _Parts:
         self.relays = relays
 
 
-def _the_same(server: Server) -> Callable[[PeerId], Server]:
+def _constant(server: Server) -> Callable[[PeerId], Server]:
     return lambda _: server
 
 
@@ -512,6 +511,6 @@ def _own_address(value: Address | str) -> Address:
     return value if isinstance(value, Address) else parse_address(value, default_port=0)
 
 
-async def _ended(task: asyncio.Task[Any]) -> None:
+async def _cancel_and_wait(task: asyncio.Task[Any]) -> None:
     task.cancel()
     await asyncio.wait([task])

@@ -1,4 +1,4 @@
-"""A node: an engine, an executor and the caches, for as long as an `async with` block."""
+"""`Node`: an engine, an executor and their caches, which live for the duration of an `async with` block."""
 
 from __future__ import annotations
 
@@ -67,20 +67,20 @@ __all__ = [
 
 Source = str | os.PathLike[str] | bytes
 
-BURST: Final = 32
-"""Processes spawned in a row before the event loop gets a turn, in which it learns which have ended."""
+MAX_SPAWN_BURST: Final = 32
+"""The number of consecutive spawns after which the event loop gets a turn to notice exited processes."""
 
 
 @record(frozen=True, slots=True)
 class NodeInfo:
-    """A snapshot of a node's load, and its limits.
+    """A snapshot of a node's load and limits.
 
     Attributes:
         processes: the number of live processes.
-        max_processes: the most processes that may live at once.
-        memory: the bytes that all processes are counted with: the size of their memories, and the most that
-            their tables may grow to.
-        max_memory: the most bytes that `memory` may reach.
+        max_processes: the maximum number of live processes.
+        memory: the bytes charged to all processes: their linear memories, and the maximum size of their
+            tables.
+        max_memory: the limit for `memory`, in bytes.
     """
 
     processes: int
@@ -92,40 +92,41 @@ class NodeInfo:
 class Node(WorkMethods):
     """Runs WebAssembly programs as processes inside this program.
 
-    Use it as an asynchronous context manager; leaving it kills what still runs and releases everything.
+    Use it as an asynchronous context manager. Leaving the block kills all processes and releases everything.
 
     Args:
-        runners: the number of threads that run guests; by default one a processor.
-        max_processes: the most processes that may live at once; by default as many as the operating system's
+        runners: the number of threads that run guests; by default one per CPU.
+        max_processes: the maximum number of live processes; by default as many as the operating system's
             limit on memory maps allows.
-        max_memory: the most bytes that the memories and tables of all processes may take together; by default
-            three quarters of the memory of this machine, or of the container that this program runs in.
-        cache: whether compiled programs are kept on disk; if not, each node compiles them anew.
-        interpreted: whether programs are interpreted, as on a machine that the compiler does not know.
-        cache_dir: the directory of compiled programs; by default in the user's cache directory (`WW_CACHE`).
-        compile_seconds: the longest that compiling a program may take that a guest, a client or another node
-            has sent; by default 60. The interpreter of Python programs is the node's own, and not stopped.
-        load_seconds: the longest that compiling a program may take that this program loads itself; by default
-            an hour, and 10 minutes of processor time.
-        compile_memory: the most bytes of memory that compiling a program may take; by default 2 GiB.
-        clean: makes a filter for each stream that a process inherits, given the stream; None passes the
-            output through. Output to a terminal should be filtered.
-        data: the directory of the node's lasting data: its copy of the store, and its blobs.
-        store: the address of an etcd that keeps the store, `etcd://HOST:2379`; by default the nodes with
-            `data` keep it.
-        blob_dir: the directory of blobs; by default in the user's data directory (`WW_DATA`), which all nodes
-            of the user share.
-        blob_space: the most bytes that blobs may take there; by default 20 GiB.
-        command: whether this node has its operating-system process to itself, as those of `ww run` and
-            `ww start` have. Programs compile in half the time and compute quicker. But a memory takes 4 GiB
-            of addresses, and if the embedding program installs a handler for SIGSEGV, SIGFPE, SIGILL or
-            SIGBUS afterwards, a guest may end it. Without effect where the system limits addresses.
-        standby: the number of Python interpreters that wait ready for `run`, from its first call on, for as
-            long as the node runs. By default, two wait while there are runs.
-        features: whether the built-in features are attached: the key-value store, durable work, serving,
-            leashes of policies, saved sessions and account administration. Without them the node has only
-            processes, capabilities and the cluster.
-        extensions: functions that each make a further extension from `Node.guests`; see `Extension`.
+        max_memory: the maximum total size of all processes' memories and tables, in bytes; by default three
+            quarters of the memory of this machine or container.
+        cache: cache compiled programs on disk. If false, every node compiles them again.
+        interpreted: interpret programs instead of compiling them, as on CPUs that the compiler does not
+            support.
+        cache_dir: the directory for compiled programs; by default the user's cache directory (`WW_CACHE`).
+        compile_seconds: the timeout for compiling a program sent by a guest, a client or another node; by
+            default 60. It does not apply to the node's own Python interpreter.
+        load_seconds: the timeout for compiling a program that the caller loads; by default one hour, and 10
+            minutes of CPU time.
+        compile_memory: the memory limit for compiling a program, in bytes; by default 2 GiB.
+        clean: returns a filter for an inherited output stream, or None to pass the output through. Output to
+            a terminal should be filtered.
+        data: the directory for persistent data: the node's replica of the key-value store, and its blobs.
+        store: the address of an etcd cluster that holds the key-value store, `etcd://HOST:2379`. By default
+            the nodes that have `data` replicate it.
+        blob_dir: the directory for blobs; by default in the user's data directory (`WW_DATA`), which all of
+            the user's nodes share.
+        blob_space: the maximum total size of blobs, in bytes; by default 20 GiB.
+        command: true if the node has the operating-system process to itself, as with `ww run` and `ww start`.
+            Programs then compile in half the time and run faster. In exchange, each memory reserves 4 GiB of
+            address space, and a guest can crash the host program if that later installs a handler for
+            SIGSEGV, SIGFPE, SIGILL or SIGBUS. Ignored if the system limits address space.
+        standby: the number of Python interpreters to keep ready from the first `run` on. By default, two are
+            kept ready only while runs are arriving.
+        features: attach the built-in features: the key-value store, durable work, serving, leashes in
+            policies, saved sessions and account administration. If false, the node has only processes,
+            capabilities and the cluster.
+        extensions: functions that each create a further `Extension` from `Node.guests`.
 
     Example::
 
@@ -157,17 +158,17 @@ class Node(WorkMethods):
         extensions: Sequence[Callable[[Guests], Extension]] = (),
     ) -> None:
         if standby < 0:
-            raise LocalError(f"the interpreters on standby are a number, not {standby}")
+            raise LocalError(f"standby must be 0 or more, not {standby}")
         if runners is not None and runners < 1:
-            raise LocalError(f"a node needs at least one runner, not {runners}")
+            raise LocalError(f"runners must be at least 1, not {runners}")
         self._runners = runners
         if max_memory is not None and max_memory < 0:
-            raise LocalError(f"a node's limit on memory is a number of bytes, not {max_memory}")
+            raise LocalError(f"max_memory must be 0 or more bytes, not {max_memory}")
         for seconds in (compile_seconds, load_seconds):
             if seconds is not None and not 0 < seconds < math.inf:
-                raise LocalError(f"compiling takes a number of seconds above 0, not {seconds}")
+                raise LocalError(f"a compile timeout must be a positive number of seconds, not {seconds}")
         if compile_memory is not None and compile_memory < 1:
-            raise LocalError(f"compiling takes a number of bytes above 0, not {compile_memory}")
+            raise LocalError(f"compile_memory must be a positive number of bytes, not {compile_memory}")
         self._max_processes = max_processes
         self._max_memory = max_memory
         self._cache = cache
@@ -193,7 +194,7 @@ class Node(WorkMethods):
 
     async def __aenter__(self) -> Self:
         if self._parts is not None:
-            raise LocalError("this node is running already; make another one")
+            raise LocalError("this node is already running; create another Node")
         engine = Engine(interpreted=self._interpreted, command=self._command)
         linkage = Linkage(engine, instead={"fd_write": QuickWrite(inline=False, moves=not self._command)})
         executor = Executor(
@@ -241,9 +242,9 @@ class Node(WorkMethods):
         self._parts = self._features = None
 
     async def drain(self) -> None:
-        """End all processes, and start no more; callers that wait for a process get its exit reason.
+        """End all processes and refuse new ones. Callers that are waiting for a process get its exit reason.
 
-        Programs that serve have some seconds to answer the requests that are under way.
+        Web applications get a few seconds to finish the requests in progress.
         """
         for extension in reversed(self._guests.extensions if self._guests else ()):
             await extension.drain()
@@ -257,20 +258,20 @@ class Node(WorkMethods):
 
     @property
     def compile_progress(self) -> float | None:
-        """The estimated progress of a program's compilation, from 0 to 1; None where it is unknown."""
+        """The estimated progress of the current compilation, from 0 to 1; None if it is unknown."""
         return None if self._parts is None else self._parts[3].progress
 
     async def load(self, source: Source, *, on_slow: Callable[[], object] | None = None) -> Program:
-        """Read, check and compile a program, or take it from the cache, to be spawned any number of times.
+        """Read, validate and compile a program, or load it from the cache. It can then be spawned repeatedly.
 
         Args:
-            source: a path, or the bytes of a module in binary or text form.
+            source: a path, or the bytes of a module in binary or text format.
             on_slow: called once if compiling takes longer than half a second.
 
         Raises:
             NotFoundError: the file does not exist.
-            NotRunnableError: the file is no program, or the program imports functions that wetware lacks.
-            LimitError: the program is larger than this node accepts.
+            NotRunnableError: the file is not a program, or imports functions that wetware does not provide.
+            LimitError: the program is too large for this node.
         """
         return await self._running[3].load(source, on_slow=on_slow)
 
@@ -279,24 +280,25 @@ class Node(WorkMethods):
         program: Program | Source,
         **spec: Unpack[NodeSpawnSpec],
     ) -> Process:
-        """Start a process, with no other rights than the arguments grant.
+        """Start a process. It gets only the capabilities that are passed here.
 
         Args:
-            program: a program that `load` returned, or a source that it takes.
-            **spec: the process's arguments, grants and limits, and its relations: see `NodeSpawnSpec`.
+            program: a program returned by `load`, or anything that `load` accepts.
+            **spec: the process's arguments, grants, limits and relations: see `NodeSpawnSpec`.
 
         Raises:
-            LimitError: there are too many processes, or children of the parent; or the process's memory does
-                not fit its limit, or the rest of the node's ("node-memory").
-            LocalError: as `load`; an invalid argument; capabilities that the program cannot use.
-            ClosedError: the node is not running; `parent` or `link` is ending or has ended.
+            LimitError: the node or the parent has too many processes, or the initial memory exceeds the
+                process's limit or the node's free memory ("node-memory").
+            LocalError: an argument is invalid, the program cannot use the capabilities, or `load` failed.
+            ClosedError: the node is not running, or `parent` or `link` is exiting or has exited.
         """
         _, _, runs, loader = self._running
         check_arguments(spec, NodeSpawnSpec)
         parent = spec.get("parent")
         if isinstance(parent, Process):
             runs.check_own(parent)
-        elif parent is not None:  # the parent may end, and its pid be used again, before the spawn
+        # resolve it now: the parent may exit, and its pid be reused, before the spawn
+        elif parent is not None:
             spec["parent"] = runs.find(parent) or parent
         if not isinstance(program, Program):
             if spec.get("name") is None and not isinstance(program, bytes):
@@ -305,42 +307,41 @@ class Node(WorkMethods):
         plan = plan_of(program, spec, loader.compiler.cache, self._connect)
         if spec.get("isolation", "shared") != "shared":
             plan["isolated"] = await self._isolated(program, spec["isolation"])
-        # the turns are before the spawn: a task that is cancelled after it would lose its process
+        # Yield before the spawn, not after it: a task that was cancelled there would leak its process.
         self._burst += 1
-        if self._burst >= BURST:
+        if self._burst >= MAX_SPAWN_BURST:
             self._burst = 0
             await asyncio.sleep(0)
         if (serve := spec.get("serve")) is not None:
             from wetware.serving.settings import Serve
             from wetware.serving.sites import reserve
 
-            sites = self.features.serving.sites  # first: if it fails, no address must stay reserved
+            sites = self.features.serving.sites  # first, so that a failure leaves no address reserved
             address = await reserve(serve if isinstance(serve, Serve) else Serve(serve), loader)
             return sites.open(address, plan)
         return await runs.start_soon(plan)
 
     async def _isolated(self, program: Program, isolation: str) -> WorkerCode | None:
-        """The program's code for workers, if `isolation` asks for a worker; else None."""
+        """Return the program compiled for isolated processes, or None if `isolation` does not need that."""
         if not is_isolated(isolation):
             return None
         if not self._running[0].includes(program.engine):
-            return None  # the program is another node's: the spawn refuses it
-        _ = self._running[2].workers  # the workers start while the program is compiled
+            return None  # loaded by another node; the spawn rejects it
+        _ = self._running[2].workers  # start the isolated processes while the program compiles
         return await self._running[3].worker_codes.of(program)
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
-        """Run Python source, or a program, to its end; returns its value, its output and its exit reason.
+        """Run Python source or a program to completion, and return its value, output and exit reason.
 
-        Nothing is left running when this returns, raises or is cancelled.
+        No process is left running when this returns, raises or is cancelled.
 
         Args:
-            source: Python source as text; or a program as a `Path`, a `Program` or bytes.
-            **spec: the arguments, grants and limits of the run: see `RunSpec`. Time and output are always
-                limited.
+            source: Python source as text, or a program as a `Path`, a `Program` or bytes.
+            **spec: the run's arguments, grants and limits: see `RunSpec`. Time and output are always limited.
 
         Raises:
-            LocalError: an invalid argument; the source is no program.
-            LimitError: as `spawn`.
+            LocalError: an argument is invalid, or the source is not a program.
+            LimitError: as for `spawn`.
         """
         from wetware.sandbox.run import run
 
@@ -348,29 +349,30 @@ class Node(WorkMethods):
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
-        """This node as a pool, with the calls of `ClusterClient.pool`: runs wait until there is room.
+        """Return this node as a pool, like `ClusterClient.pool`: runs wait until the node has capacity.
 
         Args:
-            per_node_concurrency: the maximum number of concurrent runs on one node; by default two per CPU.
+            per_node_concurrency: the maximum number of concurrent runs; by default two per CPU.
         """
         from wetware.pool.pool import OneNode, Pool
 
         return Pool(OneNode(self), per_node_concurrency=per_node_concurrency)
 
     async def prepare(self, *, packages: Sequence[str | Path] = (), imports: Sequence[str] = ()) -> None:
-        """Prepare runs with these packages, or with these modules imported, so that they start without delay.
+        """Prepare packages and imports, so that runs that use them start without delay.
 
-        The work is done once a machine, and otherwise by the first such run: fetch the packages, compile or
-        import their modules, and link native ones into an interpreter, which takes minutes.
+        This downloads the packages, compiles or imports their modules, and links native modules into an
+        interpreter, which can take minutes. It happens once per machine; without this call, the first run
+        does it.
 
         Args:
             packages: as for `run`.
             imports: as for `run`.
 
         Raises:
-            LocalError: a package or module does not exist, or cannot be used; the message says why.
-            BrokenError: the package index is out of reach, or an interpreter could not be made.
-            LimitError: the preparation exceeds a limit.
+            LocalError: a package or module does not exist or cannot be used; the message says why.
+            BrokenError: the package index is unreachable, or the interpreter could not be built.
+            LimitError: the preparation exceeded a limit.
         """
         from wetware.sandbox.packages import compile_modules, program_with
 
@@ -388,22 +390,23 @@ class Node(WorkMethods):
         expires: float | str | None = None,
         **spec: Unpack[RunSpec],
     ) -> Interpreter:
-        """A Python interpreter that keeps its state between snippets, for an `async with` block.
+        """Return a Python interpreter that keeps its state between snippets. Use it with `async with`.
 
         Args:
-            idle: the time without a snippet after which the interpreter ends: seconds, or text such as "10m".
-            start: a saved session to go on from, or its CID (`Interpreter.save`).
-            keep: a name under which the session is saved when it idles, and goes on, on later nodes, too.
-            expires: the time without use after which a session is removed that is kept so; by default, never.
-            **spec: the arguments, grants and limits of the interpreter: see `RunSpec`.
+            idle: the idle timeout after which the interpreter ends: seconds, or text such as "10m".
+            start: a saved session to resume, or its CID (`Interpreter.save`).
+            keep: a name under which the session is saved when idle, and resumed later, also after a restart.
+            expires: how long a session saved under `keep` may stay unused before it is deleted; by default
+                forever.
+            **spec: the interpreter's arguments, grants and limits: see `RunSpec`.
         """
         from wetware.sandbox.kept_interpreter import interpreter
 
         return interpreter(self, idle, spec, start, keep, expires)
 
     def _connect(self, process: Process, plan: SpawnPlan, trace: Callable[[str], None] | None) -> None:
-        """Give a process its session, once it has begun to talk on its channel."""
-        if process.entry.live:  # a process that has written and ended would read no answer
+        """Give a process its session when it first writes to its channel."""
+        if process.entry.live:  # it may have exited since it wrote
             self.guests.attach(process, self.guests.session(process, plan), trace)
 
     def _capability_of(self, process: Process) -> ProcessFacade:
@@ -411,7 +414,7 @@ class Node(WorkMethods):
 
     @property
     def guests(self) -> Guests:
-        """The capability side of the executor; made at the first use."""
+        """The RPC side of the executor: sessions, capabilities and extensions. Created on first use."""
         if self._guests is None:
             import socket
 
@@ -437,21 +440,21 @@ class Node(WorkMethods):
     @property
     def features(self) -> Features:
         """The built-in extensions. Raises `LocalError` if the node runs without them."""
-        _ = self.guests  # which attaches them
+        _ = self.guests  # attaches them
         if self._features is None:
             raise LocalError("this node was created with features=False: remove that argument to use this")
         return self._features
 
     @property
     def cap_store(self) -> Store:
-        """The capability store of this node, with the capabilities of all accounts."""
+        """The node's capability store, including the capabilities of all accounts."""
         from wetware.services.capstore.store import Store
 
         return Store(self.guests.cap_store.client())
 
     @property
     def store(self) -> KeyValueStore:
-        """The keys and values that this node's cluster keeps; outside a cluster, those of `data`."""
+        """The cluster's key-value store. Outside a cluster, the store in `data`."""
         from wetware.kv.client import Store
 
         return Store(self.features.kv.store.service.handle(), scope=("", False))
@@ -463,29 +466,29 @@ class Node(WorkMethods):
 
     @property
     def secrets(self) -> Secrets:
-        """The secrets that this node's cluster keeps for the node's own work. Raises as `jobs`."""
+        """The secrets of the node's own account. Raises `LocalError` outside a cluster."""
         from wetware.work.secrets import Secrets
 
         return Secrets.at(self.features.work.secrets.of(self._work_access().account))
 
     @property
     def blobs(self) -> Blobs:
-        """The files and directories that this node keeps by the hash of their content."""
+        """The node's content-addressed store of files and directories."""
         from wetware.services.blobs.client import Blobs
 
         return Blobs(self.guests.blobs.handle())
 
     @property
     def sessions(self) -> SessionStore:
-        """The saved sessions that this node keeps."""
+        """The sessions saved on this node."""
         return self.features.sandbox.sessions
 
     def ps(self) -> list[ProcessInfo]:
-        """All live processes, by pid."""
+        """Return all live processes, ordered by pid."""
         return self._running[2].ps()
 
     def info(self) -> NodeInfo:
-        """The number and memory of this node's processes, and their limits."""
+        """Return the node's process count and memory use, and their limits."""
         runs = self._running[2]
         return NodeInfo(
             processes=len(runs.table),
@@ -495,12 +498,9 @@ class Node(WorkMethods):
         )
 
     def tree(self) -> list[tuple[int, bool, ProcessInfo]]:
-        """All live processes in the order in which a tree is printed.
-
-        For each: its depth, whether it is the last of its siblings, and the process.
-        """
+        """Return all live processes in depth-first order, as `(depth, is_last_sibling, process)`."""
         return self._running[2].tree()
 
     def find(self, pid: int) -> Process | None:
-        """The live process with this pid; None where there is none."""
+        """Return the live process with this pid, or None."""
         return self._running[2].find(pid)

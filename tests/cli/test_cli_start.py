@@ -156,7 +156,7 @@ def test_a_key_that_changes_under_a_running_node(start, ww, env):
 @pytest.mark.parametrize(
     ("words", "story"),
     [
-        (["--listen", "0.0.0.0:0"], "without a cluster key a node serves this machine alone"),
+        (["--listen", "0.0.0.0:0"], "without a cluster key: create one"),
         (["--policy", "/no/such/file"], "cannot read the policy"),
         (["--cluster-key", "/no/such/file"], "cannot read /no/such/file"),
         (["--volume", "/tmp"], "--volume '/tmp' is not NAME=DIR"),

@@ -54,7 +54,7 @@ async def test_a_frozen_node_is_lost_with_the_cluster(tmp_path):
         run = await running(stopping)
         asking = [asyncio.create_task(repeat()) for _ in range(4)]
         next(node for node in nodes if node.peer == stopping.peer).process.send_signal(signal.SIGTERM)
-        with pytest.raises(NodeLostError, match="was stopped before the run had ended"):
+        with pytest.raises(NodeLostError, match="was stopped before the run finished"):
             await run
         await asyncio.gather(*asking, *working)
         assert (await client.reached()).peer not in (nodes[0].peer, stopping.peer)

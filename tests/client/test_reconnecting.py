@@ -84,7 +84,7 @@ async def test_a_call_under_way_may_have_happened(tmp_path):
         for error in (attached, detached, other):
             assert isinstance(error, OutcomeUnknownError)
             assert "the call may have happened" in str(error)
-        assert "it ends, since nobody holds it" in str(attached)
+        assert "it will be killed" in str(attached)
         assert "its node's `ps` shows it" in str(detached)
         with pytest.raises(DisconnectedError) as late:
             await node.executor.ps()
@@ -120,7 +120,7 @@ async def test_a_way_of_its_own(tmp_path, monkeypatch):
 
         async def fails(peer):
             tries.append(str(peer))
-            raise UnreachableError("a firewall")
+            raise UnreachableError("allow both in the firewall")
 
         monkeypatch.setattr(client._search, "reach", fails)
         through = [await client.at(second.peer) for _ in range(2)]

@@ -21,7 +21,7 @@ async def test_every_kind_of_node_offers_work_and_data(tmp_path):
             await node.secrets.set(name, "value")
             await node.store.put(name, "value")
             assert await node.queues() == await node.secrets.names() == [name]
-            assert await node.services() == await node.functions.all() == []
+            assert await node.services() == await node.functions.registered() == []
             assert (await node.store.get(name)).value == b"value"
             assert await node.blobs.read(await node.blobs.put(name.encode())) == name.encode()
             assert (await node.pool().run(EXIT_7)).exit_code == 7

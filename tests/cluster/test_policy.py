@@ -14,10 +14,10 @@ A, B, C = (NodeKey(bytes([n]) * 32).peer for n in (1, 2, 3))
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("leash = { mail = {} }", "'mail', which is unknown: there are blobs"),
-        ("leash = { http = { must = 1 } }", "'must', which is unknown: there are ask"),
-        ("leash = { http = 1 }", "is to be a table"),
-        ('name = ""', "a name is a text that no other account has"),
+        ("leash = { mail = {} }", "unknown key 'mail': valid keys are blobs"),
+        ("leash = { http = { must = 1 } }", "unknown key 'must': valid keys are ask"),
+        ("leash = { http = 1 }", "must be a table"),
+        ('name = ""', "use a unique, non-empty string"),
     ],
 )
 def test_names_and_leashes_that_are_not_understood(text, problem):
@@ -117,7 +117,7 @@ def test_limits_of_the_store():
     assert policy.decide(A).limits.store == {"": 1 << 20, "logs/": 1000, "a:b/": 5}
     assert policy.decide(B).limits.store == {"": 64 << 20, "logs/": 1000}
     assert policy.decide(B).limits.processes == 1000
-    with pytest.raises(LocalError, match="store:x is a size"):
+    with pytest.raises(LocalError, match="store:x must be a size"):
         Policy.parse('[login]\nlimits = { "store:x" = 1.5 }')
 
 

@@ -146,7 +146,7 @@ async def test_beyond_loopback_takes_a_key(place):
 
 
 async def test_what_is_no_meta(place):
-    with pytest.raises(LocalError, match="wetware's own"):
+    with pytest.raises(LocalError, match="is reserved"):
         await place.start(meta=["ww.addr=elsewhere:1"])
     with pytest.raises(LocalError, match="key=value"):
         await place.start(meta=["big"])
@@ -161,9 +161,7 @@ async def test_events_and_waiting(place):
     async with asyncio.timeout(CAP):
         assert (await coming).peer == second.me
     await events.aclose()
-    with pytest.raises(
-        UnreachableError, match=r"there are 2 nodes after 0.1 s, and not 3: looked for other nodes"
-    ):
+    with pytest.raises(UnreachableError, match=r"found only 2 of 3 nodes in 0.1 s: looked for other nodes"):
         await first.wait_for(3, timeout=0.1)
 
 
@@ -173,7 +171,7 @@ async def test_after_the_end(place):
         peers = cluster.peers
     with pytest.raises(ClosedError):
         await peers.session(ephemeral_key().peer)
-    with pytest.raises(ClosedError, match="in no cluster"):
+    with pytest.raises(ClosedError, match="not in a cluster"):
         cluster.members()
 
 

@@ -65,7 +65,10 @@ async def test_two_nodes_are_a_voter_and_a_follower(nodes):
     one, two = await nodes.start("anna", "bert")
     await one.put("a", "1")
     await nodes.until(lambda: nodes.status("anna") and nodes.status("bert"))
-    assert sorted("ww.voter=1" in cluster._said() for _, cluster in nodes.running.values()) == [False, True]
+    assert sorted("ww.voter=1" in cluster._metadata() for _, cluster in nodes.running.values()) == [
+        False,
+        True,
+    ]
     await nodes.until(lambda: len(nodes.status("anna").learners) == 1)
     assert len(nodes.status("anna").voters) == 1
     assert (await two.get("a")).value == b"1"

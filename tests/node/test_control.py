@@ -353,7 +353,7 @@ async def test_a_node_can_be_used_again():
         async with node:
             assert await (await node.spawn(exiting(6))).wait() == 6
     async with node:
-        with pytest.raises(LocalError, match=r"running already"):
+        with pytest.raises(LocalError, match=r"already running"):
             await node.__aenter__()
 
 

@@ -48,5 +48,5 @@ async def test_another_limit_on_memory(ready):
 
 
 def test_a_number():
-    with pytest.raises(LocalError, match="are a number"):
+    with pytest.raises(LocalError, match="standby must be 0 or more"):
         Node(standby=-1)

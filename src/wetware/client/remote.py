@@ -1,20 +1,20 @@
-"""Another node, and processes on it, with the verbs of `Node` and `Process`.
+"""A remote node and its processes, with the same methods as `Node` and `Process`.
 
-    node = RemoteNode(session)                    # the session that a login, or `dialPeer`, gave
+    node = RemoteNode(session)  # a session from a login, or from `dialPeer`
     process = await node.spawn("prog.wasm", args=["x"], stdout="pipe")
     async for line in process.stdout: ...
     print(await process.monitor())
 
-Rules that hold here:
+Invariants:
 
-1. A question that the other node can answer at once has `timeout` seconds; one that waits for a process's end
-   has no limit but the connection's life. A program may have to be fetched and compiled first: that is waited
-   for as long as the node answers other questions (test_a_program_that_is_being_compiled_is_waited_for).
-2. A program is named, not sent: its bytes travel only where the node does not have them
+1. A request that the node can answer immediately times out after `timeout` seconds. Waiting for a process to
+   exit has no timeout. Fetching and compiling a program may take any time, as long as the node responds to
+   other requests (test_a_program_that_is_being_compiled_is_waited_for).
+2. A program is referred to by its CID. Its bytes are sent only if the node lacks them
    (test_a_program_travels_once).
-3. What is spawned ends when nobody holds it any more, unless it is detached (`client_session.py`).
+3. A process is killed when its last capability is released, unless it is detached (`client_session.py`).
 
-The named tests are in `tests/client/test_remote.py`.
+Tests: `tests/client/test_remote.py`.
 """
 
 from __future__ import annotations
@@ -84,27 +84,29 @@ T = TypeVar("T")
 C = TypeVar("C", bound=Client)
 
 TIMEOUT = 15.0
-"""Seconds that a node has for an answer."""
+"""The default request timeout, in seconds."""
 
 
 class RemoteSpawnSpec(SpawnSpec, total=False):
-    """The arguments of `RemoteNode.spawn` besides `SpawnSpec`; outputs are "null" by default.
+    """The arguments that `RemoteNode.spawn` accepts in addition to `SpawnSpec`.
+
+    Output is discarded by default.
 
     Attributes:
-        parent: a process of the same node whose end ends it too.
-        link: a process, of any node of the cluster, whose end ends it, and the other way round.
-        detached: let it live on when nobody holds it any more.
-        view: whether its session holds the node's view of the cluster.
-        http: the hosts to which the process may send HTTP requests, as of `Node.spawn`. They leave from this
-            machine; `capabilities=node.network` has them leave from the node, as far as it grants that.
-        tcp: the hosts and ports to which the process may connect, likewise.
-        usage: adds up what the process and all below it there use (`Usage`).
-        serve: the address there, `HOST:PORT`, at which the program answers HTTP requests; or a `Serve`, which
-            says more. The process then stands for all that run the program.
-        numbered: whether its arguments begin with its pid, its parent's and its CID, as programs of the
-            original expect; its name is only shown.
-        isolation: "process" for an operating-system process of its own, as of `Node.spawn`; a node that is
-            too old for it is refused.
+        parent: a process on the same node. The new process ends when its parent does.
+        link: a process on any node of the cluster. If either process exits, the other ends too.
+        detached: keep the process running after its last capability is released.
+        view: grant the process the node's view of the cluster.
+        http: the hosts to which the process may send HTTP requests, as for `Node.spawn`. Requests are sent
+            from this machine. Pass `capabilities=node.network` to send them from the node, if it grants that.
+        tcp: the hosts and ports to which the process may connect, with the same rules as `http`.
+        usage: accumulates the resources that the process and its descendants use (`Usage`).
+        serve: the address on the node, `HOST:PORT`, at which the program serves HTTP, or a `Serve` with
+            further settings. The returned process represents all processes that run the program.
+        numbered: prepend the pid, the parent's pid and the CID to the arguments, as programs for the Go
+            middleware expect. The process's name is then used only for display.
+        isolation: "process" runs it in a separate operating-system process, as for `Node.spawn`. Raises
+            `LocalError` if the node is too old to support that.
     """
 
     parent: RemoteProcess | None
@@ -120,14 +122,15 @@ class RemoteSpawnSpec(SpawnSpec, total=False):
 
 
 class RemoteNode(RemoteWorkMethods):
-    """A node, as the holder of a session on it sees it.
+    """A client for one node, with the capabilities of one session.
 
     Attributes:
-        session: what was granted there.
-        peer: the node's peer id as text; empty where it is in no cluster.
-        host: the name of its host.
-        timeout: seconds that it has for an answer.
-        through: the peer id of the node between, with whose loss this one is out of reach; empty for none.
+        session: the capabilities that the node has granted.
+        peer: the node's peer id as text; empty if the node is not in a cluster.
+        host: the node's host name.
+        timeout: the request timeout, in seconds.
+        through: the peer id of the node that relays the connection; empty for a direct connection. Losing
+            that node makes this one unreachable.
     """
 
     def __init__(self, session: Session, *, timeout: float = TIMEOUT, through: str = "") -> None:
@@ -139,22 +142,22 @@ class RemoteNode(RemoteWorkMethods):
 
     @property
     def name(self) -> str:
-        """Its name in messages."""
+        """The node's name for use in messages."""
         return self.peer or self.host or "the other node"
 
     @property
     def executor(self) -> Executor:
-        """Its executor. Raises `LocalError` where none was granted."""
+        """The node's executor. Raises `LocalError` if it was not granted."""
         executor = self.session.exec
         if not executor:
             raise LocalError(
-                f"{self.name} has granted no executor to this account; its policy says who gets one"
+                f"{self.name} has granted no executor to this account: it needs 'tenant' or 'exec'"
             )
         return executor
 
     @property
     def store(self) -> KeyValueStore:
-        """The keys and values of the cluster. Raises `LocalError` where none were granted."""
+        """The cluster's key-value store. Raises `LocalError` if it was not granted."""
         from wetware.kv.client import store_of as keys_and_values_of
 
         return keys_and_values_of(self.session)
@@ -168,19 +171,19 @@ class RemoteNode(RemoteWorkMethods):
 
     @property
     def work(self) -> KeyValueStore:
-        """The records of this account's jobs (`jobs.py`). Raises `LocalError` where none were granted."""
+        """The stored records of the account's jobs. Raises `LocalError` if `jobs` was not granted."""
         from wetware.kv.client import Store as KeyValueStore
 
         return KeyValueStore(self.capability("jobs"))
 
     @property
     def cap_store(self) -> Store:
-        """Its capability store. Raises `LocalError` where none was granted."""
+        """The node's capability store. Raises `LocalError` if it was not granted."""
         return store_of(self.session)
 
     @property
     def network(self) -> dict[str, Client]:
-        """Its HTTP and its connections, for programs there. Raises `LocalError` where neither was granted."""
+        """The node's `http` and `tcp` capabilities. Raises `LocalError` if neither was granted."""
         held = {extra.name: extra.client for extra in self.session.extra if extra.name in NETWORK}
         if not held:
             raise LocalError(f"{self.name} has granted no network to this account")
@@ -191,24 +194,25 @@ class RemoteNode(RemoteWorkMethods):
     @overload
     def capability(self, name: str, kind: type[C]) -> C: ...
     def capability(self, name: str, kind: type[C] | None = None) -> Client | C:
-        """A capability that the node has granted, such as `http`: to be used, or handed to programs there.
+        """Return a granted capability, such as `http`, to call it or to pass it to a program.
 
         Args:
-            name: as the node's policy has it.
-            kind: the generated class of its interface; without it, the client knows no methods.
+            name: the capability's name in the node's policy.
+            kind: the generated class of its interface. Without it, the returned client has no methods.
 
-        Raises `LocalError` where it was not granted.
+        Raises:
+            LocalError: the capability was not granted.
         """
         for extra in self.session.extra:
             if extra.name == name:
-                return extra.client if kind is None else extra.client._as(kind)  # noqa: SLF001 - its way to cast
+                return extra.client if kind is None else extra.client._as(kind)  # noqa: SLF001 - casts the capability
         granted = ", ".join(sorted(extra.name for extra in self.session.extra)) or "nothing"
         raise LocalError(f"{self.name} has granted no {name!r} to this account; it has granted {granted}")
 
     def volume(self, name: str) -> Volume:
-        """A directory of that node, to be given to programs there; its runner has named it.
+        """Return a directory that the node's operator has published, to pass it to a program on that node.
 
-        Raises `LocalError` where it was not granted.
+        Raises `LocalError` if the volume was not granted.
         """
         volumes = {
             extra.name.removeprefix(VOLUME): extra.client
@@ -220,40 +224,39 @@ class RemoteNode(RemoteWorkMethods):
                 f"{self.name} has granted no volume {name!r} to this account; "
                 f"it has granted {', '.join(sorted(volumes)) or 'none'}"
             )
-        return volumes[name]._as(Volume)  # noqa: SLF001 - its way to cast
+        return volumes[name]._as(Volume)  # noqa: SLF001 - casts the capability
 
     async def spawn(
         self,
         program: ProgramGiven,
         **spec: Unpack[RemoteSpawnSpec],
     ) -> RemoteProcess:
-        """Start a process there. It has nothing but what is given here.
+        """Start a process on the node. It gets only the capabilities that are passed here.
 
         Args:
-            program: a path, the bytes of a program, or the CID of one that the node has or can find in its
-                cluster. For several nodes, a `ProgramSource` reads and hashes it once.
-            **spec: what the process is given, and its relations: see `RemoteSpawnSpec`.
+            program: a path, a program's bytes, or the CID of a program that the node can find in its cluster.
+                To spawn on several nodes, pass a `ProgramSource`, which is read and hashed only once.
+            **spec: the process's arguments, grants, limits and relations: see `RemoteSpawnSpec`.
 
         Raises:
-            RemoteError: the node refused; the text says why.
-            LimitError: a limit of the node, or of the connection.
-            NodeLostError: the node has stopped, has died or is frozen.
-            BrokenError: `parent` or `link` has ended or is lost.
-            LocalError: an argument that cannot be; no executor was granted.
-            CancelledError: this task was cancelled. After this and every other error, the process ends if it
-                was started.
+            RemoteError: the node rejected the request; the message says why.
+            LimitError: a limit of the node or of the connection was reached.
+            NodeLostError: the node has stopped, crashed or frozen.
+            BrokenError: `parent` or `link` has exited or is unreachable.
+            LocalError: an argument is invalid, or no executor was granted.
+            CancelledError: this task was cancelled. After any error, a process that had started is killed.
         """
-        process = await self._begin(program, spec, soon=False)
-        assert isinstance(process, RemoteProcess), "its end was not asked for"
+        process = await self._spawn_checked(program, spec, soon=False)
+        assert isinstance(process, RemoteProcess), "only `soon` returns an ended run"
         return process
 
     async def spawn_run(
         self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]
     ) -> RemoteProcess | EndedRun:
-        """Start the process of a run: as `spawn`; of one that ends at once, its end comes with the answer."""
-        return await self._begin(program, spec, soon=True)
+        """Like `spawn`, but return the result in the same round trip if the process exits immediately."""
+        return await self._spawn_checked(program, spec, soon=True)
 
-    async def _begin(
+    async def _spawn_checked(
         self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool
     ) -> RemoteProcess | EndedRun:
         check_arguments(spec, RemoteSpawnSpec)
@@ -263,15 +266,15 @@ class RemoteNode(RemoteWorkMethods):
         except DisconnectedError as error:
             begun = isinstance(error, OutcomeUnknownError)
             if related and not begun:
-                raise  # it may be the other process that is gone
-            then = "its node's `ps` shows it" if spec.get("detached") else "it ends, since nobody holds it"
+                raise  # the lost party may be the related process rather than this node
+            then = "its node's `ps` shows it" if spec.get("detached") else "it will be killed"
             what = f"if the process was started, {then}" if begun else "the process was not started"
             raise NodeLostError(f"{self.name}: {error}; {what}", node=self.name, begun=begun) from None
 
     async def _spawn(
         self, program: ProgramGiven, spec: RemoteSpawnSpec, *, soon: bool
     ) -> RemoteProcess | EndedRun:
-        if isinstance(limits := spec.get("limits"), Mapping):  # they may be written as text
+        if isinstance(limits := spec.get("limits"), Mapping):  # values may be text, such as "1GiB"
             spec["limits"] = Limits.of(limits)
         if spec.get("dirs"):
             from wetware.client.sent_directories import with_sent_directories
@@ -282,20 +285,20 @@ class RemoteNode(RemoteWorkMethods):
         site = None if spec.get("serve") is None else await self._reserve(spec["serve"])
         capabilities |= asking_of(capabilities.values())
         spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE: site}
-        link = spec.pop("link", None)  # with a process of any node, which this one asks for itself
+        link = spec.pop("link", None)  # linked afterwards, since the other process may be on any node
         if spec.get("name") is None and isinstance(program, str | os.PathLike):
-            spec["name"] = Path(program).name or None  # tracebacks and listings show it
+            spec["name"] = Path(program).name or None  # shown in tracebacks and listings
         request = new_request(spec, self, output="null", inherits=False)
         state = getattr(program, "state", None)
-        if state is not None:  # of a saved session
+        if state is not None:  # a saved session
             request.state = state
         else:
-            cid, source = await _named(program)
+            cid, source = await _cid_and_source(program)
             request.program.cid = cid.binary
             if source is not None:
                 request.source = source
         await check_limits(self, spec.get("limits"))
-        soon = soon and spec.get("usage") is None  # which follows the process itself
+        soon = soon and spec.get("usage") is None  # `Usage` needs the process's capability
         request.soon = soon
         answer = self.executor.spawn(request=request)
         promised = answer.process
@@ -307,7 +310,7 @@ class RemoteNode(RemoteWorkMethods):
                         f"{self.name} is too old to isolate programs in operating-system processes"
                     )
                 if begun.end.info.cid:
-                    from wetware.sandbox.running import EndedRun  # it brings the engine
+                    from wetware.sandbox.running import EndedRun  # imports the engine
 
                     ended = info_of(begun.end.info)
                     return EndedRun(ended, bytes(begun.end.stdout), bytes(begun.end.stderr))
@@ -317,7 +320,7 @@ class RemoteNode(RemoteWorkMethods):
                 spawned.count_in(usage)
             if link is not None:
                 await spawned.link(link)
-        except BaseException:  # nobody would hold it
+        except BaseException:  # the caller never gets a handle with which to kill it
             promised.kill()
             raise
         if site is not None:
@@ -325,23 +328,23 @@ class RemoteNode(RemoteWorkMethods):
         return spawned
 
     async def _reserve(self, serve: str | Serve | None) -> Site:
-        """Take an address there."""
+        """Reserve an address on the node."""
         from wetware.serving.settings import Serve
 
         settings = serve if isinstance(serve, Serve) else Serve(str(serve))
         granted = [extra.client for extra in self.session.extra if extra.name == SERVE]
         if not granted:
             raise LocalError(
-                f"{self.name} has granted no address to serve at; who runs it grants some with "
+                f"{self.name} has granted no address to serve at; its operator can allow one with "
                 f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
             )
-        addresses = granted[0]._as(Addresses)  # noqa: SLF001 - its way to cast
+        addresses = granted[0]._as(Addresses)  # noqa: SLF001 - casts the capability
         return (await self.ask(addresses.reserve(how=Serving.new(**asdict(settings))))).site
 
     async def run(self, source: str | Path | Program | bytes, **spec: Unpack[RunSpec]) -> Result:
-        """Run Python source, or a program, there, to its end: as `Node.run`.
+        """Run Python source or a program to completion on the node, like `Node.run`.
 
-        Errors as `spawn`. A `NodeLostError` has the output that came until the loss in its `result`.
+        Raises the same errors as `spawn`. The `result` of a `NodeLostError` has the output received so far.
         """
         from wetware.sandbox.run import run
 
@@ -349,7 +352,7 @@ class RemoteNode(RemoteWorkMethods):
         if isinstance(result.reason, NodeLost | Shutdown):
             how = "was lost" if isinstance(result.reason, NodeLost) else "was stopped"
             raise NodeLostError(
-                f"{self.name} {how} before the run had ended; what the run has done until then stays done",
+                f"{self.name} {how} before the run finished; its side effects were not undone",
                 node=self.name,
                 result=result,
             )
@@ -358,14 +361,14 @@ class RemoteNode(RemoteWorkMethods):
     def interpreter(
         self, *, idle: float | str = 600.0, start: Start | None = None, **spec: Unpack[RunSpec]
     ) -> Interpreter:
-        """A Python interpreter there that keeps its state between snippets: as `Node.interpreter`."""
+        """Return a stateful Python interpreter on the node, like `Node.interpreter`."""
         from wetware.sandbox.interpreter import Interpreter
 
         return Interpreter(self, idle, spec, start)
 
     @property
     def sessions(self) -> RemoteSessions:
-        """The saved sessions of this account there."""
+        """The account's saved sessions on the node."""
         from wetware.client.remote_sessions import RemoteSessions
 
         return RemoteSessions(self)
@@ -377,13 +380,13 @@ class RemoteNode(RemoteWorkMethods):
         packages: Sequence[str | Path] = (),
         imports: Sequence[str] = (),
     ) -> None:
-        """Have a program fetched and compiled there, so that its next spawn is quick.
+        """Make the node fetch and compile a program, so that the next spawn is fast.
 
-        Without a program, runs with these `packages` and `imports` are prepared, as `Node.prepare` does it.
+        Without a program, prepare runs with these `packages` and `imports`, like `Node.prepare`.
 
         Raises:
-            NotRunnableError: it is no program that can run there; the text is that node's.
-            RemoteError, LimitError, BrokenError, LocalError: as `spawn`.
+            NotRunnableError: the node cannot run the program; the message comes from the node.
+            RemoteError, LimitError, BrokenError, LocalError: as for `spawn`.
         """
         from wetware.sandbox.packages import compile_modules, program_with
         from wetware.wasm.loading.loader import NotRunnableError
@@ -391,7 +394,7 @@ class RemoteNode(RemoteWorkMethods):
         compiles = program is None and packages and not imports
         if program is None:
             program = await program_with(packages, imports)
-        cid, source = await _named(program)
+        cid, source = await _cid_and_source(program)
         prepared = await self.ask_patiently(self.executor.prepare(cid=cid.binary, source=source))
         if prepared.problem:
             raise NotRunnableError([RemoteError(prepared.problem[:MAX_REASON])])
@@ -399,29 +402,32 @@ class RemoteNode(RemoteWorkMethods):
             await compile_modules(self, packages)
 
     async def find(self, pid: int) -> RemoteProcess:
-        """The live process of this number. Raises `RemoteError` where there is none that may be seen."""
+        """Return the live process with this pid.
+
+        Raises `RemoteError` if it does not exist or is not visible.
+        """
         return await self._process(self.executor.find(pid=pid).process)
 
     async def ps(self) -> list[ProcessInfo]:
-        """All live processes that may be seen, by pid."""
+        """Return the live processes that the session can see, ordered by pid."""
         return [info_of(info) for info in (await self.ask(self.executor.ps())).procs]
 
     async def ended(self) -> list[ProcessInfo]:
-        """The detached processes that have ended and are remembered, by pid; older nodes tell none."""
+        """Return recently exited detached processes, ordered by pid. Older nodes report none."""
         try:
             return [info_of(info) for info in (await self.ask(self.executor.ended())).procs]
         except UnimplementedError:
             return []
 
     async def dial(self, peer: PeerId | bytes | str) -> RemoteNode | None:
-        """Another node, as this account sees it from there on; None for this very node.
+        """Connect to another node through this one, as the same account. Return None if `peer` is this node.
 
         Args:
-            peer: its peer id, in any form.
+            peer: the other node's peer id, as an object, bytes or text.
 
         Raises:
-            RemoteError: it does not let this account in, or this executor may dial nobody.
-            BrokenError: it cannot be reached; the message says what was tried.
+            RemoteError: the other node rejects the account, or this executor may not dial other nodes.
+            BrokenError: the other node is unreachable; the message lists the attempts.
         """
         if isinstance(peer, str):
             peer = PeerId.parse(peer)
@@ -455,7 +461,7 @@ class RemoteNode(RemoteWorkMethods):
             BrokenError: the other node cannot be reached from this one; the program offers nothing in time.
         """
         answer = await self.ask(self.executor.introduce(process=client_of(process)))
-        return answer.capability if kind is None else answer.capability._as(kind)  # noqa: SLF001 - its way to cast
+        return answer.capability if kind is None else answer.capability._as(kind)  # noqa: SLF001 - casts the capability
 
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """Return this node as a pool, like `Node.pool`: runs wait until the node has capacity."""
@@ -468,7 +474,7 @@ class RemoteNode(RemoteWorkMethods):
         return await question(self)
 
     async def ask(self, question: Awaitable[T]) -> T:
-        """Wait for an answer that the node can give at once. Raises `NodeLostError` where it does not."""
+        """Await a request with the node's timeout. Raises `NodeLostError` if it expires."""
         try:
             async with asyncio.timeout(self.timeout) as limit:
                 return await question
@@ -476,43 +482,44 @@ class RemoteNode(RemoteWorkMethods):
             if not limit.expired():
                 raise
             raise NodeLostError(
-                f"{self.name} did not answer within {self.timeout:g} s: it hangs, or is cut off",
+                f"{self.name} did not answer within {self.timeout:g} s: it is frozen or unreachable",
                 node=self.name,
             ) from None
 
     async def ask_patiently(self, question: Awaitable[T]) -> T:
-        """Wait for an answer that a first compilation may delay, while the node lives; as `ask` otherwise."""
+        """Await a request that may need a compilation, for as long as the node responds to other requests."""
         waited, asked = 0.0, asyncio.ensure_future(question)
         try:
             while not (await asyncio.wait([asked], timeout=self.timeout))[0]:
                 waited += self.timeout
-                with contextlib.suppress(RemoteError):  # there is no such process: an answer like any other
+                with contextlib.suppress(RemoteError):  # "no such process" also proves that the node is alive
                     await self.ask(self.executor.find(pid=0))
-                log.info("%s makes the program ready, for %.0f s so far", self.name, waited)
+                log.info("%s is still preparing the program after %.0f s", self.name, waited)
             return await asked
         finally:
             asked.cancel()
 
     async def _process(self, capability: ProcessClient) -> RemoteProcess:
-        """The process behind a capability that may still be promised: one way there and back."""
+        """Wrap a process capability, which may still be a promise. This takes one round trip."""
         return RemoteProcess(self, capability, info_of((await self.ask(capability.info())).info))
 
     def __repr__(self) -> str:
         return f"<RemoteNode {self.name}>"
 
 
-async def _named(program: ProgramGiven) -> tuple[Cid, ProgramSource | None]:
-    """The name of a program, and the source of its bytes where they are on this side."""
+async def _cid_and_source(program: ProgramGiven) -> tuple[Cid, ProgramSource | None]:
+    """Return a program's CID, and a source for its bytes if they are available locally."""
     if isinstance(program, Cid):
         return program, None
     from wetware.services.blobs.program_source import ProgramSource
 
     if isinstance(program, ProgramSource):
         return program.cid, program
-    if isinstance(cid := getattr(program, "cid", None), Cid):  # a `Program`, which its node has
+    # a `Program`, which its node has already loaded
+    if isinstance(cid := getattr(program, "cid", None), Cid):
         return cid, None
     from wetware.wasm.loading.loader import (
-        program_bytes,  # it brings the engine along, to read modules as text
+        program_bytes,  # imports the engine, to parse modules in text format
     )
 
     source = ProgramSource(await program_bytes(cast("bytes | str | os.PathLike[str]", program)))

@@ -1,12 +1,12 @@
-"""A process on another node, with the verbs of `Process`.
+"""A process on another node, with the same methods as `Process`.
 
-Rules that hold here:
+Invariants:
 
-1. A connection that is lost is an end: `monitor` and `wait` answer `NodeLost`, once, like any other reason;
-   everything else raises `BrokenError` (test_a_lost_node_is_an_end).
-2. However many wait for a process here, the other node is asked once (test_many_wait_once).
+1. A lost connection counts as an exit: `monitor` and `wait` report `NodeLost`. All other methods raise
+   `BrokenError` (test_a_lost_node_is_an_end).
+2. Concurrent waiters share one request to the node (test_many_wait_once).
 
-The named tests are in `tests/client/test_remote.py`.
+Tests: `tests/client/test_remote.py`.
 """
 
 from __future__ import annotations
@@ -33,16 +33,17 @@ __all__ = ["RemoteProcess"]
 
 
 class RemoteProcess(ProcessHandle):
-    """A process on another node, or one that has ended.
+    """A running or exited process on another node.
 
     Attributes:
-        node: where it runs.
-        capability: the process itself, to be handed to others; called, it gives what the program offers.
-        pid: its number there.
-        cid: the name of its program.
-        created: when it was spawned, in seconds since 1970.
-        reason: the exit reason, once somebody here has waited for the end; None before.
-        site: where its program answers requests, if it was spawned to serve.
+        node: the node on which it runs.
+        capability: the process's capability, which can be passed on, and leads to the program's own
+            capability.
+        pid: its process id on that node.
+        cid: its program's CID.
+        created: the time of the spawn, as a Unix timestamp.
+        reason: the exit reason once `wait` or `monitor` has returned; None until then.
+        site: the program's HTTP endpoint, if it was spawned with `serve`.
     """
 
     def __init__(self, node: RemoteNode, capability: ProcessClient, info: ProcessInfo) -> None:
@@ -60,23 +61,20 @@ class RemoteProcess(ProcessHandle):
 
     @property
     def address(self) -> str:
-        """Its name in the cluster: `pid@peer id`."""
+        """The process's cluster-wide address: `pid@peer id`."""
         return f"{self.pid}@{self.node.name}"
 
     async def wait(self) -> int:
-        """Wait for its end.
-
-        Its exit code, or the code of its reason (a UInt32, see `ExitReason.wait_code`).
-        """
+        """Wait until the process exits, and return its exit code or `ExitReason.wait_code`."""
         return (await self.monitor()).wait_code
 
     async def monitor(self) -> ExitReason:
-        """Wait until it has ended and everything it held is released; why it ended.
+        """Wait until the process has exited and released its resources, and return the reason.
 
-        `NodeLost` where the connection to its node is lost: whether it still runs is not known then.
+        The reason is `NodeLost` if the connection is lost. The process may then still be running.
 
         Raises:
-            LimitError: too many watch it.
+            LimitError: the process has too many monitors.
         """
         if self._end is None:
             self._end = asyncio.ensure_future(self._watch())
@@ -88,7 +86,7 @@ class RemoteProcess(ProcessHandle):
             self._waiting -= 1
             if end.done():
                 if end.cancelled() or end.exception() is not None:
-                    self._end = None  # whoever asks next asks anew
+                    self._end = None  # so that the next caller sends a new request
             elif not self._waiting:
                 self._end = None
                 end.cancel()
@@ -103,14 +101,14 @@ class RemoteProcess(ProcessHandle):
         return self.reason
 
     async def info(self) -> ProcessInfo:
-        """A snapshot of the process."""
+        """Return a snapshot of the process's state and usage."""
         info = info_of((await self.node.ask(self.capability.info())).info)
         if self._share is not None:
             self._share.told(info.usage)
         return info
 
     def count_in(self, usage: Usage) -> None:
-        """Have a `Usage` count what the process and all below it use."""
+        """Add the resources that the process and its descendants use to `usage`."""
         self._share = RemoteShare(usage, self.info)
 
     def __repr__(self) -> str:

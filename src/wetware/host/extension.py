@@ -1,6 +1,6 @@
 """The interface through which a feature attaches to a node. The core imports no feature.
 
-Rules that hold here:
+Invariants:
 
 1. A node has one ordered list of extensions. They start in that order and stop in reverse, so an extension
    may use the ones before it for as long as it runs.

@@ -1,36 +1,35 @@
 """The login policy: which accounts may log in, and what each is granted.
 
-A configuration file (TOML):
+A policy is a TOML file:
 
     [login]
-    policy = "only"                 # "allow": everybody; "only": the accounts below; "deny": nobody
-    grant = ["view"]                # what an account gets that does not say otherwise
-    limits = { processes = 20 }     # and what its processes may use
+    policy = "only"                 # "allow": all accounts; "only": those below; "deny": none
+    grant = ["view"]                # the default grant
+    limits = { processes = 20 }     # the default limits
 
     [accounts."12D3KooW…"]
-    name = "ada"                    # by which it is asked questions
+    name = "ada"                    # used in approval requests
     grant = ["view", "exec"]        # or "all"
     limits = { memory = "1GiB", deadline = "1h" }   # or numbers: bytes, seconds
 
-    [accounts."12D3KooW…".leash.http]   # rules for what is granted
+    [accounts."12D3KooW…".leash.http]   # restricts a granted capability
     max_calls = { POST = 5 }
 
     [accounts."12D3KooX…"]
     deny = true
 
-Rules that hold here:
+Invariants:
 
-1. Deny by default: without a `[login]` table nobody is let in, without a `grant` an account gets nothing
-   (test_nothing_said_is_nothing_given).
-2. What is not understood is an error, never ignored: a misspelt word must not grant anything
-   (test_what_is_not_understood).
-3. `deny` wins over everything, and `policy = "deny"` over every account (test_deny_wins).
-4. What a grant names are the session's fields (`view`, `exec`, `capStore`) and its extras by name. Whoever
-   knows all that there can be (`ww start`) has other names refused.
-5. A limit that an account does not name is `[login]`'s, and one that is not there either has a finite default
-   where running without one would harm others (test_limits).
+1. Deny by default: without a `[login]` table no account may log in, and without a `grant` an account gets
+   nothing.
+2. An unknown key is an error, so that a typo cannot grant anything.
+3. An account's `deny` overrides its grant, and `policy = "deny"` overrides every account.
+4. A grant names the session's fields (`view`, `exec`, `capStore`) and its extras. A caller that knows all
+   names, such as `ww start`, passes them to `parse`, which then rejects others.
+5. An account inherits unset limits from `[login]`. A limit that is set in neither place has a finite default
+   if unlimited use would harm other accounts.
 
-The named tests are in `tests/cluster/test_policy.py`.
+Tests: `tests/cluster/test_policy.py`.
 """
 
 from __future__ import annotations
@@ -77,20 +76,20 @@ class LoginDeniedError(RemoteError):
 
 @dataclass(frozen=True, slots=True)
 class AccountLimits:
-    """The limits of an account on a node: its processes, what each of them may use, and disk space.
+    """The limits of an account on a node: its number of processes, their resources, and its storage.
 
     Attributes:
-        processes: live processes at one time, those that its processes spawn included; None is no limit.
-        memory: bytes; None is the default of a process (256 MiB), for this and the next two.
-        children: live children at one time.
-        descriptors: open descriptors at one time.
-        deadline: seconds from the spawn; None is no limit, for this and the next two.
-        cpu: seconds of processor time.
-        output: bytes written.
-        blobs: bytes of the blobs that the account has pinned here; None for no limit but that of the store.
-        store: bytes of the keys and values that the account has written to the cluster's store, by the
-            prefix of the keys; empty: no limit but that of the store.
-        jobs: bytes of the records of the account's jobs, services and functions; None: as many as `store`.
+        processes: the maximum number of live processes, including descendants; None for no limit.
+        memory: bytes per process; None for the default (256 MiB).
+        children: live children per process; None for the default.
+        descriptors: open descriptors per process; None for the default.
+        deadline: seconds of wall-clock time per process; None for no limit.
+        cpu: seconds of CPU time per process; None for no limit.
+        output: bytes of output per process; None for no limit.
+        blobs: bytes of pinned blobs on this node; None if only the blob store's capacity applies.
+        store: bytes written to the key-value store, by key prefix; empty if only the store's capacity
+            applies.
+        jobs: bytes of the records of jobs, services and functions; None to use the limit of `store`.
     """
 
     processes: int | None = 1000
@@ -164,7 +163,7 @@ class Policy:
     revision: int = field(default=0, compare=False)
 
     def update(self, other: Policy) -> None:
-        """Take over the rules of another policy."""
+        """Replace the rules with those of another policy."""
         self.rule, self.default, self.accounts, self.names = (
             other.rule,
             other.default,
@@ -181,32 +180,32 @@ class Policy:
 
     @classmethod
     def allow_all(cls) -> Policy:
-        """Let everybody in and give everything, and as many processes as the node has room for."""
+        """Return a policy that grants everything to every account, with no limit on processes."""
         return cls("allow", Grant(everything=True, limits=AccountLimits(processes=None)))
 
     @classmethod
     def only(cls, accounts: Iterable[PeerId], grant: Grant) -> Policy:
-        """Let these accounts in, each with the same grant."""
+        """Return a policy that admits only these accounts, each with the same grant."""
         return cls("only", Grant(), dict.fromkeys(accounts, grant))
 
     @classmethod
     def parse(cls, text: str, *, grants: Collection[str] | None = None) -> Policy:
-        """Read a policy from TOML.
+        """Parse a policy from TOML.
 
         Args:
             text: the policy.
             grants: all names that can be granted, as in `CORE_GRANTS`; None to accept any name.
 
         Raises:
-            LocalError: something in it is not understood; the message says where.
+            LocalError: the policy is invalid; the message names the entry.
         """
         tree = toml(text)
-        _known("the policy", tree, {"login", "accounts"})
+        _check_keys("the policy", tree, {"login", "accounts"})
         login = _table("login", tree.get("login", {}))
-        _known("[login]", login, {"policy", "grant", "limits", "leash"})
+        _check_keys("[login]", login, {"policy", "grant", "limits", "leash"})
         rule = login.get("policy", "deny")
         if rule not in _RULES:
-            raise LocalError(f"[login] has a policy of {rule!r}: it is one of {', '.join(_RULES)}")
+            raise LocalError(f"[login]: invalid policy {rule!r}: use one of {', '.join(_RULES)}")
         limits = _limits("[login]", login.get("limits", {}), AccountLimits())
         leashes = _leashes("[login]", login.get("leash", {}))
         default = replace(_grant("[login]", login.get("grant", []), grants), limits=limits, leashes=leashes)
@@ -218,14 +217,14 @@ class Policy:
                 account = PeerId.parse(name)
             except LocalError as error:
                 raise LocalError(f"{where}: {error}") from None
-            _known(where, _table(where, entry), {"name", "grant", "limits", "leash", "deny"})
-            if (called := entry.get("name")) is not None:
-                if not isinstance(called, str) or not called.strip() or called in names:
-                    raise LocalError(f"{where}: a name is a text that no other account has")
-                names[called] = account
+            _check_keys(where, _table(where, entry), {"name", "grant", "limits", "leash", "deny"})
+            if (alias := entry.get("name")) is not None:
+                if not isinstance(alias, str) or not alias.strip() or alias in names:
+                    raise LocalError(f"{where}: invalid name {alias!r}: use a unique, non-empty string")
+                names[alias] = account
             deny = entry.get("deny", False)
             if not isinstance(deny, bool):
-                raise LocalError(f"{where}: deny is true or false")
+                raise LocalError(f"{where}: deny must be true or false")
             grant = _grant(where, entry["grant"], grants) if "grant" in entry else default
             limits = _limits(where, entry.get("limits", {}), default.limits)
             leashes = {**default.leashes, **_leashes(where, entry.get("leash", {}))}
@@ -233,20 +232,23 @@ class Policy:
         return cls(rule, default, accounts, names)
 
     def decide(self, account: PeerId) -> Grant:
-        """The grant of an account.
+        """Return the grant of an account.
 
         Raises:
-            LoginDeniedError: the account is not let in.
+            LoginDeniedError: the account may not log in.
         """
         grant = self.grant_of(account)
         if grant is None:
-            raise LoginDeniedError(f"the account {account} may not log in here: ask who runs this node")
+            raise LoginDeniedError(
+                f"the account {account} may not log in here: ask the node's operator to add it"
+            )
         return grant
 
     def is_called(self, account: PeerId, name: str) -> bool:
-        """Whether a name is that of an account: the one that it has here, or its peer id.
+        """Return True if `name` is the account's name in this policy, or its peer id.
 
-        Without entries for accounts, none has a name: each is called by every name that is no peer id.
+        If the policy grants everything to everyone, accounts have no names, and each matches any name that is
+        not a peer id.
         """
         if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer(name):
             return True
@@ -263,15 +265,15 @@ def _is_peer(name: str) -> bool:
 
 def _table(where: str, value: Any) -> dict[str, Any]:
     if not isinstance(value, dict):
-        raise LocalError(f"{where} is to be a table")
+        raise LocalError(f"{where} must be a table")
     return value
 
 
-def _known(where: str, table: dict[str, Any], known: set[str]) -> None:
+def _check_keys(where: str, table: dict[str, Any], known: set[str]) -> None:
     unknown = sorted(set(table) - known)
     if unknown:
         raise LocalError(
-            f"{where} has {unknown[0][:60]!r}, which is unknown: there are {', '.join(sorted(known))}"
+            f"{where} has an unknown key {unknown[0][:60]!r}: valid keys are {', '.join(sorted(known))}"
         )
 
 
@@ -280,37 +282,37 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
     kinds = {
         name: name.partition(":")[0] if name.startswith("store:") else name for name in _table(where, value)
     }
-    _known(where, dict.fromkeys(kinds.values()), {field.name for field in fields(AccountLimits)})
-    said: dict[str, Any] = {
-        name: _limit(f"{where}: {name}", kinds[name], most) for name, most in value.items()
+    _check_keys(where, dict.fromkeys(kinds.values()), {field.name for field in fields(AccountLimits)})
+    parsed: dict[str, Any] = {
+        name: _limit(f"{where}: {name}", kinds[name], limit) for name, limit in value.items()
     }
-    parts = {name: said.pop(name) for name, kind in kinds.items() if kind == "store"}
-    store = {**base.store, **{name.partition(":")[2]: most for name, most in parts.items()}}
-    return replace(base, **said, store=store)
+    parts = {name: parsed.pop(name) for name, kind in kinds.items() if kind == "store"}
+    store = {**base.store, **{name.partition(":")[2]: limit for name, limit in parts.items()}}
+    return replace(base, **parsed, store=store)
 
 
 def _leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
-    _known(f"leash of {where}", _table(f"leash of {where}", value), LEASHED)
+    _check_keys(f"leash of {where}", _table(f"leash of {where}", value), LEASHED)
     for name, rules in value.items():
         leash = f"leash.{name} of {where}"
-        _known(leash, with_current_names(_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
+        _check_keys(leash, with_current_names(_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
     return dict(value)
 
 
-def _limit(where: str, name: str, most: Any) -> int | float:
-    """One limit: a number, or the same words as on the command line."""
-    if isinstance(most, str) and name in _SECONDS | _BYTES:
+def _limit(where: str, name: str, limit: Any) -> int | float:
+    """Parse one limit: a number, or text with a unit as on the command line."""
+    if isinstance(limit, str) and name in _SECONDS | _BYTES:
         try:
-            return parse_duration(most) if name in _SECONDS else parse_size(most)
+            return parse_duration(limit) if name in _SECONDS else parse_size(limit)
         except ValueError as error:
             raise LocalError(f"{where}: {error}") from None
     if name in _SECONDS:
-        if type(most) not in (int, float) or not 0 <= most < math.inf:
-            raise LocalError(f'{where} is a time, such as "1h" or 3600 (seconds), and not {most!r}')
-    elif type(most) is not int or most < 0:
+        if type(limit) not in (int, float) or not 0 <= limit < math.inf:
+            raise LocalError(f'{where} must be a duration, such as "1h" or 3600 (seconds), not {limit!r}')
+    elif type(limit) is not int or limit < 0:
         what = 'a size, such as "64MiB" or a number of bytes' if name in _BYTES else "a whole number"
-        raise LocalError(f"{where} is {what}, 0 or more, and not {most!r}")
-    return most  # type: ignore[no-any-return]  # it has just been looked at
+        raise LocalError(f"{where} must be {what}, 0 or more, not {limit!r}")
+    return limit  # type: ignore[no-any-return]  # checked above
 
 
 def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
@@ -319,14 +321,14 @@ def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
     if value == TENANT:
         value = [TENANT]
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
-        raise LocalError(f'{where}: a grant is "all" or a list of names, or "tenant"')
+        raise LocalError(f'{where}: a grant must be "all", "tenant" or a list of names')
     if "all" in value:
-        raise LocalError(f'{where}: "all" stands alone, not in a list')
+        raise LocalError(f'{where}: write grant = "all", without a list')
     if grants is not None:
         grants = {*grants, TENANT}
         unknown = [name for name in value if not _is_granted(name, grants)]
         if unknown:
-            raise LocalError(f"{where} grants what is unknown: {_meant(unknown, grants)}")
+            raise LocalError(f"{where} has an unknown grant: {_describe_unknown(unknown, grants)}")
     return Grant(frozenset(value))
 
 
@@ -335,11 +337,11 @@ def _is_granted(name: str, grants: Collection[str]) -> bool:
     return bool(rest and kind + colon in grants) or (name in grants and not name.endswith(":"))
 
 
-def _meant(unknown: list[str], grants: Collection[str]) -> str:
-    """Error text: unknown grants, each with the known one that it resembles, and all known ones."""
+def _describe_unknown(unknown: list[str], grants: Collection[str]) -> str:
+    """Describe unknown grants for an error message, with suggestions and the list of valid names."""
     known = sorted(f"{each}NAME" if each.endswith(":") else each for each in grants)
-    said = []
+    parsed = []
     for name in unknown[:8]:
         close = difflib.get_close_matches(name, known, 1)
-        said.append(f"{name[:60]!r} (did you mean {close[0]!r}?)" if close else repr(name[:60]))
-    return f"{', '.join(said)}; there are {', '.join(known)}"
+        parsed.append(f"{name[:60]!r} (did you mean {close[0]!r}?)" if close else repr(name[:60]))
+    return f"{', '.join(parsed)}; valid grants are {', '.join(known)}"
