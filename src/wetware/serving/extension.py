@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
@@ -19,9 +20,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.services.outbound.grants import AccountNetwork
-
-from wetware.serving.capability import Addresses, own_site
-from wetware.serving.sites import Sites
+    from wetware.serving.sites import Sites
 
 __all__ = ["ServingExtension"]
 
@@ -30,24 +29,32 @@ DRAIN_SECONDS: Final = 5.0
 
 
 class ServingExtension(Extension):
-    """Runs web applications, and grants the addresses at which they may listen.
-
-    Attributes:
-        sites: the applications that are being served.
-    """
+    """Runs web applications, and grants the addresses at which they may listen."""
 
     grants = frozenset({SERVE})
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         self._addresses: AccountNetwork[PeerId] | None = None
-        self.sites = Sites(guests.executor)
+
+    @cached_property
+    def sites(self) -> Sites:
+        """The applications that are being served. The HTTP server is imported on first use."""
+        from wetware.serving.sites import Sites
+
+        return Sites(self._guests.executor)
+
+    @property
+    def _in_use(self) -> bool:
+        return "sites" in self.__dict__
 
     async def open(self, cluster: ClusterContext) -> None:
         from wetware.services.outbound.grants import AccountNetwork
 
         self._addresses = None
         if cluster.serve:
+            from wetware.serving.capability import Addresses
+
             granted = Addresses.of(cluster.serve, lambda: self._guests.loader)
             self._addresses = AccountNetwork(None, None, **{SERVE: granted})
 
@@ -64,6 +71,8 @@ class ServingExtension(Extension):
         capabilities: Any = plan.get("capabilities") or {}
         if SERVE not in capabilities:
             return None
+        from wetware.serving.capability import own_site
+
         site = own_site(capabilities.pop(SERVE))  # in place, so that the program's session does not hold it
         address = site.take()
         dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
@@ -77,7 +86,9 @@ class ServingExtension(Extension):
         return leader
 
     async def drain(self) -> None:
-        await self.sites.drain(DRAIN_SECONDS)
+        if self._in_use:
+            await self.sites.drain(DRAIN_SECONDS)
 
     async def stop(self) -> None:
-        await self.sites.close()
+        if self._in_use:
+            await self.sites.close()
