@@ -19,6 +19,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tarfile
 from pathlib import Path
 from typing import NoReturn
 
@@ -42,6 +43,8 @@ PYTHON = BIN / "python"
 BUILDER = "componentize-py"
 DEMO_NEEDS = (BUILDER, "ziglang")
 LEVELS = ("bare", "demo", "dev")  # each level includes the previous one
+
+MERMAID = "11.16.0"  # the version that draws the diagrams of the documentation site
 
 ENGINE_TESTS = ("tests/wasm", "tests/node", "tests/guest")
 CACHES = (".mypy_cache", ".ruff_cache", ".pytest_cache", ".hypothesis", "build", "dist", ".venv")
@@ -477,6 +480,61 @@ def data() -> int:
     return 0
 
 
+def fetch_mermaid(folder: Path) -> bool:
+    """Put Mermaid's script into `folder`, so that the site loads nothing from other hosts.
+
+    Return False if npm, the only registry on which Mermaid is published, is missing or unreachable.
+    """
+    archive = BUILD / f"mermaid-{MERMAID}.tgz"
+    folder.mkdir(parents=True, exist_ok=True)
+    try:
+        if not archive.exists():
+            command = ["npm", "pack", "--silent", f"mermaid@{MERMAID}"]
+            subprocess.run(command, cwd=BUILD, capture_output=True, check=True, timeout=120)
+        with tarfile.open(archive) as package:
+            script = package.extractfile("package/dist/mermaid.min.js")
+            assert script is not None  # it is a regular file
+            (folder / "mermaid.min.js").write_bytes(script.read())
+    except (OSError, EOFError, subprocess.SubprocessError, tarfile.TarError):
+        archive.unlink(missing_ok=True)
+        return False
+    return True
+
+
+def docs() -> int:
+    """Build the documentation site in build/docs. Any warning fails the build."""
+    import tomllib  # see `stamp_of`
+
+    set_up("demo")
+    pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    run(
+        "installing the documentation tools",
+        [
+            *pip,
+            "install",
+            "--quiet",
+            "--disable-pip-version-check",
+            *project["optional-dependencies"]["docs"],
+        ],
+        "see pip's output above; if PyPI was unreachable, retry later",
+        env={**os.environ, "PIP_ROOT_USER_ACTION": "ignore"},
+    )
+    if not fetch_mermaid(BUILD / "docs-static"):
+        say("could not fetch Mermaid with npm: diagrams will appear as text")
+    site = BUILD / "docs"
+    shutil.rmtree(site, ignore_errors=True)  # an incremental build would not repeat earlier warnings
+    say("building the documentation site")
+    options = ["--quiet", "--fail-on-warning", "--fresh-env", "--doctree-dir", str(BUILD / "doctrees")]
+    run(
+        "building the site",
+        [str(PYTHON), "-m", "sphinx", *options, "--conf-dir", "docs", ".", str(site)],
+        "fix the warnings above; docs/index.md must list every page",
+    )
+    say(f"ready: {site / 'index.html'}")
+    return 0
+
+
 def clean() -> int:
     """Remove the virtual environment, build outputs and tool caches."""
     for name in CACHES:
@@ -516,6 +574,7 @@ def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
     bench_parser.add_argument("names", nargs="*", metavar="BENCHMARK")
     commands.add_parser("newest", help="the engine's tests with the newest wasmtime, in build/newest")
     commands.add_parser("setup", help="only set up .venv, with everything the tests need")
+    commands.add_parser("docs", help="build the documentation site in build/docs")
     commands.add_parser("wheel", help="build a release wheel in dist/")
     commands.add_parser("data", help="build and install wetware-data (numpy, pandas); 10 minutes once")
     commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
@@ -544,6 +603,8 @@ def main(arguments: list[str]) -> int:
         return newest(extra)
     if command == "clean":
         return clean()
+    if command == "docs":
+        return docs()
     if command == "wheel":
         return wheel()
     if command == "data":

@@ -37,7 +37,7 @@ class Row(NamedTuple):
     between: str
 
 
-STEPS = "steps of the interpreter"
+STEPS = "Python overhead"
 ROWS = {
     "processes": [
         Row(
@@ -47,13 +47,13 @@ ROWS = {
                 "Erlang": "spawn, run, exit, wait, p50: Erlang",
                 "`posix_spawn`": "spawn, run, exit, wait, p50: posix_spawn of /bin/true",
             },
-            f"a memory and a stack from the operating system; {STEPS}",
+            f"mapping a memory and a stack; {STEPS}",
         ),
         Row(
             "an idle process",
             "an idle process: ours",
             {"Erlang": "an idle process: Erlang", "`sleep`": "an idle process: sleep"},
-            "whole pages of memory, stack and tables",
+            "page granularity of memory, stack and tables",
         ),
         Row(
             "spawn on another node, monitor, exit",
@@ -62,7 +62,7 @@ ROWS = {
             f"{STEPS}, at both ends",
         ),
         Row(
-            "`kill -9` of a node, until a monitor elsewhere is told",
+            "`kill -9` of a node, until a remote monitor is notified",
             "kill -9 of a node, until its watcher knows: ours",
             {"Erlang": "kill -9 of a node, until its watcher knows: Erlang"},
             "the operating system closing the connection",
@@ -88,7 +88,7 @@ ROWS = {
             {
                 "Zenoh": f"pub/sub, {count}, zenoh, plain{end}",
                 "NATS": f"pub/sub, {count}, NATS, plain{end}",
-                "here, 64 a call": f"pub/sub, {count}, ours, 64 messages a call{end}",
+                "wetware, batches of 64": f"pub/sub, {count}, ours, 64 messages a call{end}",
             },
             f"{STEPS} for each call",
         )
@@ -104,7 +104,7 @@ ROWS = {
                     name: f"one node, {title}, {at_once} at a time: {name}"
                     for name in (peer, "redis-py, Unix socket", "a message over TLS and back")
                 },
-                "here, across two nodes": f"across two, {title}, {at_once} at a time: ours",
+                "wetware, across two nodes": f"across two, {title}, {at_once} at a time: ours",
             },
             f"{STEPS}, at both ends",
         )
@@ -122,7 +122,7 @@ ROWS = {
             "1 client",
             "wetware: 1 client",
             {"etcd": "etcd: 1 client", "a write and fdatasync alone": "disk: write and fdatasync, p50"},
-            "the disk: the leader's write, and a follower's",
+            "disk writes on the leader and a follower",
         ),
         *(
             Row(f"{count} clients", f"wetware: {count} clients", {"etcd": f"etcd: {count} clients"}, STEPS)
@@ -131,7 +131,7 @@ ROWS = {
     ],
     "serving": [
         Row(
-            f"{what}, {connections} connection{'s' * (connections > 1)}{end and ', the slowest hundredth'}",
+            f"{what}, {connections} connection{'s' * (connections > 1)}{end and ', p99 latency'}",
             f"{title}, {connections} connections, 1 process{end}",
             {
                 "2 processes": f"{title}, {connections} connections, 2 processes{end}",
@@ -140,8 +140,8 @@ ROWS = {
             between,
         )
         for what, title, between in (
-            ("an application of one line", "bare", f"the way into the sandbox and back; {STEPS}"),
-            ("Starlette, a plain function", "Starlette", "uvicorn's thread for it"),
+            ("a minimal application", "bare", f"crossing the sandbox boundary; {STEPS}"),
+            ("Starlette, a plain function", "Starlette", "uvicorn runs the function in a thread"),
         )
         for connections in (1, 64)
         for end in ("", ", p99")
@@ -166,11 +166,11 @@ ROWS = {
     "blobs": [
         Row(what, ours, {"a plain copy over TLS": "plain copy over TLS"}, between)
         for what, ours, between in (
-            ("from node to node", "fetch", "hashing; two threads for one interpreter"),
+            ("from node to node", "fetch", "hashing; two threads share the GIL"),
             ("from a program to a node", "put", "the same"),
         )
     ]
-    + [Row("small files from node to node", "fetch small files", {}, "a file made for each")],
+    + [Row("small files from node to node", "fetch small files", {}, "creating each file")],
 }
 ENGINE = {  # what is measured, its row in the report, and why a goal is missed, where it is
     "`ww run hello.wasm`": ("  its processor time", "importing asyncio and a node"),
@@ -180,8 +180,8 @@ ENGINE = {  # what is measured, its row in the report, and why a goal is missed,
     "Python writes a file": ("Python: writes a file, per second of processor time", "the engine's writes"),
     "Python reads a file": ("Python: reads a file, per second of processor time", "the engine's reads"),
     "`os.stat` in Python": ("Python: os.stat", "Python in WebAssembly"),
-    "Python prints lines, beside C": ("Python: prints lines, beside C", "Python in WebAssembly"),
-    "two isolated programs at once, beside one after the other": (
+    "Python prints lines, relative to C": ("Python: prints lines, beside C", "Python in WebAssembly"),
+    "two isolated programs in parallel, relative to sequential": (
         "  side by side: processor time beside that",
         "what processors share",
     ),
@@ -191,7 +191,7 @@ ENGINE = {  # what is measured, its row in the report, and why a goal is missed,
     ),
     "compiling for a node": (
         "  compiling for nodes, processor time beside it",
-        "checks of each access to memory, which make twice the code",
+        "bounds checks double the code size",
     ),
 }
 RUNS = {  # table: the benchmark and its parts
@@ -250,7 +250,7 @@ def amount(row):
 def compared(table, found):
     """Ours, the peers', and what stands between."""
     rows = {row["what"]: row for row in reversed(found["rows"])}  # the first of a name counts
-    yield "| | here | others | what stands between |"
+    yield "| | wetware | others | bottleneck |"
     yield "| --- | --- | --- | --- |"
     for row in ROWS[table]:
         peers = "; ".join(f"{name} {amount(rows.get(key))}" for name, key in row.peers.items() if key in rows)
@@ -260,7 +260,7 @@ def compared(table, found):
 def engine(found):
     """Ours beside the goal; what stands between, where it is missed."""
     rows = {row["what"]: row for row in found["rows"]}
-    yield "| | here | goal | what stands between |"
+    yield "| | wetware | goal | bottleneck |"
     yield "| --- | --- | --- | --- |"
     for what, (name, between) in ENGINE.items():
         if row := rows.get(name):
@@ -270,31 +270,32 @@ def engine(found):
 
 def snippets(found):
     rows = {row["what"]: row for row in found["rows"]}
-    yield "| | one | 20 at once | processor time each | memory |"
+    yield "| | one run | 20 concurrent runs | CPU time per run | memory |"
     yield "| --- | --- | --- | --- | --- |"
     for name in ("Node.run", "Node(standby=4).run", "interpreter that stays", "pyeryx", "python -I"):
         keys = (name, f"{name}, 20 at once", f"{name}, processor time", f"{name}, memory")
         if name in rows:
-            shown_name = name if " that " in name else f"`{name}`"
+            shown_name = "persistent interpreter" if " that " in name else f"`{name}`"
             yield f"| {shown_name} | {' | '.join(amount(rows.get(key)) for key in keys)} |"
 
 
 def packages(found):
     rows = {tuple(row["what"].split(", ", 1)): row for row in found["rows"]}
-    yield "| | here | beside this machine's own |"
+    yield "| | wetware | relative to native |"
     yield "| --- | --- | --- |"
     for (package, what), row in rows.items():
         if row["unit"] == "ms":
             ratio = rows.get((package, f"{what}, beside python -I"))
             beside = f"{shown(ratio['value'])} of `python -I`" if ratio else "-"
-            yield f"| a run with {package}, {what} | {amount(row)} | {beside} |"
+            kind = {"clock": "wall-clock time", "processor time": "CPU time"}.get(what, what)
+            yield f"| a run with {package}, {kind} | {amount(row)} | {beside} |"
         elif row["unit"] == "times native":
             yield f"| {package}, {what} | - | {shown(row['value'])} times as long |"
 
 
 def crawler(found):
     rows = {(row["what"], row["unit"]): row["value"] for row in found["rows"]}
-    yield "| | pages/s | processor time a page |"
+    yield "| | pages/s | CPU time per page |"
     yield "| --- | --- | --- |"
     programs = ("an asyncio program", "an asyncio program with aiohttp")
     for name in (*programs, "1 workers", "2 workers", "4 workers"):
@@ -314,7 +315,7 @@ def messages(found):
 
 def compiled(found):
     rows = {tuple(row["what"].split(": ")): row for row in found["rows"]}
-    yield "| processor time | compiled | as Python | others |"
+    yield "| CPU time | compiled | as Python | others |"
     yield "| --- | --- | --- | --- |"
     for what in dict.fromkeys(what for what, _ in rows):
         others = [f"{name} {amount(row)}" for (other, name), row in rows.items() if other == what]
@@ -381,7 +382,7 @@ def table_of(name):
     yield from compared(name, found) if name in ROWS else globals()[name](found)
     if was_busy(found["machine"]) and name not in {"busy", "compiled"}:
         load = found["machine"]["load"]
-        yield f"\nThe machine was busy (load {load:.0f}): only figures of one row can be compared."
+        yield f"\nThe machine was busy (load {load:.0f}): compare figures only within a row."
 
 
 def main():

@@ -1,4 +1,4 @@
-"""What the documents show works: blocks marked `run` are run, links lead somewhere, options exist."""
+"""Tests of the documentation: its examples run, its links resolve, and its reference pages are complete."""
 
 import os
 import re
@@ -8,11 +8,12 @@ import sys
 from pathlib import Path
 
 import pytest
-from guests_fixtures import PYTHON_GUESTS
+from guests_fixtures import NEEDS_PYTHON_GUESTS, PYTHON_GUESTS
 
 ROOT = Path(__file__).parent.parent
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").glob("**/*.md")])
 FENCE = re.compile(r"^```(\S*)( run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+LANGUAGES = {"python", "sh", "console", "text", "json", "mermaid", "toml", "ini", "c", "yaml", "{eval-rst}"}
 
 
 def blocks():
@@ -26,8 +27,8 @@ def blocks():
 def marks_of(document, code):
     if "ww kv status" in code:  # runbooks that wait for three nodes
         return pytest.mark.slow
-    # the first may build the interpreter
-    return PYTHON_GUESTS if document.name in {"sandbox.md", "serving.md", "blobs.md"} else ()
+    # The first of these to run may have to build the guest interpreter.
+    return PYTHON_GUESTS if document.name in {"README.md", "sandbox.md", "serving.md", "blobs.md"} else ()
 
 
 RUNNABLE = [
@@ -43,7 +44,7 @@ RUNNABLE = [
 
 @pytest.fixture
 def shell(tmp_path):
-    """An environment in which `ww` and `python` are those of this source tree."""
+    """Return an environment in which `ww` and `python` use this source tree."""
     ww = tmp_path / "ww"
     start = "from wetware.cli.main import main; main()"
     ww.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -c "{start}" "$@"\n')
@@ -60,7 +61,7 @@ def shell(tmp_path):
 
 
 @pytest.mark.parametrize(("language", "code"), RUNNABLE)
-def test_a_block_marked_run_runs(language, code, shell):
+def test_runnable_example_succeeds(language, code, shell):
     command = {
         "python": [sys.executable, "-W", "error", "-c", code],
         "sh": ["sh", "-eu", "-c", code],
@@ -72,22 +73,20 @@ def test_a_block_marked_run_runs(language, code, shell):
     assert "Traceback" not in done.stderr
 
 
-def test_there_is_something_to_run():
+def test_python_and_shell_examples_are_found():
     assert {"python", "sh"} <= {param.values[0] for param in RUNNABLE}
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_every_block_is_closed_and_says_its_language(document):
+def test_code_blocks_are_closed_and_name_their_language(document):
     text = document.read_text(encoding="utf-8")
     assert text.count("\n```") % 2 == 0
     for found in FENCE.finditer(text):
-        assert found[1] in {"python", "sh", "console", "text", "json", "mermaid", "toml", "ini", "c"}, found[
-            0
-        ][:40]
+        assert found[1] in LANGUAGES, found[0][:40]
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_every_link_into_the_repository_leads_somewhere(document):
+def test_relative_links_point_to_existing_files(document):
     for target in re.findall(r"\]\(([^)#]+)(?:#[^)]*)?\)", document.read_text(encoding="utf-8")):
         if not re.match(r"[a-z]+:", target):
             assert (document.parent / target).exists(), f"{document.name} links to {target}"
@@ -99,14 +98,45 @@ def test_every_option_of_run_is_documented():
     text = (ROOT / "docs" / "run.md").read_text(encoding="utf-8")
     options = {name for parameter in run.params for name in parameter.opts if name.startswith("--")}
     missing = {name for name in options if f"`{name}" not in text}
-    assert not missing, f"docs/run.md says nothing of {sorted(missing)}"
+    assert not missing, f"docs/run.md does not mention {sorted(missing)}"
     named = set(re.findall(r"`(--[a-z-]+)", text)) - {"--help", "--version"}  # every command takes these
-    assert named <= options, f"docs/run.md names {sorted(named - options)}, which run does not take"
+    assert named <= options, f"docs/run.md names {sorted(named - options)}, which `ww run` does not accept"
 
 
-def test_the_json_document_has_the_keys_of_the_summary():
+def test_documented_json_summary_has_the_required_keys():
     import json
 
     text = (ROOT / "docs" / "run.md").read_text(encoding="utf-8")
     example = next(found[3] for found in FENCE.finditer(text) if found[1] == "json")
     assert set(json.loads(example)) >= {"program", "cid", "pid", "exit_code", "code", "reason"}
+
+
+def page(name):
+    return (ROOT / "docs" / name).read_text(encoding="utf-8")
+
+
+@pytest.mark.timeout(400)  # it may have to build the guest interpreter
+@NEEDS_PYTHON_GUESTS
+def test_quickstart_examples_run_in_one_session(shell):
+    examples = [found[3] for found in FENCE.finditer(page("quickstart.md"))]
+    assert len(examples) >= 5
+    test_runnable_example_succeeds("python", "\n".join(examples), shell)
+
+
+def test_api_reference_lists_every_public_name():
+    import wetware
+
+    listed = set(re.findall(r":: wetware\.(\w+)$", page("api.md"), re.MULTILINE))
+    # `call_number` is a former name, and the reference includes all of `wetware.errors`.
+    assert set(wetware.__all__) - listed == {"__version__", "call_number", "WetwareError"}
+
+
+def test_policy_reference_lists_every_core_grant_and_limit():
+    from dataclasses import fields
+
+    from wetware.cluster.core.policy import CORE_GRANTS, AccountLimits
+
+    names = {grant.partition(":")[0] for grant in CORE_GRANTS} | {
+        limit.name for limit in fields(AccountLimits)
+    }
+    assert names - set(re.findall(r"`(\w+)[`:]", page("policy.md"))) == set()

@@ -30,6 +30,7 @@ def make():
         ("slow wasm -- -x", "slow", ["wasm"], ["-x"]),
         ("bench engine -- --quick", "bench", ["engine"], ["--quick"]),
         ("newest -- tests/wasm", "newest", [], ["tests/wasm"]),
+        ("docs", "docs", [], []),
         ("clean", "clean", [], []),
     ],
 )

@@ -31,6 +31,20 @@ jobs:
           name: coverage-${{ matrix.python }}
           path: build/coverage.xml
 
+  docs:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: python3 make.py docs
+      - uses: actions/upload-artifact@v4
+        with:
+          name: site
+          path: build/docs
+
   integration:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
