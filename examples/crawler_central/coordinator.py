@@ -1,4 +1,4 @@
-"""A crawler with one coordinator: it starts a worker on every node, and tells them what to fetch.
+"""The coordinator: start a worker on every node, and send them the URLs to fetch.
 
 python coordinator.py http://www.site.test/
 """
@@ -12,22 +12,22 @@ from urllib.parse import urlsplit
 from wetware import Channel, ClusterClient, RemoteProcess, connect
 
 WORKER = Path(__file__).parent / "worker.py"
-MOST = 200
+MAX_PAGES = 200
 
 
 async def crawl(client: ClusterClient, peers: list[str], start: str) -> dict[str, list[str]]:
-    """Fetch a page and all that it leads to within its domain, `MOST` at the most; the links of each."""
-    jobs, results = Channel.make(str, MOST), Channel.make(str, MOST)
+    """Crawl up to `MAX_PAGES` pages in the domain of `start`. Return the links of each page."""
+    jobs, results = Channel.make(str, MAX_PAGES), Channel.make(str, MAX_PAGES)
     pages: dict[str, list[str]] = {}
     waiting = {start}
     running: set[RemoteProcess] = set()
 
     async def watch(worker: RemoteProcess) -> None:
-        """When a worker has died, let the others do what it may have had."""
+        """When a worker ends, resend the pending URLs, because it may have taken some of them."""
         await worker.monitor()
         running.discard(worker)
         if waiting and not running:
-            await results.close()  # nobody is left
+            await results.close()  # no worker is left
         for url in tuple(waiting):
             await jobs.send(url)
 
@@ -42,15 +42,15 @@ async def crawl(client: ClusterClient, peers: list[str], start: str) -> dict[str
     while waiting:
         url, links = json.loads(await results.receive())
         if url not in waiting:
-            continue  # two workers had it
+            continue  # a duplicate result for a resent URL
         waiting.remove(url)
         pages[url] = links
         for link in links:
-            is_new = link not in pages and link not in waiting and len(pages) + len(waiting) < MOST
+            is_new = link not in pages and link not in waiting and len(pages) + len(waiting) < MAX_PAGES
             if is_new and (urlsplit(link).hostname or "").endswith(domain):
                 waiting.add(link)
                 await jobs.send(link)
-    await jobs.close()  # which ends the workers
+    await jobs.close()  # this makes the workers exit
     await asyncio.gather(*watching)
     return pages
 

@@ -1,4 +1,4 @@
-"""Fetch a page, and say what it leads to."""
+"""Fetch a page and print its links."""
 
 import asyncio
 import sys
@@ -10,10 +10,10 @@ from wetware.schema.http_capnp import Requester
 
 
 class Links(HTMLParser):
-    """Prints the links of a page."""
+    """An HTML parser that prints each link."""
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        target = dict(reversed(attrs)).get("href")  # of two, the first counts
+        target = dict(reversed(attrs)).get("href")  # if href is repeated, the first one wins
         if tag == "a" and target:
             print(urljoin(sys.argv[1], target))
 

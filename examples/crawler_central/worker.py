@@ -1,4 +1,4 @@
-"""A worker: fetches pages whose URLs come through one channel, and sends their links through another."""
+"""A worker that receives URLs on one channel, fetches them, and sends their links on another."""
 
 import asyncio
 import contextlib
@@ -12,11 +12,11 @@ from wetware.schema.channel_capnp import Chan
 from wetware.schema.http_capnp import Requester
 from wetware.services.channels import Channel
 
-AT_ONCE = 10
+CONCURRENCY = 10
 
 
 class Links(HTMLParser):
-    """The links of a page."""
+    """An HTML parser that collects links."""
 
     def __init__(self, url: str, text: str) -> None:
         super().__init__()
@@ -25,9 +25,9 @@ class Links(HTMLParser):
         self.feed(text)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        target = dict(reversed(attrs)).get("href")  # of two, the first counts
+        target = dict(reversed(attrs)).get("href")  # if href is repeated, the first one wins
         if tag == "a" and target:
-            with contextlib.suppress(ValueError):  # it is no URL
+            with contextlib.suppress(ValueError):  # skip invalid URLs
                 self.found.append(urldefrag(urljoin(self.url, target.strip())).url)
 
 
@@ -48,7 +48,7 @@ async def main() -> None:
                     print(f"{url}: {error}")
                 await results.send(json.dumps([url, links]))
 
-        await asyncio.gather(*(work() for _ in range(AT_ONCE)))
+        await asyncio.gather(*(work() for _ in range(CONCURRENCY)))
 
 
 asyncio.run(main())
