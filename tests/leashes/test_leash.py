@@ -64,7 +64,7 @@ def test_what_is_wrong_is_told_at_once():
             leash(Shop, **wrong)
     with pytest.raises(LocalError, match="no method 'fetch'; there are: get, narrowed, post, request"):
         leash(Http("example.org"), only=["fetch"])
-    with pytest.raises(LocalError, match="name the class of its interface"):
+    with pytest.raises(LocalError, match="interface is unknown"):
         leash(Client(None))
 
 
@@ -94,7 +94,7 @@ async def test_rules_and_the_record():
         f"find('tea') refused: {not_granted}",
     ]
     assert all(isinstance(each, LeashedCall) and each.began > 0 for each in calls)
-    assert not held._begun
+    assert not held._in_flight
 
 
 async def test_a_dry_run_does_nothing():

@@ -14,7 +14,12 @@ from wetware.leashes.approvals import local
 from wetware.leashes.approvals.cluster_questions import ClusterQuestions
 from wetware.leashes.approvals.doors import Doors
 from wetware.leashes.approvals.local import questions_here
-from wetware.leashes.approvals.open_questions import ALL, EACH, KEPT, OpenQuestions
+from wetware.leashes.approvals.open_questions import (
+    MAX_PER_ACCOUNT,
+    MAX_PER_REQUESTER,
+    RETENTION_SECONDS,
+    OpenQuestions,
+)
 from wetware.leashes.approvals.question import Question
 from wetware.leashes.approvals.server import QuestionsServer, RemoteQuestions
 from wetware.leashes.approvals.sources import AskedOf, Several
@@ -76,7 +81,7 @@ async def test_an_answer_waits_for_the_next_same_question(questions, clock):
     assert not (await asked(questions, "email", arguments=("ada",))).done()  # once
     late = await asked(questions, "late")
     await given_up(late)
-    clock[0] += KEPT + 1
+    clock[0] += RETENTION_SECONDS + 1
     assert "late" not in [each.what for each in await questions.list()]
 
 
@@ -90,13 +95,13 @@ async def test_a_given_up_question_is_gone_on_with(questions):
 
 async def test_open_questions_are_bounded(questions):
     first = await asked(questions, "0")
-    waiting = [await asked(questions, str(number)) for number in range(1, EACH)]
+    waiting = [await asked(questions, str(number)) for number in range(1, MAX_PER_REQUESTER)]
     with pytest.raises(LimitError, match="16 questions wait"):
         await questions.ask("bob", "one more", by="shop.py")
     await given_up(first)
     await asked(questions, "one more")
     assert "0" not in [each.what for each in await questions.list()]
-    for number in range(EACH, ALL):
+    for number in range(MAX_PER_REQUESTER, MAX_PER_ACCOUNT):
         await asked(questions, "x", asker=number)
     with pytest.raises(LimitError, match="256 questions"):
         await questions.ask("ada", "one more", by="another")

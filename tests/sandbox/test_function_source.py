@@ -69,13 +69,13 @@ def test_what_a_function_would_miss():
         return outer + number
 
     for function, why in [
-        (rate, "rate uses 'RATE' of its module"),
-        (default, "default uses 'RATE' of its module"),
-        (cached, "is no plain function"),
-        (closure, "closure uses 'outer' of the function around it"),
-        (lambda number: number, "is no plain function"),
-        (print, "is no plain function"),
-        (asyncio.Queue().put, "is no plain function"),
+        (rate, "rate uses 'RATE' from its module"),
+        (default, "default uses 'RATE' from its module"),
+        (cached, "is not a plain function"),
+        (closure, "closure uses 'outer' from an enclosing function"),
+        (lambda number: number, "is not a plain function"),
+        (print, "is not a plain function"),
+        (asyncio.Queue().put, "is not a plain function"),
     ]:
         with pytest.raises(LocalError, match=why):
             call_of(function, "item")

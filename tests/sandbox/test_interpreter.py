@@ -17,7 +17,7 @@ pytestmark = PYTHON_GUESTS
 @pytest.fixture
 def patient(monkeypatch):
     """An interruption may take as long as a loaded machine needs."""
-    monkeypatch.setattr(module, "GRACE", 6.0)
+    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 6.0)
 
 
 async def test_state_stays(node):
@@ -112,7 +112,7 @@ async def test_a_request_that_is_cut_off_is_sent_to_its_end(node, patient):
 
 
 async def test_what_cannot_be_interrupted_ends_the_interpreter(node, monkeypatch):
-    monkeypatch.setattr(module, "GRACE", 0.1)
+    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 0.1)
     async with node.interpreter() as python:
         result = await python.run("sum(range(10**12))", timeout=0.1)
         assert result.reason.which == "deadline"

@@ -36,7 +36,7 @@ async def tool(value):
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_at_any_moment(node, isolation, monkeypatch):
-    monkeypatch.setattr(module, "GRACE", 30.0)  # for a loaded machine
+    monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 30.0)  # for a loaded machine
     chance = random.Random(5)
     async with node.interpreter(isolation=isolation, capabilities={"tool": tool}) as python:
         await python.run("n = 0\nkept = 41")

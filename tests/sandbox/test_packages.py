@@ -25,14 +25,14 @@ def wheels(tmp_path, monkeypatch):
     ["-r /dev/null", "--index-url=x", "first\n--pre", "./first", "first @ file:///first.whl", ""],
 )
 async def test_a_requirement_is_no_option_of_pip(wheels, requirement):
-    with pytest.raises(LocalError, match="is no requirement"):
+    with pytest.raises(LocalError, match="invalid requirement"):
         await packages.program_with([requirement, wheels])
 
 
 async def test_arguments_that_cannot_be(wheels):
     with pytest.raises(LocalError, match="packages is a list"):
         await packages.program_with("first")
-    with pytest.raises(LocalError, match="a package is named by text"):
+    with pytest.raises(LocalError, match="must be a requirement string"):
         await packages.program_with([1, wheels])
 
 
@@ -74,7 +74,7 @@ with open("second.txt", "w") as own:
         assert (result.value, result.stderr) == (["two", "mine", "1.0"], "")
 
     async def test_modules_of_a_large_package_are_compiled_before_the_first_run(self, node, wheels):
-        text = f'"""{"x" * packages.LARGE}"""'
+        text = f'"""{"x" * packages.PRECOMPILE_THRESHOLD_BYTES}"""'
         files = {
             "large/__init__.py": f"import large.part\n{text}",
             "large/part.py": text,

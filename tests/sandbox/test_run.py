@@ -174,7 +174,7 @@ seen
 
 
 async def test_files_have_a_limit(node):
-    with pytest.raises(LimitError, match="files come to"):
+    with pytest.raises(LimitError, match="files are too large"):
         await node.run("1", files={"a": bytes(MAX_FILE_BYTES + 1)})
     result = await node.run(f"open('a', 'wb').write(bytes({MAX_FILE_BYTES + 1}))")
     assert "No space left on device" in result.stderr
@@ -209,7 +209,7 @@ async def test_time_and_output_have_an_end(node):
 async def test_arguments_that_cannot_be(node):
     with pytest.raises(TypeError, match="unexpected keyword argument 'stdout'"):
         await node.run("1", stdout="null")
-    with pytest.raises(LocalError, match="stdin is the content itself"):
+    with pytest.raises(LocalError, match="stdin must be text or bytes"):
         await node.run("1", stdin=None)
 
 

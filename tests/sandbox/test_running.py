@@ -68,7 +68,7 @@ async def test_a_function_that_fails_ends_the_run(place):
 
     with pytest.raises(ValueError, match="tëa"):
         await place.run(WAITS, on_output=fail)
-    with pytest.raises(LocalError, match="tells no output"):
+    with pytest.raises(LocalError, match="does not support on_output"):
         place.interpreter(on_output=fail)
 
 

@@ -80,7 +80,7 @@ def test_the_command_brings_them_for_a_python_file_alone(index, tmp_path):
     assert with_packages(module, "app.wat") is module
     assert with_packages(built, "stdin") is built
     script.write_text(HEAD.format('"./first"'))
-    with pytest.raises(CommandError, match=r"^app\.py: its head names '\./first'") as refused:
+    with pytest.raises(CommandError, match=r"^app\.py: its script metadata names '\./first'") as refused:
         with_packages(script, "app.py")
     assert refused.value.exit_code == 126
     assert "--no-fetch" in refused.value.hint

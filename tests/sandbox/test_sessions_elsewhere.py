@@ -34,7 +34,7 @@ async def test_as_many_nodes_as_asked_keep_it(tmp_path):
             [first, other] = await keeping(world)
             assert first == 0
             with pytest.raises(
-                BrokenError, match="kept by 3 nodes, and not by 4, since the cluster has no more"
+                BrokenError, match="stored on only 3 of 4 nodes, because the cluster has no more"
             ):
                 await python.save(copies=4)
         async with world.nodes[other].interpreter(start=str(saved)) as python:

@@ -5,11 +5,11 @@ import random
 
 import pytest
 
-from wetware.sandbox.snapshots.shared_pages import FEW, SharedPages
+from wetware.sandbox.snapshots.shared_pages import MIN_PACK_BYTES, SharedPages
 from wetware.wasm.memory_image import Run
 from wetware.wasm.written_pages import PAGE, HeldFile
 
-PAGES = FEW // PAGE + 4
+PAGES = MIN_PACK_BYTES // PAGE + 4
 
 
 def memory(content):

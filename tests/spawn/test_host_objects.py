@@ -39,7 +39,7 @@ class Notes:
 def test_names_are_checked():
     with pytest.raises(LocalError, match="no public method 'delete'"):
         exported(Notes, only=["delete"])
-    with pytest.raises(LocalError, match="plain data are handed over as `values`"):
+    with pytest.raises(LocalError, match="pass plain data in the `values`"):
         exported(3.5j)
 
 

@@ -54,11 +54,11 @@ async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason
     """Show the output of a process until it has ended, and all of its output is here."""
     from wetware.cli.streams import Destination
     from wetware.errors import BrokenError
-    from wetware.spawn.process import PIECE
+    from wetware.spawn.process import CHUNK_BYTES
 
     async def show(read: Any, destination: Destination) -> None:
         try:
-            while content := await read(PIECE):
+            while content := await read(CHUNK_BYTES):
                 destination.write(content)
         except BrokenError:
             pass  # the process has ended, or its node is lost: `monitor` reports that

@@ -1,1 +1,1 @@
-"""Leashes: what is handed over with rules, a record and an end."""
+"""Leashes: revocable proxies that enforce a call policy, record calls and request approval."""

@@ -1,4 +1,4 @@
-"""Calls as a leash records them: secrets and large values are cut.
+"""The records of calls through a leash, with secrets redacted and large values truncated.
 
 email('ada@site.test', subject='Hello') -> None
 login('ada', password=…) refused: this was not granted: login
@@ -17,30 +17,30 @@ from wetware.leashes.approvals.question import CUT, call_text
 
 __all__ = ["LeashedCall", "cut", "cut_positional"]
 
-MOST_TEXT: Final = 200
-"""The most characters or bytes of a recorded value."""
-MOST_ITEMS: Final = 20
-"""The most items of a recorded list or mapping."""
-DEEPEST: Final = 5
-_PLAIN: Final = (str, bytes, int, float, type(None))
-_SECRET: Final = re.compile(
+MAX_TEXT_LENGTH: Final = 200
+"""The maximum number of characters or bytes in a recorded value."""
+MAX_ITEMS: Final = 20
+"""The maximum number of items in a recorded list or mapping."""
+MAX_DEPTH: Final = 5
+_SCALAR_TYPES: Final = (str, bytes, int, float, type(None))
+_SECRET_NAME: Final = re.compile(
     r"pass(word|wd|phrase)|secret|token|credential|auth|cookie|api.?key|private", re.IGNORECASE
 )
 
 
 @record(frozen=True, slots=True)
 class LeashedCall:
-    """One call.
+    """The record of one call through a leash.
 
     Attributes:
-        method: the name of the method; of a function, its own.
-        arguments: the arguments by their place.
-        named: the arguments by their names.
-        result: the result; None for a call without one.
-        error: why there is no result; empty where the call went well.
-        done: whether the call was passed on: neither refused nor part of a dry run.
-        began: the time of the call, in seconds since the epoch.
-        seconds: how long it took.
+        method: The name of the method or function.
+        arguments: The positional arguments.
+        named: The keyword arguments.
+        result: The result, or None if there is none.
+        error: Why the call failed or was refused; empty on success.
+        done: Whether the call was forwarded: it was neither refused nor part of a dry run.
+        began: The Unix time of the call.
+        seconds: Its duration.
     """
 
     method: str
@@ -53,7 +53,7 @@ class LeashedCall:
     seconds: float = 0.0
 
     def __str__(self) -> str:
-        """The call in one line, which a terminal can show: names and errors may be a program's."""
+        """Format the call as one line that is safe for a terminal: names and errors may come from a guest."""
         return "".join(c if c.isprintable() else " " for c in self._line())
 
     def _line(self) -> str:
@@ -66,14 +66,14 @@ class LeashedCall:
 
 
 def _result_text(result: object) -> str:
-    """A result in words; of a request of HTTP, its status and body."""
+    """Format a result. An HTTP response shows its status and body."""
     if isinstance(result, Mapping) and isinstance(response := result.get("response"), Mapping):
         return f"{response.get('status')} {response.get('error') or response.get('body', b'')!r}"
     return CUT if result == CUT else repr(result)
 
 
 def cut_positional(
-    arguments: Sequence[object], function: Callable[..., object] | None, most: int = MOST_TEXT
+    arguments: Sequence[object], function: Callable[..., object] | None, max_length: int = MAX_TEXT_LENGTH
 ) -> tuple[object, ...]:
     """Apply `cut` to positional arguments, each under the name of the function's parameter that takes it."""
     if not isinstance(arguments, list | tuple):  # a guest can send any value
@@ -83,36 +83,37 @@ def cut_positional(
         with contextlib.suppress(ValueError, TypeError):  # some built-in functions have no signature
             for parameter in inspect.signature(function).parameters.values():
                 if parameter.kind is parameter.VAR_POSITIONAL:
-                    names += [parameter.name] * MOST_ITEMS
-                elif parameter.kind is not parameter.VAR_KEYWORD:  # also one that was meant to be named
+                    names += [parameter.name] * MAX_ITEMS
+                # keyword-only too, in case the guest passed it by position
+                elif parameter.kind is not parameter.VAR_KEYWORD:
                     names.append(parameter.name)
-    names += [""] * MOST_ITEMS
+    names += [""] * MAX_ITEMS
     shown = tuple(
-        cut(value, name, 1, most) for value, name in zip(arguments[:MOST_ITEMS], names, strict=False)
+        cut(value, name, 1, max_length) for value, name in zip(arguments[:MAX_ITEMS], names, strict=False)
     )
-    return shown if len(arguments) <= MOST_ITEMS else (*shown, CUT)
+    return shown if len(arguments) <= MAX_ITEMS else (*shown, CUT)
 
 
-def cut(value: object, name: str = "", depth: int = 0, most: int = MOST_TEXT) -> object:
-    """A value for people: what its name calls a secret is left out, and what is large is cut.
+def cut(value: object, name: str = "", depth: int = 0, max_length: int = MAX_TEXT_LENGTH) -> object:
+    """Return a value for display, with large parts truncated, or a placeholder if `name` suggests a secret.
 
-    Text and bytes keep their first `most` characters.
+    Text and bytes are truncated to `max_length`.
     """
-    if name and _SECRET.search(name):
+    if name and _SECRET_NAME.search(name):
         return CUT
-    if isinstance(value, str | bytes) and len(value) > most:
+    if isinstance(value, str | bytes) and len(value) > max_length:
         unit = "bytes" if isinstance(value, bytes) else "characters"
-        return f"{value[:most]!r}{CUT} ({len(value)} {unit})"
+        return f"{value[:max_length]!r}{CUT} ({len(value)} {unit})"
     if not isinstance(value, Mapping | list | tuple):
-        return value if isinstance(value, _PLAIN) else f"<{type(value).__name__}>"
-    if depth >= DEEPEST:
+        return value if isinstance(value, _SCALAR_TYPES) else f"<{type(value).__name__}>"
+    if depth >= MAX_DEPTH:
         return CUT
     if not isinstance(value, Mapping):
-        listed = [cut(item, "", depth + 1, most) for item in value[:MOST_ITEMS]]
-        return listed if len(value) <= MOST_ITEMS else [*listed, CUT]
-    header = str(value.get("key", ""))  # one of HTTP is a mapping of `key` and `value`
+        listed = [cut(item, "", depth + 1, max_length) for item in value[:MAX_ITEMS]]
+        return listed if len(value) <= MAX_ITEMS else [*listed, CUT]
+    header = str(value.get("key", ""))  # an HTTP header is a mapping of `key` and `value`
     found = {
-        key: cut(item, header if key in {"value", "raw"} else str(key), depth + 1, most)
-        for key, item in list(value.items())[:MOST_ITEMS]
+        key: cut(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length)
+        for key, item in list(value.items())[:MAX_ITEMS]
     }
-    return found if len(value) <= MOST_ITEMS else {**found, CUT: CUT}
+    return found if len(value) <= MAX_ITEMS else {**found, CUT: CUT}

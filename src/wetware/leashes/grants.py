@@ -1,13 +1,13 @@
-"""Grants that a policy has put on leashes.
+"""Applies the leashes that a policy defines to an account's grants.
 
     [accounts."12D3KooW…".leash.http]
     max_calls = { POST = 5 }
     ask = "ada"
 
-Rules that hold here:
+Invariants:
 
-1. An account has one count for each capability on this node, whatever it logs in with and however often.
-2. Each session has its own leash: what belongs to a session, such as its processes, ends with it.
+1. An account has one call counter per capability on this node, shared by all its logins.
+2. Each session has its own leash, so that what belongs to a session, such as its processes, ends with it.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 __all__ = ["LeashedGrants", "check"]
 
-MOST: Final = 10_000
-"""Counts of accounts that are remembered."""
+MAX_COUNTERS: Final = 10_000
+"""The maximum number of call counters, one per account and capability."""
 
 
 def _rules(table: Mapping[str, Any]) -> Rules:
@@ -38,7 +38,7 @@ def _rules(table: Mapping[str, Any]) -> Rules:
 
 
 def check(policy: Policy) -> None:
-    """Read all rules of a policy. Raises `LocalError` where one is not understood."""
+    """Validate all leash rules of a policy. Raises `LocalError` for an invalid one."""
     for grant in (policy.default, *policy.accounts.values()):
         for name, table in ({} if grant is None else grant.leashes).items():
             try:
@@ -62,18 +62,21 @@ class LeashedGrants:
         self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}
 
     def held(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:
-        """A capability as a session of an account gets it: on its leash, where the policy names one.
+        """Wrap a capability for an account's session in a leash, if the policy defines one.
 
-        Raises `LimitError` where too many accounts have one.
+        Raises `LimitError` if the node has too many call counters.
         """
         table = grant.leashes.get(name)
         if table is None or given is None:
             return given
         rules = self._rules.get((account, name))
         if rules is None:
-            if len(self._rules) >= MOST:
+            if len(self._rules) >= MAX_COUNTERS:
                 raise LimitError(
-                    f"this node counts for {MOST} accounts already", limit="accounts", used=MOST, allowed=MOST
+                    f"this node already counts leashed calls for {MAX_COUNTERS} accounts",
+                    limit="accounts",
+                    used=MAX_COUNTERS,
+                    allowed=MAX_COUNTERS,
                 )
             rules = self._rules[account, name] = _rules(table)
         dry_run = table.get("dry_run") is True

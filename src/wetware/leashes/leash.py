@@ -1,21 +1,19 @@
-"""A leash: something is handed over with rules, a record of what is done with it, and an end.
+"""A leash is a revocable proxy that enforces a call policy, and can record calls and request approval.
 
     shop = leash(Shop(), only=["find", "email"], max_calls={"email": 5}, ask="ada", record=print)
-    await node.run(source, capabilities={"shop": shop})                 # Ada is asked before the sixth e-mail
+    await node.run(source, capabilities={"shop": shop})  # Ada must approve the sixth e-mail
     shop.revoke()
 
-Rules that hold here:
+Invariants:
 
-1. A leash is a membrane: what comes through it is on the leash, too, whoever holds it then. `revoke` takes
-   back all of it at once.
-2. The rules (`rules.py`) name the methods of the thing itself. They hold for whatever else of its kind comes
-   through it, such as a narrowed `Http`, with the same counts (test_what_comes_through_is_counted_with_it).
-3. A call that is refused, or part of a dry run, reaches nothing.
-4. What is recorded was cut before: secrets by their names, and large values (`calls.py`).
-5. While somebody is asked, the call waits, and no limit of time counts that (`membrane.deciding`). Everything
-   but a yes refuses it.
-
-The named test is in `tests/leashes/test_leash.py`.
+1. A leash is a membrane: capabilities obtained through it are leashed too, even after they are passed on.
+   `revoke` revokes all of them at once.
+2. The rules (`rules.py`) name methods of the wrapped object. They also apply, with the same counters, to
+   capabilities of the same interface obtained through it, such as a narrowed `Http`.
+3. A call that is refused, or is part of a dry run, never reaches the target.
+4. Records are sanitised: secrets are redacted by name, and large values are truncated (`calls.py`).
+5. A call that needs approval waits, and the wait does not count against time limits (`membrane.deciding`).
+   Any answer other than True refuses it.
 """
 
 from __future__ import annotations
@@ -55,11 +53,11 @@ if TYPE_CHECKING:
 __all__ = ["Leash", "leash"]
 
 Arguments: TypeAlias = "tuple[Any, Any]"
-"""The arguments of a call by their place, and by their names."""
+"""The positional and keyword arguments of a call."""
 
 NO_CONTENT: Final = 204
-MOST_ASKED: Final = 20_000
-"""The most characters or bytes of a value that somebody is asked about."""
+MAX_APPROVAL_VALUE_LENGTH: Final = 20_000
+"""The maximum number of characters or bytes of a value in an approval request."""
 
 
 @renamed_keywords(most="max_calls")
@@ -74,25 +72,26 @@ def leash(
     dry_run: bool = False,
     shown: bool = False,
 ) -> Leash:
-    """Put something on a leash, to be handed over in `capabilities`.
+    """Wrap an object in a revocable proxy that enforces a call policy. Pass the result in `capabilities`.
 
     Args:
-        thing: a function, an object or a class of this program; or a capability, such as an `Http`, a store
-            or an executor.
-        only: the names of the methods that can be called; by default all.
-        max_calls: the maximum number of calls, in total or per method.
-        ask: who approves calls beyond `max_calls`, or all calls if nothing is counted: the name of an
-            account, True for the user who runs this program (`ww approve`), or a function of the call, which
-            answers True to let it pass. Or, for single methods, a mapping of their names to that, or a list
-            of names to ask the user about.
-        record: called with each call once it has ended: `print` for lines.
-        until: the time from now after which all is taken back: seconds, or text such as "10m".
-        dry_run: whether calls are recorded and not done. Functions then give None, and requests an empty
-            answer.
-        shown: whether `ww ui` shows the last calls to the user who runs this program, and can take it back.
+        thing: A Python function, object or class, or a capability such as an `Http`, a key-value store or an
+            executor.
+        only: The names of the methods that can be called; by default all.
+        max_calls: The maximum number of calls, in total or per method.
+        ask: Who approves calls beyond `max_calls`, or all calls if `max_calls` is not set: an account name,
+            True for the user who runs this program (`ww approve`), or a function that receives the call and
+            returns True to allow it. For individual methods, pass a mapping from method names to approvers,
+            or a list of method names that the user must approve.
+        record: Called with each call once it has finished. Pass `print` for one line per call.
+        until: The time from now after which the leash is revoked: seconds, or text such as "10m".
+        dry_run: Whether to record calls without performing them. Functions then return None, and HTTP
+            requests an empty response.
+        shown: Whether `ww ui` shows the latest calls to the user who runs this program, and can revoke the
+            leash.
 
     Raises:
-        LocalError: the thing cannot be handed over, or has no method that is named here.
+        LocalError: The object cannot be exported, or lacks a method that the rules name.
     """
     held = as_capability(thing)
     rules = Rules(only, max_calls, ask)
@@ -100,8 +99,8 @@ def leash(
     if not shown:
         return Leash(held, rules, record, until, dry_run=dry_run, name=name)
     seen = Shown(name if name != "call" else type(thing).__name__, program_name())
-    told = seen.record if record is None else _both(seen.record, record)
-    made = Leash(held, rules, told, until, dry_run=dry_run, name=name)
+    recorder = seen.record if record is None else _both(seen.record, record)
+    made = Leash(held, rules, recorder, until, dry_run=dry_run, name=name)
     made.shown = seen
     return made
 
@@ -109,19 +108,19 @@ def leash(
 def _both(
     first: Callable[[LeashedCall], object], second: Callable[[LeashedCall], object]
 ) -> Callable[[LeashedCall], None]:
-    def tell(call: LeashedCall) -> None:
+    def record_both(call: LeashedCall) -> None:
         first(call)
         second(call)
 
-    return tell
+    return record_both
 
 
 class Leash:
-    """Something that is handed over on a leash; `leash` makes it.
+    """A revocable proxy that enforces a call policy. Create one with `leash`.
 
     Attributes:
-        shown: what `ww ui` shows of it, if anything.
-        by: who asks in its questions, in words; by default this program.
+        shown: The state that `ww ui` shows, or None.
+        by: The requester's name in approval requests; by default this program's.
     """
 
     def __init__(
@@ -134,11 +133,11 @@ class Leash:
         dry_run: bool,
         name: str,
     ) -> None:
-        self._name = name  # of a function
+        self._name = name  # the method name to record for a plain function
         kind: Any = type(held) if isinstance(held, Client) else held._client  # noqa: SLF001 - of generated classes
         self._methods: Mapping[tuple[int, int], MethodInfo] = kind.METHODS
         if not self._methods:
-            raise LocalError("this capability does not say what it is: name the class of its interface")
+            raise LocalError("the capability's interface is unknown: cast it to its generated class")
         names = methods_of(held)
         if not issubclass(kind, HostObject):
             names = {info.name for info in self._methods.values()}
@@ -153,9 +152,9 @@ class Leash:
         self._functions: Mapping[str, Callable[..., object]] = (
             {} if methods_of(held) is None else cast("Any", held).functions
         )
-        self._begun: dict[Crossing, LeashedCall] = {}
+        self._in_flight: dict[Crossing, LeashedCall] = {}
         self._membrane = Membrane(
-            self._check, done=None if record is None else self._done, patient=rules.asks
+            self._check, done=None if record is None else self._on_call_finished, patient=rules.asks
         )
         self._until: float | None = None
         if until is not None:
@@ -171,7 +170,7 @@ class Leash:
 
     @property
     def client(self) -> Client:
-        """The capability to be handed over."""
+        """The leashed capability, to be granted to a guest."""
         if self._client is None:
             self._loop = asyncio.get_running_loop()
             self._client = self._membrane.wrap(self._held)
@@ -186,45 +185,45 @@ class Leash:
         return self._client
 
     def revoke(self, reason: str = "the capability was revoked") -> None:
-        """Take back the thing and all that came through it, on every node; calls under way fail."""
-        if self._loop is None:  # it was handed to nobody
+        """Revoke the capability and everything obtained through it, on every node. Calls in flight fail."""
+        if self._loop is None:  # it was never granted
             self._membrane.revoke(reason)
         elif asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - documented
-            self._take_back(reason)
-        else:  # `wetware.run` has its loop in another thread
-            self._loop.call_soon_threadsafe(self._take_back, reason)
+            self._revoke_on_loop(reason)
+        else:  # `wetware.run` runs its loop in another thread
+            self._loop.call_soon_threadsafe(self._revoke_on_loop, reason)
 
-    def _take_back(self, reason: str) -> None:
+    def _revoke_on_loop(self, reason: str) -> None:
         self._membrane.revoke(reason)
         questions_here().drop(self)
 
     # --- calls
     def _check(self, crossing: Crossing) -> Content | Awaitable[Content | None] | None:
-        """Decide a call; see `membrane.Check`."""
+        """Apply the rules to a call; see `membrane.Check`."""
         if not crossing.inward:
             return None
         key = crossing.interface_id, crossing.method_id
         info = self._methods.get(key)
         own = info is not None
-        info = info or _known(*key)
-        name, arguments = _asked(crossing, info)
+        info = info or _method_info(*key)
+        name, arguments = _decode_call(crossing, info)
         verdict = self._rules.decide(name, *_verbs(info, arguments)) if own else ""
         if isinstance(verdict, str) or self._dry_run or self._membrane.revoked is not None:
-            return self._settle(
+            return self._forward_or_respond(
                 crossing, info, (name, arguments), verdict if isinstance(verdict, str) else ""
             )
-        return self._ask(crossing, info, (name, arguments), verdict)
+        return self._request_approval(crossing, info, (name, arguments), verdict)
 
-    def _settle(
-        self, crossing: Crossing, info: MethodInfo | None, asked: tuple[str, Arguments], why: str
+    def _forward_or_respond(
+        self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], why: str
     ) -> Content | None:
-        """Let a call pass, where there is no reason why not; or answer it in place of the thing."""
+        """Forward the call, or respond in the target's place if `why` refuses it or this is a dry run."""
         if not why and not self._dry_run:
             if self._record is not None:
-                self._begun[crossing] = self._call(*asked, done=True)
+                self._in_flight[crossing] = self._new_record(*decoded, done=True)
             return None
         if self._record is not None:
-            self._record(self._call(*asked, error=why, done=False))
+            self._record(self._new_record(*decoded, error=why, done=False))
         if info is not None and info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
             refused = {"raised": "PermissionError", "message": why}
             return _results(info, refused if why else {"result": plain_data.encode(None)})
@@ -232,22 +231,22 @@ class Leash:
             raise FailedError(why)
         return _dry_results(info)
 
-    async def _ask(
-        self, crossing: Crossing, info: MethodInfo | None, asked: tuple[str, Arguments], ask: Ask
+    async def _request_approval(
+        self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], ask: Ask
     ) -> Content | None:
-        """Have somebody decide a call."""
-        name, (positional, named) = asked
+        """Request approval for a call, and then forward or refuse it."""
+        name, (positional, named) = decoded
         who = ask.who if isinstance(ask.who, str) else "the function that decides"
         try:
             if isinstance(ask.who, str):
                 answer = await questions_here().ask(
                     ask.who,
                     name or self._name,
-                    cut_positional(positional, self._functions.get(name), MOST_ASKED),
-                    cast("Mapping[str, object]", cut(named, most=MOST_ASKED)),
+                    cut_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
+                    cast("Mapping[str, object]", cut(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
                     by=self.by or program_name(),
                     asker=self,
-                    same=hashlib.blake2b(repr(asked).encode(errors="replace")).hexdigest(),
+                    same=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
                 )
             else:
                 call = LeashedCall(
@@ -257,17 +256,19 @@ class Leash:
                 if inspect.isawaitable(answer):
                     answer = await answer
         except LimitError as error:
-            return self._settle(crossing, info, asked, str(error))
+            return self._forward_or_respond(crossing, info, decoded, str(error))
         except asyncio.CancelledError:
-            if self._membrane.revoked is not None:  # nobody needs the answers any more
+            if self._membrane.revoked is not None:  # the answers are no longer needed
                 questions_here().drop(self)
             raise
         if answer is True:
-            return self._settle(crossing, info, asked, "")
-        said = f": {answer}" if isinstance(answer, str) and answer else ""
-        return self._settle(crossing, info, asked, f"{who or 'the user'} did not permit it{said}")
+            return self._forward_or_respond(crossing, info, decoded, "")
+        detail = f": {answer}" if isinstance(answer, str) and answer else ""
+        return self._forward_or_respond(
+            crossing, info, decoded, f"{who or 'the user'} did not permit it{detail}"
+        )
 
-    def _call(self, name: str, arguments: Arguments, *, error: str = "", done: bool) -> LeashedCall:
+    def _new_record(self, name: str, arguments: Arguments, *, error: str = "", done: bool) -> LeashedCall:
         positional, named = arguments
         return LeashedCall(
             name or self._name,
@@ -278,12 +279,12 @@ class Leash:
             began=time.time(),
         )
 
-    def _done(self, crossing: Crossing, error: BaseException | None) -> None:
-        """Record a call that has ended."""
-        call = self._begun.pop(crossing, None)
+    def _on_call_finished(self, crossing: Crossing, error: BaseException | None) -> None:
+        """Record a finished call."""
+        call = self._in_flight.pop(crossing, None)
         if call is None or self._record is None:
             return
-        info = self._methods.get((crossing.interface_id, crossing.method_id)) or _known(
+        info = self._methods.get((crossing.interface_id, crossing.method_id)) or _method_info(
             crossing.interface_id, crossing.method_id
         )
         why, result = "" if error is None else str(error), None
@@ -301,18 +302,18 @@ class Leash:
 _known_methods: Final[dict[tuple[int, int], MethodInfo]] = {}
 
 
-def _known(interface_id: int, method_id: int) -> MethodInfo | None:
-    """The description of a method, if a module generated from its schema was imported."""
+def _method_info(interface_id: int, method_id: int) -> MethodInfo | None:
+    """Return a method's description, if the module generated from its schema has been imported."""
     key = interface_id, method_id
     if key not in _known_methods:
-        found = _find(key)
+        found = _search_method(key)
         if found is None:
             return None
         _known_methods[key] = found
     return _known_methods[key]
 
 
-def _find(key: tuple[int, int]) -> MethodInfo | None:
+def _search_method(key: tuple[int, int]) -> MethodInfo | None:
     pending: list[type[Client]] = [Client]
     while pending:
         kind = pending.pop()
@@ -323,26 +324,26 @@ def _find(key: tuple[int, int]) -> MethodInfo | None:
 
 
 def _verbs(info: MethodInfo | None, arguments: Arguments) -> Sequence[str]:
-    """The further names of a call that rules may use: of a request of HTTP, its method there."""
+    """Return the other names by which rules can refer to a call: the verb of an HTTP request."""
     if info is None or info.interface_id != Requester._id:  # noqa: SLF001 - of a generated class
         return ()
     request = arguments[1].get("request")
     return ((info.name if request is None else str(request["method"])).upper(),)
 
 
-def _asked(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Arguments]:
-    """The name and the arguments of a call: to the membrane, all methods of a host's object are one."""
+def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Arguments]:
+    """Decode a call's name and arguments. All methods of a host object share one RPC method."""
     if info is None:
         return f"{crossing.interface_id:#x}.{crossing.method_id}", ([], {})
     params: Any = crossing.params.root(info.params)
     if info.interface_id != HostObject._id:  # noqa: SLF001 - of a generated class
         return info.name, ([], to_dict(params))
     content = params.arguments
-    if len(content) > MAX_ARGUMENTS:  # the object refuses it
+    if len(content) > MAX_ARGUMENTS:  # the target will refuse it
         return params.method, ([f"{len(content)} bytes"], {})
     try:
         positional, named = plain_data.decode(bytes(content))
-    except (WetwareError, ValueError, TypeError):  # as above
+    except (WetwareError, ValueError, TypeError):  # the target will refuse it
         return params.method, ([], {})
     return params.method, (positional, named)
 
@@ -353,7 +354,7 @@ def _results(info: MethodInfo, fields: dict[str, Any]) -> Content:
 
 
 def _dry_results(info: MethodInfo | None) -> Content:
-    """The results of a call that was not done. Raises `FailedError` where they would be a capability."""
+    """Return the results of a dry-run call. Raises `FailedError` if they would contain a capability."""
     if info is not None and info.interface_id == Requester._id and info.name != "narrowed":  # noqa: SLF001 - as above
         return _results(info, {"response": {"status": NO_CONTENT}})
     results = None if info is None else _results(info, {})

@@ -1,4 +1,4 @@
-"""Leashes that their user sees, with what is done on them, and takes back: `ww ui` shows them."""
+"""The leashes that `ww ui` shows to their user, with their recent calls and a way to revoke them."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ if TYPE_CHECKING:
 
 __all__ = ["LeashesServer", "Shown"]
 
-KEPT: Final = 50
-"""Calls of one leash that are shown."""
-LONGEST: Final = 500
-"""Characters of one of them."""
+MAX_RECENT_CALLS: Final = 50
+"""The number of recent calls shown per leash."""
+MAX_LINE_LENGTH: Final = 500
+"""The maximum number of characters shown per call."""
 
 
 class Shown:
     """The visible state of one leash.
 
     Args:
-        name: what was handed over.
-        by: the program that has handed it over.
+        name: The name of the leashed object.
+        by: The program that granted it.
 
     Attributes:
-        id: its name for `LeashesServer`.
-        count: the number of calls so far.
-        calls: the last ones, as lines.
-        revoke: takes everything back.
-        revoked: whether that has happened.
+        id: Its identifier for `LeashesServer`.
+        count: The number of calls so far.
+        calls: The most recent calls, one line each.
+        revoke: Revokes the leash.
+        revoked: Returns whether it has been revoked.
     """
 
     def __init__(self, name: str, by: str) -> None:
@@ -41,29 +41,29 @@ class Shown:
         self.name = name
         self.by = by
         self.count = 0
-        self.calls: deque[str] = deque(maxlen=KEPT)
+        self.calls: deque[str] = deque(maxlen=MAX_RECENT_CALLS)
         self.revoke: Callable[[], object] = lambda: None
         self.revoked: Callable[[], bool] = lambda: False
 
     def record(self, call: LeashedCall) -> None:
-        """Show a call that has ended."""
+        """Add a finished call to the history."""
         line = str(call)
         self.count += 1
-        self.calls.append(line if len(line) <= LONGEST else f"{line[:LONGEST]} …")
+        self.calls.append(line if len(line) <= MAX_LINE_LENGTH else f"{line[:MAX_LINE_LENGTH]} …")
 
 
 class LeashesServer(Leashes_Server):
-    """The leashes of a program, for its user.
+    """Serves a program's leashes to its user.
 
     Args:
-        shown: gives them.
+        shown: Returns the visible leashes.
     """
 
     def __init__(self, shown: Callable[[], Iterable[Shown]]) -> None:
         self._shown = shown
 
     async def list(self, *, context: Any) -> Any:
-        """The leashes that are to be seen."""
+        """Return the visible leashes."""
         return {
             "leashes": [
                 {
@@ -79,7 +79,7 @@ class LeashesServer(Leashes_Server):
         }
 
     async def revoke(self, *, id: str, context: Any) -> Any:  # noqa: A002 - the schema's
-        """Take back one, or all."""
+        """Revoke one leash, or all if `id` is empty."""
         for each in self._shown():
             if id in ("", each.id):
                 each.revoke()

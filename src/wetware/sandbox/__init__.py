@@ -1,1 +1,1 @@
-"""Code that is not trusted: snippets of Python and programs, run as isolated processes."""
+"""The sandbox: runs untrusted Python snippets and programs as isolated processes."""

@@ -1,10 +1,10 @@
-"""The source of a plain function of this program, to be run where nothing else of its module is.
+"""Extracts the source of a plain function, so that it can run in a sandbox without the rest of its module.
 
-Rules that hold here:
+Invariants:
 
-1. What the function would miss there is refused here, by name: names of its module, variables around it, and
-   what decorators and defaults need (test_what_a_function_would_miss).
-2. The source is sent as it stands, so that the lines of tracebacks and the text in its strings are its own.
+1. A function that depends on module globals, closure variables or a decorator is rejected before it is sent,
+   and the error names the dependency. This includes names used in default values.
+2. The source is sent unchanged, which preserves traceback lines and multi-line strings.
 """
 
 from __future__ import annotations
@@ -24,18 +24,19 @@ if TYPE_CHECKING:
 __all__ = ["ITEM", "call_of", "last_function", "source_of"]
 
 ITEM: Final = "item"
-"""The variable in which source finds what it is run for, where it is run for many things."""
+"""The variable that holds the current item when the same source is run over many items."""
 
 
 def call_of(function: Callable[..., Any], argument: str, given: Collection[str] = ()) -> str:
-    """Source that defines a function, and calls it with a variable; its value is what the function returns.
+    """Return source that defines `function` and calls it, so that its value is the function's result.
 
     Args:
-        function: the function: a `def` or an `async def`.
-        argument: the name of the variable.
-        given: the names of the other variables that are there.
+        function: A `def` or `async def` function.
+        argument: The name of the variable to pass to it.
+        given: The names of the other variables that the sandbox defines.
 
-    Raises as `source_of`.
+    Raises:
+        LocalError: See `source_of`.
     """
     source = source_of(function, [argument, *given])
     call = f"{function.__name__}({argument})"
@@ -43,45 +44,47 @@ def call_of(function: Callable[..., Any], argument: str, given: Collection[str] 
 
 
 def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
-    """Source that defines a function.
+    """Return the source that defines `function`.
 
     Args:
-        function: the function: a `def` or an `async def`.
-        given: the names of the variables that are there.
+        function: A `def` or `async def` function.
+        given: The names of the variables that the sandbox defines.
 
     Raises:
-        LocalError: the function has no source, or needs more than itself.
+        LocalError: The source is unavailable, or the function is not self-contained.
     """
     name = getattr(function, "__name__", "")
     if not inspect.isfunction(function) or not name.isidentifier():
-        raise LocalError(f"{function!r} is no plain function: write one with `def`, or give source as text")
+        raise LocalError(f"{function!r} is not a plain function: define it with `def`, or pass source code")
     try:
         source = inspect.getsource(function)
     except (OSError, TypeError):
-        raise LocalError(f"the source of {name} is not known: define it in a file, or give source") from None
+        raise LocalError(
+            f"cannot find the source of {name}: define it in a file, or pass source code"
+        ) from None
     if source[:1].isspace():
-        source = f"if True:\n{source}"  # removing the indentation would change strings of several lines
+        source = f"if True:\n{source}"  # dedenting would change multi-line strings
     tree = ast.parse(source)
     defined = next(
         node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
     )
     if defined.decorator_list:
-        raise LocalError(f"{name} has a decorator, which would not be there: give a function without one")
+        raise LocalError(f"{name} has a decorator, which cannot be sent: pass an undecorated function")
     if outer := function.__code__.co_freevars:
-        raise LocalError(f"{name} uses {outer[0]!r} of the function around it: hand it over in `values`")
+        raise LocalError(f"{name} uses {outer[0]!r} from an enclosing function: pass it in `values`")
     flags = __future__.annotations.compiler_flag
     compiled = compile(tree, "<function>", "exec", flags, dont_inherit=True)
     missing = _names(compiled) - {name, *given, *dir(builtins)}
     if missing := missing & (function.__globals__.keys() | _names(compiled, nested=False)):
         raise LocalError(
-            f"{name} uses {min(missing)!r} of its module, which is not sent: import or define it in the "
-            "function, or hand it over in `values` or `capabilities`"
+            f"{name} uses {min(missing)!r} from its module, which is not sent: import or define it in the "
+            "function, or pass it in `values` or `capabilities`"
         )
     return source
 
 
 def last_function(source: str) -> str:
-    """The name of the last function that source defines. Raises `LocalError` where it defines none."""
+    """Return the name of the last function in `source`. Raises `LocalError` if there is none."""
     try:
         defined = [
             node.name
@@ -96,7 +99,7 @@ def last_function(source: str) -> str:
 
 
 def _names(code: CodeType, *, nested: bool = True) -> set[str]:
-    """The global names that code reads."""
+    """Return the global names that `code` reads."""
     import dis
 
     found = {

@@ -1,19 +1,19 @@
-"""An interpreter that keeps its state from one snippet to the next.
+"""A persistent interpreter, which keeps its state between snippets.
 
     async with node.interpreter() as python:
         await python.run("x = 1")
         print((await python.run("x + 1")).value)
 
-Rules that hold here:
+Invariants:
 
-1. Snippets run one after the other: concurrent calls of `run` wait for their turn.
-2. A snippet that exceeds its time or its output, or whose caller is cancelled, is interrupted, and the state
-   stays. If the snippet does not end within `GRACE` seconds, the interpreter is killed: a call into C, or
-   code that catches everything, cannot be interrupted. Further cancellations of the caller change nothing
-   of that: anyio cancels in each turn of the loop.
-3. A request is sent whole even if its caller is cancelled: the guest would read the next request as the rest
-   of a partial one.
-4. The interpreter ends with the block, and by itself after `idle` seconds without a snippet.
+1. Snippets run one at a time: concurrent calls of `run` are queued.
+2. A snippet is interrupted if it exceeds its time or output limit, or if its caller is cancelled; the state
+   is preserved. If it does not stop within `INTERRUPT_GRACE_SECONDS`, the interpreter is killed, because a
+   call into C or code that catches every exception cannot be interrupted. Repeated cancellation, which anyio
+   delivers on every loop iteration, does not shorten the grace period.
+3. A request is sent completely even if its caller is cancelled. Otherwise the guest would read the next
+   request as the rest of the partial one.
+4. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ from wetware.process.reasons import Exited, Killed, Limit
 from wetware.sandbox.replies import cut_reply, limit_of, new_token, request, result_fields
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import (
-    DEADLINE,
-    OUTPUT,
+    DEFAULT_DEADLINE_SECONDS,
+    DEFAULT_OUTPUT_BYTES,
     RunSpec,
     Spawner,
     apply_output_limit,
@@ -55,17 +55,17 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.saved import SavedSession, Start
 
-__all__ = ["FOR_BEGINNING", "Interpreter", "expiry"]
+__all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry"]
 
-_OF_THE_START: Final = ("packages", "imports")
-FOR_BEGINNING: Final = ("values", "files", "packages", "imports", "env")
-"""The arguments whose effect a session has already when it is forked."""
-GRACE: Final = 1.0
-"""The seconds within which an interrupted snippet has to end."""
+_FIXED_AT_CREATION: Final = ("packages", "imports")
+NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env")
+"""The arguments that only apply to a new session: a forked or resumed one already reflects them."""
+INTERRUPT_GRACE_SECONDS: Final = 1.0
+"""How long an interrupted snippet may take to stop before the interpreter is killed."""
 
 
 def _seconds(name: str, given: float | str) -> float:
-    """The seconds that an argument of this name says. Raises `LocalError`."""
+    """Convert the duration argument `name` to seconds. Raises `LocalError` if it is invalid."""
     try:
         return parse_duration(given) if isinstance(given, str) else float(given)
     except ValueError as error:
@@ -73,20 +73,20 @@ def _seconds(name: str, given: float | str) -> float:
 
 
 def expiry(after: float | str | None) -> float:
-    """The moment at which a session expires, in seconds since 1970; 0 for never. Raises `LocalError`."""
+    """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
     return 0.0 if after is None else time.time() + _seconds("expires", after)
 
 
 class Interpreter:
-    """A Python interpreter in a process of its own.
+    """A persistent Python interpreter in its own sandboxed process.
 
     Args:
-        node: the node that runs the process.
-        idle: the seconds without a snippet after which the interpreter ends; or text, such as "10m".
-        spec: the process's inputs, rights and limits: see `RunSpec`. `Limits` hold for the interpreter's
-            whole life, except `output`, which holds for each snippet.
-        start: the saved session that this one goes on from.
-        renewed: whether the generators of random numbers get new seeds then.
+        node: The node that runs the process.
+        idle: The idle timeout after which the interpreter ends: seconds, or text such as "10m".
+        spec: The process's inputs, grants and limits; see `RunSpec`. `Limits` apply to the interpreter's
+            whole lifetime, except `output`, which applies to each snippet.
+        start: The saved session to resume from.
+        renewed: Whether to reseed the random number generators when resuming.
     """
 
     def __init__(
@@ -103,16 +103,14 @@ class Interpreter:
         if "stdin" in spec:
             raise LocalError("each snippet has its own stdin: give it to `run`")
         if "on_output" in spec:
-            raise LocalError("an interpreter tells no output as it comes: the result of each snippet has it")
+            raise LocalError("an interpreter does not support on_output: read the output from each result")
         self._node = node
         self._spec = spec
         self._start, self._renewed = start, renewed
         if start is not None:
-            for name in _OF_THE_START:
+            for name in _FIXED_AT_CREATION:
                 if spec.get(name):
-                    raise LocalError(
-                        f"the saved session has its {name}: they are given where a session begins"
-                    )
+                    raise LocalError(f"cannot change {name} of a saved session: pass them when it is created")
         self._limits = Limits.of(spec.get("limits"))
         self._given = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
         self._token = new_token()
@@ -127,19 +125,19 @@ class Interpreter:
         self._tasks: list[asyncio.Task[Any]] = []
         self._kill_reason: ExitReason | None = None
         self._entered = False
-        self._idling: asyncio.Task[Any] | None = None
+        self._idle_task: asyncio.Task[Any] | None = None
 
     async def __aenter__(self) -> Self:
         if self._entered:
             raise LocalError("this interpreter was started already; make another one")
-        if self._process is None:  # else it is a fork, which runs
+        if self._process is None:  # a fork is already running
             await self._begin()
         self._entered = True
         return self
 
     @property
     def _output_limit(self) -> int:
-        return OUTPUT if self._limits.output is None else self._limits.output
+        return DEFAULT_OUTPUT_BYTES if self._limits.output is None else self._limits.output
 
     async def _begin(self) -> None:
         options: dict[str, Any] = {**self._spec}
@@ -163,7 +161,7 @@ class Interpreter:
         ]
         self._tasks[2].add_done_callback(lambda _: self._changed.set())
         try:
-            # Sent now, so that the interpreter is set up when the first snippet comes.
+            # Send this now, so that the interpreter is ready when the first snippet arrives.
             await self._send(first)
         except BaseException:
             await self.close()
@@ -177,29 +175,29 @@ class Interpreter:
         await self.close()
 
     async def close(self) -> None:
-        """End the interpreter, as leaving its block does."""
+        """End the interpreter. Leaving its `async with` block does the same."""
         if self._timer is not None:
             self._timer.cancel()
-        if self._process is None:  # it has not begun
+        if self._process is None:  # never started
             return
         try:
             await self._process.__aexit__(None, None, None)
         finally:
             tasks = list(self._tasks)
-            if self._idling is not None and self._idling is not asyncio.current_task():
-                tasks.append(self._idling)
+            if self._idle_task is not None and self._idle_task is not asyncio.current_task():
+                tasks.append(self._idle_task)
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
     @property
     def alive(self) -> bool:
-        """Whether the interpreter runs, so that it can take another snippet."""
+        """Whether the interpreter is running and can accept another snippet."""
         return self._process is not None and self.ended is None
 
     @property
     def ended(self) -> ExitReason | None:
-        """The exit reason; if this object killed the process, the reason for that. None while it runs."""
+        """The exit reason, or None while it runs. If this object killed it, the reason for the kill."""
         if not self._tasks or not self._tasks[2].done():
             return None
         reason: ExitReason = self._tasks[2].result()
@@ -212,37 +210,37 @@ class Interpreter:
         stdin: str | bytes = b"",
         values: Mapping[str, object] | None = None,
         files: Mapping[str, bytes | str] | None = None,
-        timeout: float | str = DEADLINE,  # noqa: ASYNC109 - it interrupts the snippet; the state stays
+        timeout: float | str = DEFAULT_DEADLINE_SECONDS,  # noqa: ASYNC109 - it interrupts the snippet; the state stays
     ) -> Result:
-        """Run a snippet, and return its result.
+        """Run a snippet and return its result.
 
-        The result's reason is "exited", with code 1 after an exception, as long as the interpreter lives on.
+        As long as the interpreter survives, the result's reason is "exited", with code 1 after an exception.
 
         Args:
-            source: Python source; its last expression is also kept as `_`.
-            stdin: the content of the snippet's standard input.
-            values: variables for the snippet, by name; they stay for later snippets.
-            files: files for the current directory, by name; they stay for later snippets.
-            timeout: the time after which the snippet is interrupted: seconds, or text such as "5s".
+            source: Python source. The value of its last expression is also stored as `_`.
+            stdin: The snippet's standard input.
+            values: Variables to define, by name. They remain for later snippets.
+            files: Files to create in the current directory, by name. They remain for later snippets.
+            timeout: The time after which the snippet is interrupted: seconds, or text such as "5s".
 
         Raises:
-            ClosedError: the interpreter has ended; the message says why.
-            LocalError: an argument is invalid.
+            ClosedError: The interpreter has ended; the message says why.
+            LocalError: An argument is invalid.
         """
         seconds = _seconds("timeout", timeout)
-        asked = {
+        message = {
             "source": source,
             "stdin": as_bytes(stdin),
             "values": dict(values or {}),
             "files": {name: as_bytes(content) for name, content in (files or {}).items()},
         }
-        async with self._turn():
+        async with self._exclusive():
             self._count += 1
-            return await self._run({**asked, "name": f"<snippet {self._count}>"}, seconds)
+            return await self._run({**message, "name": f"<snippet {self._count}>"}, seconds)
 
     @contextlib.asynccontextmanager
-    async def _turn(self) -> AsyncIterator[None]:
-        """Wait until no snippet runs, and keep others from beginning. Raises `ClosedError`."""
+    async def _exclusive(self) -> AsyncIterator[None]:
+        """Acquire exclusive use of the interpreter. Raises `ClosedError` if it has ended."""
         async with self._lock:
             await self._wake()
             if not self.alive:
@@ -255,22 +253,22 @@ class Interpreter:
                 self._start_idle_timer()
 
     async def _wake(self) -> None:
-        """Begin the process again, where it ended to save room (`KeptInterpreter`)."""
+        """Restart the process if it was suspended to save memory. Overridden by `KeptInterpreter`."""
 
     @renamed_keywords(copies="replicas")
     async def save(self, *, replicas: int = 1, expires: float | str | None = None) -> SavedSession:
-        """Keep the session as it is now, with all its variables, files and tasks. It goes on meanwhile.
+        """Save a snapshot of the session, with its variables, files and tasks. The session keeps running.
 
-        `Node.interpreter(start=saved)` begins others from there, on this node and on others, today and later.
+        `Node.interpreter(start=saved)` resumes from the snapshot, on this node or another, at any later time.
 
         Args:
-            replicas: the number of nodes that store the session before this returns.
-            expires: the time after which it is removed: seconds, or text such as "30d"; by default, never.
+            replicas: The number of nodes that store the session before this returns.
+            expires: The time after which it is removed: seconds, or text such as "30d". By default, never.
 
         Raises:
-            ClosedError: the interpreter has ended.
-            LimitError: the node's blobs have no room for it.
-            BrokenError: fewer nodes can keep it; those that can do.
+            ClosedError: The interpreter has ended.
+            LimitError: The node's blob store is full.
+            BrokenError: Too few nodes could store it. The replicas that were made remain.
         """
         if replicas < 1:
             raise LocalError(f"replicas must be at least 1, not {replicas}")
@@ -279,30 +277,31 @@ class Interpreter:
 
     async def _take_state(self) -> SavedSession:
         sessions = sessions_of(self._node)
-        async with self._turn():
+        async with self._exclusive():
             rested = await self._rested()
-        return await sessions.taken(rested, self._limits)  # the session goes on meanwhile
+        return await sessions.taken(rested, self._limits)  # outside the lock: snippets can run again
 
     async def _rested(self) -> Any:
-        """The process as it rests now, for `Sessions.taken`; the caller holds the lock."""
+        """Capture the idle process, for `Sessions.taken`. The caller must hold the lock."""
         return await sessions_of(self._node).rest(self._process, self._send({"rest": True}))
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
-        """New interpreters that go on from here, each by itself, with the same rights and limits.
+        """Create independent copies of this interpreter, with the same state, grants and limits.
 
-        Each ends with its own block (`async with`), by `close`, or after `idle` seconds without a snippet.
+        Each copy ends with its own `async with` block, on `close`, or after `idle` seconds without a snippet.
 
         Args:
-            count: the number of new interpreters.
-            same_random: whether their generators of random numbers go on alike; by default, each has a new
-                seed.
+            count: The number of copies.
+            same_random: Whether the copies continue the same random sequence. By default each is reseeded.
 
-        Raises as `save`, and `LimitError` where the node has no room for them.
+        Raises:
+            ClosedError: The interpreter has ended.
+            LimitError: The node has no capacity for the copies.
         """
         if count < 1:
-            raise LocalError(f"a session is forked into a number of others, not {count}")
+            raise LocalError(f"count must be at least 1, not {count}")
         saved = await self._take_state()
-        spec: Any = {name: given for name, given in self._spec.items() if name not in FOR_BEGINNING}
+        spec: Any = {name: given for name, given in self._spec.items() if name not in NEW_SESSION_ARGUMENTS}
         forks = [
             Interpreter(self._node, self._idle, spec, saved, renewed=not same_random) for _ in range(count)
         ]
@@ -310,20 +309,20 @@ class Interpreter:
             for fork in forks:
                 await fork._begin()  # noqa: SLF001 - of this class
         except BaseException:
-            begun = [fork for fork in forks if fork._process is not None]  # noqa: SLF001 - as above
-            await asyncio.gather(*(fork.close() for fork in begun))
+            started_forks = [fork for fork in forks if fork._process is not None]  # noqa: SLF001 - as above
+            await asyncio.gather(*(fork.close() for fork in started_forks))
             raise
         return forks
 
-    async def _run(self, asked: dict[str, object], seconds: float) -> Result:
-        began, used = time.monotonic(), (await self._info()).cpu
+    async def _run(self, message: dict[str, object], seconds: float) -> Result:
+        started, used = time.monotonic(), (await self._info()).cpu
         self._output.clear()
         self._errors.clear()
         self._reply = None
         stopped: ExitReason | None = None
         try:
             async with time_limit(seconds, self._given) as limit:
-                await self._send(asked)
+                await self._send(message)
                 reply = await self._wait_for_reply(checked=True)
             if reply is None and self.alive:
                 size = len(self._output) + len(self._errors)
@@ -353,11 +352,11 @@ class Interpreter:
             **result_fields(reply),
             cpu=info.cpu - used,
             memory=info.memory,
-            seconds=time.monotonic() - began,
+            seconds=time.monotonic() - started,
         )
 
     def _reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:
-        if reply is None or "done" not in reply:  # no "done": the snippet left by SystemExit
+        if reply is None or "done" not in reply:  # no "done": the snippet raised SystemExit
             assert self.ended is not None
             return self.ended
         if reply.get("interrupted"):
@@ -367,27 +366,30 @@ class Interpreter:
         return Exited(1 if reply.get("failed") else 0)
 
     async def _send(self, content: dict[str, object]) -> None:
-        # A task of its own, shielded: a cancelled caller must not leave half a request in the pipe (rule 3).
+        # Write in a shielded task: a cancelled caller must not leave half a request in the pipe.
         self._sending = asyncio.ensure_future(self._write(request(content), self._sending))
         await asyncio.shield(self._sending)
 
     async def _write(self, content: bytes, before: asyncio.Future[None] | None) -> None:
-        """Write a request to the guest's stdin once the write `before` is done."""
+        """Write a request to the guest's stdin once the previous write, `before`, has finished."""
         if before is not None:
             await before
         try:
             await self._process.stdin.write(content)
-        except (BrokenPipeError, RemoteError, BrokenError, ClosedError):  # the process ends or has ended
+        # the process is exiting or has exited
+        except (BrokenPipeError, RemoteError, BrokenError, ClosedError):
             await asyncio.wait([self._tasks[2]])
 
     async def _wait_for_reply(self, *, checked: bool) -> dict[str, Any] | None:
-        """The reply; None if the process ended without one, or wrote too much.
+        """Wait for the reply. Return None if the process ended without one, or wrote too much.
 
-        With `checked`, the snippet's limit on output holds; else a higher one, for this program's memory.
+        With `checked`, the snippet's output limit applies. Otherwise only a higher limit does, which protects
+        the host's memory.
         """
         while True:
             self._changed.clear()
-            # A wait that timed out may have cut the reply out of the output: a second search would miss it.
+            # An earlier wait that timed out may already have removed the reply from the output, so remember
+            # it.
             if self._reply is None:
                 self._reply = cut_reply(self._output, self._token)
             reply = self._reply
@@ -405,9 +407,9 @@ class Interpreter:
             await self._changed.wait()
 
     async def _interrupt(self, why: ExitReason) -> dict[str, Any] | None:
-        """Interrupt the snippet, and return its reply; None if the process had to be killed for that."""
+        """Interrupt the snippet and return its reply, or None if the process had to be killed."""
         try:
-            async with asyncio.timeout(GRACE):
+            async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
                 await self._send({"interrupt": True})
                 reply = await self._wait_for_reply(checked=False)
             if reply is not None:
@@ -432,12 +434,12 @@ class Interpreter:
         return await info if inspect.isawaitable(info) else info
 
     def _start_idle_timer(self) -> None:
-        """Start the timer that calls `_idled` after `idle` seconds without a snippet."""
+        """Start the timer that calls `_on_idle_timeout` after `idle` seconds without a snippet."""
 
         def end() -> None:
-            self._idling = asyncio.ensure_future(self._idled())
+            self._idle_task = asyncio.ensure_future(self._on_idle_timeout())
 
         self._timer = asyncio.get_running_loop().call_later(self._idle, end)
 
-    async def _idled(self) -> None:
+    async def _on_idle_timeout(self) -> None:
         await self._kill(Limit("idle", self._idle, self._idle))

@@ -1,15 +1,14 @@
-"""An interpreter whose session is saved when nobody uses it, and goes on with its next snippet.
+"""A named interpreter that is saved to disk when idle, and resumed by the next snippet.
 
     async with node.interpreter(keep="ada", idle="5m") as python: ...
 
-Rules that hold here:
+Invariants:
 
-1. After `idle` seconds without a snippet, and when its block is left, the session is saved under its name,
-   and its process ends. It then costs room on the disk alone.
-2. One interpreter at a time goes on with a name: two would save over each other.
-3. Where the session cannot be saved, its process goes on, and the log says why.
-4. Where the process has ended by itself, the next interpreter with this name goes on from what was saved
-   last.
+1. After `idle` seconds without a snippet, and when its block exits, the session is saved under its name and
+   its process ends. It then uses only disk space.
+2. Only one interpreter at a time can use a name: two would overwrite each other's snapshots.
+3. If an idle session cannot be saved, its process keeps running and a warning is logged.
+4. If the process ends unexpectedly, the next interpreter with this name resumes from the last snapshot.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ import logging
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError, WetwareError
-from wetware.sandbox.interpreter import FOR_BEGINNING, Interpreter, expiry
+from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry
 from wetware.sandbox.snapshots.kept_sessions import NoSessionError
 from wetware.wasm.limits import Limits
 
@@ -35,13 +34,13 @@ _log = logging.getLogger(__name__)
 
 
 class KeptInterpreter(Interpreter):
-    """An interpreter whose session is kept under a name.
+    """An interpreter whose session is saved under a name.
 
     Args:
-        node, idle, spec: as for `Interpreter`; `values`, `files`, `packages`, `imports` and `env` are for a
-            session that is new.
-        name: the name under which the session is kept.
-        expires: the time without use after which it is removed: seconds, or text; None for never.
+        node, idle, spec: See `Interpreter`. `values`, `files`, `packages`, `imports` and `env` apply only if
+            the session is new.
+        name: The name under which the session is saved.
+        expires: How long an unused session is retained: seconds, text, or None for forever.
     """
 
     def __init__(
@@ -55,70 +54,74 @@ class KeptInterpreter(Interpreter):
         super().__init__(node, idle, spec)
         self._name = name
         self._expires = expires
-        self._whole = spec
-        self._held: SessionLock | None = None
-        self._asleep = False
-        self._used = 0.0
+        self._full_spec = spec
+        self._session_lock: SessionLock | None = None
+        self._suspended = False
+        self._last_used = 0.0
 
     @property
     def _sessions(self) -> SessionStore:
-        sessions: SessionStore = self._node.sessions  # type: ignore[attr-defined]  # only a `Node` has some by name
+        # only a `Node` has named sessions
+        sessions: SessionStore = self._node.sessions  # type: ignore[attr-defined]
         return sessions
 
     async def _begin(self) -> None:
         kept = await self._sessions.kept()
-        if self._held is None:
-            self._held = await asyncio.to_thread(kept.lock, self._name)
+        if self._session_lock is None:
+            self._session_lock = await asyncio.to_thread(kept.lock, self._name)
         try:
             try:
                 found = await asyncio.to_thread(kept.find, self._name)
                 self._start: Any = found.cid
                 self._renewed = found.forked
-                given: Any = {name: what for name, what in self._whole.items() if name not in FOR_BEGINNING}
+                given: Any = {
+                    name: what for name, what in self._full_spec.items() if name not in NEW_SESSION_ARGUMENTS
+                }
                 self._spec = given
             except NoSessionError:
-                self._start, self._spec = None, self._whole
+                self._start, self._spec = None, self._full_spec
             await super()._begin()
         except BaseException:
-            self._held.release()
-            self._held = None
+            self._session_lock.release()
+            self._session_lock = None
             raise
-        self._asleep = False
+        self._suspended = False
 
     @property
     def alive(self) -> bool:
-        """Whether the session can take another snippet."""
-        return self._asleep or super().alive
+        """Whether the session can accept another snippet."""
+        return self._suspended or super().alive
 
     async def _wake(self) -> None:
-        if self._asleep:
+        if self._suspended:
             await self._begin()
 
     def _limits_from(self, start: SavedSession) -> Limits:
-        # whoever keeps a session may widen its limits, too
+        # The owner of a named session may also raise its limits.
         given = self._spec.get("limits")
         return start.limits if given is None else Limits.of(given)
 
     def _start_idle_timer(self) -> None:
         super()._start_idle_timer()
-        self._used = asyncio.get_running_loop().time()
+        self._last_used = asyncio.get_running_loop().time()
 
-    async def _idled(self) -> None:
+    async def _on_idle_timeout(self) -> None:
         async with self._lock:
-            is_used = asyncio.get_running_loop().time() < self._used + self._idle / 2  # it was, meanwhile
-            if is_used or self._asleep or not self.alive:
+            # while waiting for the lock
+            is_used = asyncio.get_running_loop().time() < self._last_used + self._idle / 2
+            if is_used or self._suspended or not self.alive:
                 return
             try:
-                await self._keep()
+                await self._save_under_name()
             except WetwareError as error:
-                _log.warning("the session %s cannot be saved, and goes on: %s", self._name, error)
+                _log.warning("cannot save session %s, so it keeps running: %s", self._name, error)
                 self._start_idle_timer()
                 return
-            self._asleep = True
+            self._suspended = True
             await super().close()
 
-    async def _keep(self) -> None:
-        """Save the session; the caller holds the lock."""
+    async def _save_under_name(self) -> None:
+        """Save the session. The caller must hold the lock."""
         sessions = self._sessions
         taken = await sessions.taken(await self._rested(), self._limits)
         await sessions.keep(taken, self._name, expires=expiry(self._expires))
@@ -127,16 +130,16 @@ class KeptInterpreter(Interpreter):
         """Save the session, and end its process."""
         try:
             async with self._lock:
-                if not self._asleep:
+                if not self._suspended:
                     try:
                         if super().alive:
-                            await self._keep()
+                            await self._save_under_name()
                     finally:
                         await super().close()
         finally:
-            if self._held is not None:
-                self._held.release()
-                self._held = None
+            if self._session_lock is not None:
+                self._session_lock.release()
+                self._session_lock = None
 
 
 def interpreter(
@@ -147,9 +150,9 @@ def interpreter(
     keep: str | None,
     expires: float | str | None,
 ) -> Interpreter:
-    """The interpreter of `Node.interpreter`. Raises `LocalError` for arguments that exclude each other."""
+    """Create the interpreter for `Node.interpreter`. Raises `LocalError` for conflicting arguments."""
     if keep is None:
         return Interpreter(node, idle, spec, start)
     if start is not None:
-        raise LocalError("a session that is kept goes on from itself: give `start` or `keep`")
+        raise LocalError("a named session resumes from its own state: pass `start` or `keep`, not both")
     return KeptInterpreter(node, idle, spec, keep, expires)

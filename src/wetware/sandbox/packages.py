@@ -1,14 +1,14 @@
-"""Packages for snippets: a list of requirements becomes one program, once, and is kept in the user's cache.
+"""Packages for snippets: builds a list of requirements into a program once, and caches it per user.
 
-Rules that hold here:
+Invariants:
 
-1. Requirements are the caller's, never the snippet's. They are resolved as those of `ww build`: wheels in
-   pure Python, of which nothing is run on the host.
-2. The same list gives the same program until the cache is emptied, even if the index has a newer version.
-   A change of wheels in the caller's directories makes the program anew.
-3. Modules that are to be imported ahead are named in the program (`wasm/python/preloading.py`).
-4. The modules of a large package may take longer to compile than a run may last. So a separate run, without
-   any capabilities, imports and thereby compiles them before the first run.
+1. Requirements come from the caller, never from the snippet. They are resolved like those of `ww build`, from
+   wheels, and none of their code runs on the host.
+2. The same list gives the same program until the cache is cleared, even if the index has a newer version.
+   Changing a wheel in one of the caller's directories triggers a rebuild.
+3. Modules to preload are listed in the program (`wasm/python/preloading.py`).
+4. Compiling the modules of a large package can exceed a run's time limit. So a separate run without
+   capabilities imports, and thereby compiles, them before the first real run.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ if TYPE_CHECKING:
 
 __all__ = ["compile_modules", "program_with", "script_with_packages"]
 
-LARGE: Final = 64 << 10
-"""The size of a program, in bytes, from which on its modules are compiled before the first run."""
-_IMPORTING: Final = Limits(memory="1GiB", deadline="5m")
+PRECOMPILE_THRESHOLD_BYTES: Final = 64 << 10
+"""The program size from which modules are compiled before the first run."""
+_PRECOMPILE_LIMITS: Final = Limits(memory="1GiB", deadline="5m")
 _IMPORT_ALL: Final = """
 import importlib, os, sys
 for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1])}):
@@ -51,25 +51,25 @@ for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1]
             pass
 """
 
-_known: Final[dict[tuple[object, ...], Path]] = {}
-"""Paths of programs by requirements and imports; none made of the caller's wheels, which may change."""
-_MOST_KNOWN: Final = 100
+_program_paths: Final[dict[tuple[object, ...], Path]] = {}
+"""Program paths by requirements and imports. Excludes programs built from local wheels, which may change."""
+_MAX_CACHED_PATHS: Final = 100
 
 
 async def program_with(
     packages: Iterable[str | Path], imports: Iterable[str] = (), *, node: Any = None
 ) -> Path:
-    """The program that runs snippets with these packages.
+    """Return the path of a program that runs snippets with these packages, building it if needed.
 
     Args:
-        packages: requirements as pip reads them, such as "jinja2>=3"; and directories of wheels. With such a
-            directory, no package comes from the index.
-        imports: the names of the modules that are to be imported before a snippet begins.
-        node: the `Node` or `RemoteNode` that compiles the modules if the program is made now.
+        packages: pip requirements, such as "jinja2>=3", and directories of wheels. If a directory is given,
+            the package index is not used.
+        imports: The modules to import before a snippet starts.
+        node: The `Node` or `RemoteNode` that compiles the modules of a newly built program.
 
     Raises:
-        LocalError: a package does not exist, or has native code that cannot be linked in.
-        BrokenError: the package index is out of reach.
+        LocalError: A package does not exist, or has native code that cannot be linked.
+        BrokenError: The package index is unreachable.
     """
     if isinstance(packages, str | Path):
         raise LocalError(f'packages is a list: ["{packages}"]')
@@ -77,75 +77,75 @@ async def program_with(
     requirements = sorted({each for each in given if isinstance(each, str)})
     links = sorted({each for each in given if isinstance(each, Path)})
     if len(requirements) + len(links) < len(set(given)):
-        raise LocalError("a package is named by text; a directory of wheels is a Path")
+        raise LocalError("each entry of packages must be a requirement string, or a Path to wheels")
     for requirement in requirements:
-        if not is_of_index(requirement):  # pip would take other texts for options, files or addresses
-            raise LocalError(f'{requirement[:80]!r} is no requirement: name a package, such as "jinja2>=3"')
+        if not is_of_index(requirement):  # pip would treat other strings as options, files or URLs
+            raise LocalError(f'invalid requirement {requirement[:80]!r}: name a package, such as "jinja2>=3"')
     modules = imports_file(imports)
     key = *requirements, modules
-    known = None if links else _known.get(key)
+    known = None if links else _program_paths.get(key)
     if known is not None and known.is_file():
         return known
-    path, made = await asyncio.to_thread(_obtain, requirements, links, modules)
-    if made and node is not None and not modules and path.stat().st_size >= LARGE:
+    path, made = await asyncio.to_thread(_get_or_build, requirements, links, modules)
+    if made and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given)
     if not links:
-        if len(_known) >= _MOST_KNOWN:
-            _known.clear()
-        _known[key] = path
+        if len(_program_paths) >= _MAX_CACHED_PATHS:
+            _program_paths.clear()
+        _program_paths[key] = path
     return path
 
 
 def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes | None:
-    """A program of a Python file and the packages that its head names (PEP 723); None if it names none.
+    """Bundle a script with the packages in its PEP 723 metadata. Return None if it declares none.
 
     Args:
-        source: the content of the file.
-        say: called with each message for the user about the packages.
+        source: The content of the script.
+        say: Called with each progress message for the user.
 
     Raises:
-        BundleError: the file's head cannot be read, or names something else than packages of an index.
-        BrokenError: the package index is out of reach.
+        BundleError: The metadata is invalid, or names something other than packages from an index.
+        BrokenError: The package index is unreachable.
     """
     try:
         requirements = script_requirements(decoded(source, "it", python=True))
     except (ValueError, LocalError) as error:
-        raise BundleError(f"its head cannot be read: {error}; mend it") from None
+        raise BundleError(f"its script metadata is invalid: {error}; correct it") from None
     for requirement in requirements:
         if not is_of_index(requirement):
             raise BundleError(
-                f"its head names {requirement[:80]!r}, which is no package of an index: "
-                "`ww build` takes wheels from elsewhere, too"
+                f"its script metadata names {requirement[:80]!r}, which is not a package from an index: "
+                "use `ww build` for wheels from other sources"
             )
     if not requirements:
         return None
-    path, _ = _obtain(sorted(set(requirements)), [], b"", say)
+    path, _ = _get_or_build(sorted(set(requirements)), [], b"", say)
     return pack({**unbundle(path.read_bytes()), MAIN: source})
 
 
 async def compile_modules(node: Any, packages: Iterable[str | Path]) -> None:
-    """Compile the packages' modules on a `Node` or `RemoteNode`, which keeps the code for later runs."""
+    """Compile the packages' modules on a `Node` or `RemoteNode`, which caches the code for later runs."""
     packages = list(packages)
     try:
-        await node.run(_IMPORT_ALL, packages=packages, limits=_IMPORTING)
+        await node.run(_IMPORT_ALL, packages=packages, limits=_PRECOMPILE_LIMITS)
     except OverloadedError:
         # A remote node's policy may allow less. The caller never asked for these limits, so they must not
         # be the reason that its run is refused.
         await node.run(_IMPORT_ALL, packages=packages)
 
 
-def _obtain(
+def _get_or_build(
     requirements: list[str],
     links: list[Path],
     imports: bytes,
     say: Callable[[str], object] = lambda _line: None,
 ) -> tuple[Path, bool]:
-    """The program's path in the cache, and whether the program was made now."""
+    """Return the program's path in the cache, and whether this call built it."""
     wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in _wheels(links)]
     made_of = [PYTHON, RUN_SNIPPETS.decode(), requirements, wheels, *([imports.decode()] if imports else [])]
     key = blake3(json.dumps(made_of).encode()).hexdigest()
     path = private_directory(cache_root() / "packages") / f"{key}.pyz"
-    with one_at_a_time(path.parent):  # others who want the same program wait, and find it made
+    with one_at_a_time(path.parent):  # concurrent callers wait, and then find the program built
         made = not path.is_file()
         if made:
             path.parent.joinpath(f"{key}.new").write_bytes(_build(requirements, links, imports, say))
@@ -163,7 +163,7 @@ def _build(requirements: list[str], links: list[Path], imports: bytes, say: Call
     more = {IMPORTS: imports} if imports else {}
     if not requirements and not links:
         return pack({MAIN: RUN_SNIPPETS, **more})
-    # where only directories are named, all of their wheels are meant
+    # If only directories are given, install all wheels in them.
     named = requirements or sorted({wheel.name.partition("-")[0] for wheel in _wheels(links)})
     if not named:
         raise LocalError(f"there are no wheels in {', '.join(map(str, links))}")

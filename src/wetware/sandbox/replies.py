@@ -1,10 +1,10 @@
-"""Requests to `wetware/guest/snippets.py`, and the replies, which stand in the snippet's output.
+"""Encodes requests to `wetware/guest/snippets.py`, and extracts its replies from the snippet's output.
 
-Rules that hold here:
+Invariants:
 
-1. The guest is not trusted: a reply that cannot be read stays in the output, and is reported as a limit.
-2. `MAX_REPLY` bounds the memory and time that decoding a reply takes here.
-3. A file whose name would lead out of the directory in which the caller saves it is left out.
+1. The guest is untrusted: an unreadable reply stays in the output, and is reported as an exceeded limit.
+2. `MAX_REPLY` bounds the memory and time that the host spends decoding a reply.
+3. A file whose name would escape the directory in which the caller saves it is dropped.
 """
 
 from __future__ import annotations
@@ -28,37 +28,37 @@ __all__ = ["PROGRAM", "cut_reply", "framed", "limit_of", "new_token", "request",
 PROGRAM: Final = pack({MAIN: RUN_SNIPPETS})
 
 MAX_REPLY: Final = 3 * MAX_VALUE
-"""The most bytes of a reply without the content of its files: the value, what is shown, the files' names."""
+"""The maximum size of a reply in bytes: the value, displayed items and file names, but not file contents."""
 
-_DIGITS: Final = 8
+_LENGTH_HEX_DIGITS: Final = 8
 
 
 def new_token() -> str:
-    """A random mark for the replies of one process, so that the snippet's source cannot contain it."""
+    """Return a random marker for one process's replies, which the snippet's source cannot contain."""
     return secrets.token_hex(16)
 
 
 def request(content: Mapping[str, object]) -> bytes:
-    """A request in the guest's format: its length, and plain data. Raises `LocalError` for other objects."""
+    """Encode a request as length-prefixed plain data. Raises `LocalError` for other objects."""
     return framed(plain_data.encode(content))
 
 
 def framed(encoded: bytes) -> bytes:
-    """A request of plain data that is encoded already, with its length before it."""
+    """Prefix an encoded request with its length."""
     if len(encoded) >= 1 << 32:
         raise LocalError("the snippet, its values and its files are larger than 4 GiB")
     return len(encoded).to_bytes(4, "big") + encoded
 
 
 def limit_of(reply: Mapping[str, Any] | None, output: bytearray, token: str) -> Limit | None:
-    """The limit that the reply or its value exceeded, if any; to be called once the output is complete."""
+    """Return the limit that the reply or its value exceeded, if any. The output must be complete."""
     if reply is None:
         return Limit("reply", None, MAX_REPLY) if token.encode() in output else None
     return Limit("value", reply["too_large"], MAX_VALUE) if "too_large" in reply else None
 
 
 def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
-    """The fields of a `Result` that a reply tells."""
+    """Return the fields of a `Result` that come from the reply."""
     reply = reply or {}
     shown = reply.get("display")
     return {
@@ -84,7 +84,7 @@ def cut_reply(output: bytearray, token: str, since: int = 0) -> dict[str, Any] |
     if begin < 0:
         return None
     head = begin + len(token)
-    content = head + _DIGITS
+    content = head + _LENGTH_HEX_DIGITS
     try:
         size = int(output[head:content], 16)
         if not 0 <= size <= MAX_REPLY:

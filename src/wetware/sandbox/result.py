@@ -17,21 +17,21 @@ __all__ = ["Result"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
-    """The result of a run. Its output, value and files come from code that is not trusted.
+    """The result of a run. Its output, value and files come from untrusted code.
 
     Attributes:
-        stdout_bytes: the content of standard output.
-        stderr_bytes: the content of standard error, with the traceback if an exception ended the snippet.
-        reason: the exit reason; `str(reason)` is a sentence.
-        value: the value of the snippet's last expression if that is plain data, else None.
-        value_repr: the `repr` of a value that is no plain data.
-        display: the pictures, tables and charts that the snippet has shown, as a notebook would: each in all
-            forms that it has, by media type ("text/html", "image/png"). Images are bytes, all else is text.
-        files: the files that the snippet was given or has made, by name; empty if it did not end by itself.
-        cpu: the processor time used, in seconds.
-        memory: the memory in bytes, as the node reports it (`ProcessInfo.memory`).
-        seconds: the time from the call to the result.
-        item: the item that `Pool.map` has given to the run; None for other runs.
+        stdout_bytes: The standard output.
+        stderr_bytes: The standard error, including the traceback if the snippet raised an exception.
+        reason: The exit reason; `str(reason)` describes it.
+        value: The value of the snippet's last expression if it is plain data, otherwise None.
+        value_repr: The `repr` of a value that is not plain data.
+        display: The images, tables and charts that the snippet displayed, as in a notebook. Each maps media
+            types ("text/html", "image/png") to content: bytes for images, otherwise text.
+        files: The files that the snippet received or created, by name; empty if it was stopped.
+        cpu: The CPU time used, in seconds.
+        memory: The memory in bytes, as the node reports it (`ProcessInfo.memory`).
+        seconds: The elapsed time from the call to the result.
+        item: The input item, for runs started by `Pool.map`; otherwise None.
     """
 
     stdout_bytes: bytes
@@ -58,10 +58,10 @@ class Result:
 
     @property
     def exit_code(self) -> int | None:
-        """The exit code; None if the run did not end by itself."""
+        """The exit code, or None if the run was stopped or crashed."""
         return self.reason.code if isinstance(self.reason, Exited) else None
 
     @property
     def ok(self) -> bool:
-        """Whether the run ended by itself, with exit code 0."""
+        """Whether the run exited with code 0."""
         return self.exit_code == 0

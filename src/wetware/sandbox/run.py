@@ -1,10 +1,10 @@
-"""One run: from source or a program to its result.
+"""Runs Python source or a program once, and collects its result.
 
-Rules that hold here:
+Invariants:
 
 1. A `str` is Python source, never a path.
-2. Time and output are always bounded: `DEADLINE` and `OUTPUT` hold where the caller names no limit.
-3. No process of the run is left when the call returns or raises, or is cancelled (test_cancelled).
+2. Time and output are always bounded: defaults apply if the caller sets no limit.
+3. No process of the run remains when the call returns, raises or is cancelled.
 """
 
 from __future__ import annotations
@@ -50,48 +50,47 @@ if TYPE_CHECKING:
     from wetware.wasm.program import Program
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["DEADLINE", "OUTPUT", "RunSpec", "Spawner", "run"]
+__all__ = ["DEFAULT_DEADLINE_SECONDS", "DEFAULT_OUTPUT_BYTES", "RunSpec", "Spawner", "run"]
 
-DEADLINE: Final = 30.0
-"""The default time limit in seconds, to which a limit on processor time is added."""
-OUTPUT: Final = 8 << 20
-"""The default limit on the output of a run: bytes on both standard streams together."""
+DEFAULT_DEADLINE_SECONDS: Final = 30.0
+"""The default time limit. A CPU time limit, if set, is added to it."""
+DEFAULT_OUTPUT_BYTES: Final = 8 << 20
+"""The default output limit of a run, for stdout and stderr together."""
 
-_FOR_SOURCE: Final = ("values", "files", "packages", "imports")
-_TOLD: Final = ("values", "files", "capabilities", "dirs")
-"""The arguments that are sent to the interpreter with the source; without them, a shorter request does."""
+_SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports")
+_REQUEST_ARGUMENTS: Final = ("values", "files", "capabilities", "dirs")
+"""The arguments that are sent along with the source. Without them, a shorter request is enough."""
 _PROGRAM_NAME: Final = "python"
 
 
 class RunSpec(TypedDict, total=False):
-    """The inputs, rights and limits of a run, which has no others.
+    """The inputs, grants and limits of a run. The run can access nothing else.
 
     Attributes:
-        stdin: the content of standard input: text, or bytes.
-        values: variables of the snippet by name: plain data (`wetware/base/plain_data.py`).
-        files: files that the snippet finds in its current directory, by name. They are in its memory; files
-            that the snippet makes or changes are in the result.
-        capabilities: the objects that the run may call, by name. Functions, objects and classes of Python
-            stand in the snippet as variables, and their calls are awaited; each run has a new instance of a
-            class. Clients and servers of Cap'n Proto are in the session of the process.
-        packages: the packages that the snippet may import besides the standard library: requirements such as
-            "jinja2>=3", and directories of wheels as `Path`; with one, no package comes from the index.
-        imports: modules that are imported already when the snippet begins, from the standard library or
-            `packages`. They are imported once, by the first run or by `Node.prepare`, in a process without
-            capabilities.
-        limits: the limits on time, memory and output: `Limits`, or a mapping of their names.
-        args: the command-line arguments after argument 0.
-        name: argument 0.
-        env: all environment variables of the process.
-        dirs: the directories that the process may use, as for `spawn`.
-        http: the hosts to which the process may send HTTP requests.
-        tcp: the hosts and ports to which the process may connect.
-        executor: whether the process may spawn others.
-        cap_store: the capability store that the process may use.
-        usage: adds up what the run and all below it use (`Usage`).
-        isolation: "process" for an operating-system process of its own.
-        on_output: a function that is called with what the run prints, on both standard streams, as it comes:
-            text. A run that is stopped, or whose node is lost, has told its output, too.
+        stdin: The standard input, as text or bytes.
+        values: Variables to define for the snippet, by name, as plain data (`wetware/base/plain_data.py`).
+        files: Files to create in the snippet's in-memory current directory, by name. Files that the snippet
+            creates or changes are returned in the result.
+        capabilities: The objects that the run may call, by name. Python functions, objects and classes become
+            variables in the snippet, whose calls must be awaited; a class is instantiated for each run. Cap'n
+            Proto clients and servers are added to the process's session.
+        packages: The packages that the snippet may import besides the standard library: requirements such as
+            "jinja2>=3", and directories of wheels as `Path`. If a directory is given, the index is not used.
+        imports: Modules to preload, from the standard library or `packages`. They are imported once, by the
+            first run or by `Node.prepare`, in a process without capabilities.
+        limits: The limits on time, memory and output: `Limits`, or a mapping with the same keys.
+        args: The command-line arguments after argument 0.
+        name: Argument 0.
+        env: The complete environment of the process.
+        dirs: The directories that the process may use; see `spawn`.
+        http: The hosts to which the process may send HTTP requests.
+        tcp: The hosts and ports to which the process may connect.
+        executor: Whether the process may spawn others.
+        cap_store: The capability store that the process may use.
+        usage: A `Usage` that accumulates the resources used by the run and its descendants.
+        isolation: "process" to run in a separate operating-system process.
+        on_output: Called with text from stdout and stderr as it is printed. It also receives the output of a
+            run that is stopped, or whose node is lost.
     """
 
     stdin: str | bytes
@@ -127,7 +126,7 @@ async def run(
     source: str | Path | Program | bytes,
     **spec: Unpack[RunSpec],
 ) -> Result:
-    """Run Python source or a program to its end. The arguments and errors are those of `Node.run`."""
+    """Run Python source or a program to completion. See `Node.run` for arguments and errors."""
     check_names(spec, RunSpec, "run")
     options: dict[str, Any] = {**spec}
     with traced_run(node, options) as traced:
@@ -138,13 +137,14 @@ async def run(
 
 
 async def _run(node: Spawner, source: str | Path | Program | bytes, options: dict[str, Any]) -> Result:
-    began = time.monotonic()
+    started = time.monotonic()
     limits = with_default_limits(options.get("limits"))
     on_output = options.pop("on_output", None)
     if isinstance(source, str):
         reject_file_name(source)
     start = _start_snippet if isinstance(source, str) else _start_program
-    running = await start(node, source, limits, on_output, options)  # type: ignore[arg-type]  # as `start`
+    # `start` matches `source`
+    running = await start(node, source, limits, on_output, options)  # type: ignore[arg-type]
     reason, info = await running.finish()
     output, errors = running.output, running.errors
     reply: dict[str, Any] = {}
@@ -154,7 +154,7 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
             reason = limit_of(found, output, running.token) or reason
         reply = found or {}
         reason = apply_output_limit(reason, output, errors, running.max_output)
-    running.tell_rest()
+    running.flush_output()
     return Result(
         stdout_bytes=bytes(output),
         stderr_bytes=bytes(errors),
@@ -162,7 +162,7 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
         **result_fields(reply),
         cpu=info.cpu if info is not None else 0.0,
         memory=info.memory if info is not None else 0,
-        seconds=time.monotonic() - began,
+        seconds=time.monotonic() - started,
     )
 
 
@@ -173,14 +173,14 @@ async def _start_program(
     on_output: Callable[[str], object] | None,
     options: dict[str, Any],
 ) -> Running:
-    # All of these options are removed: `any` over a generator would stop at the first one that is given.
-    if any([options.pop(name, None) for name in _FOR_SOURCE]):  # noqa: C419
+    # Use a list to pop every option: `any` over a generator would stop at the first one that is set.
+    if any([options.pop(name, None) for name in _SOURCE_ONLY_ARGUMENTS]):  # noqa: C419
         raise LocalError(
             "only Python source takes values, files, packages and imports; a program has arguments, stdin "
             "and dirs"
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
-    process = await _spawn_of(node, on_output)(program, stdout="pipe", stderr="pipe", **options)
+    process = await _spawn_method(node, on_output)(program, stdout="pipe", stderr="pipe", **options)
     return Running(process, on_output=on_output)
 
 
@@ -198,7 +198,7 @@ async def _start_snippet(
         allowed = replace(allowed, output=ceiling)
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
-    if any(map(options.get, _TOLD)):
+    if any(map(options.get, _REQUEST_ARGUMENTS)):
         content = request({**initial_request(token, options), "source": source})
     else:
         for name in ("values", "files"):
@@ -208,22 +208,23 @@ async def _start_snippet(
     content += stdin
     options["limits"] = allowed
     program = await program_of(node, options)
-    process = await _spawn_of(node, on_output)(
+    process = await _spawn_method(node, on_output)(
         program, stdin=content, stdout="pipe", stderr="pipe", **options
     )
     return Running(process, token, output, on_output)
 
 
-def _spawn_of(node: Spawner, on_output: Callable[[str], object] | None) -> Any:
-    """The method that starts the process of a run.
+def _spawn_method(node: Spawner, on_output: Callable[[str], object] | None) -> Any:
+    """Return the method that starts the process of a run.
 
-    That of a remote node answers with the end of a short run, unless somebody wants the output as it comes.
+    A remote node's `spawn_run` returns the result of a short run in the same round trip, so it cannot be used
+    if the caller wants streamed output.
     """
     return node.spawn if on_output is not None else getattr(node, "spawn_run", node.spawn)
 
 
 async def program_of(node: Spawner, options: dict[str, Any]) -> bytes | Path:
-    """The program that runs snippets with `packages` and `imports`, which are removed from the options."""
+    """Pop `packages` and `imports` from `options`, and return the snippet runner that has them."""
     packages, imports = options.pop("packages", ()), options.pop("imports", ())
     if not packages and not imports:
         return PROGRAM
@@ -233,11 +234,11 @@ async def program_of(node: Spawner, options: dict[str, Any]) -> bytes | Path:
 
 
 def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
-    """The first request to an interpreter; the options keep only the arguments of `spawn`."""
+    """Build the first request to an interpreter, leaving only the arguments of `spawn` in `options`."""
     files = {name: as_bytes(content) for name, content in (options.pop("files", None) or {}).items()}
     if (size := sum(map(len, files.values()))) > MAX_FILE_BYTES:
         raise LimitError(
-            f"the files come to {size} bytes; a run takes {MAX_FILE_BYTES}, and more through `dirs`",
+            f"the files are too large: {size} bytes (maximum {MAX_FILE_BYTES}); use `dirs` for more",
             limit="files",
             used=size,
             allowed=MAX_FILE_BYTES,
@@ -256,7 +257,7 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
 
 
 def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray, allowed: int) -> ExitReason:
-    """The exit reason: the limit on output if the output exceeds it; the output is cut to the limit then."""
+    """Truncate output that exceeds the limit and return that limit as the reason; otherwise `reason`."""
     used = len(output) + len(errors)
     if used <= allowed:
         return reason
@@ -267,44 +268,44 @@ def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray,
 
 @lru_cache(64)
 def _with_reply(limits: Limits) -> Limits:
-    """The limits of a snippet's process, with more output than the snippet's limit: room for the reply."""
+    """Return the limits of a snippet's process, with extra output allowance for the reply."""
     return replace(limits, output=(limits.output or 0) + 2 * MAX_FILE_BYTES)
 
 
 def with_default_limits(limits: Limits | Mapping[str, Any] | None) -> Limits:
-    """The limits, with the defaults for time and output where the caller names none."""
-    return _with_end(Limits.of(limits))
+    """Return the limits, with the defaults for time and output filled in."""
+    return _fill_defaults(Limits.of(limits))
 
 
 @lru_cache(64)
-def _with_end(given: Limits) -> Limits:
+def _fill_defaults(given: Limits) -> Limits:
     return replace(
         given,
-        deadline=DEADLINE + (given.cpu or 0) if given.deadline is None else given.deadline,
-        output=OUTPUT if given.output is None else given.output,
+        deadline=DEFAULT_DEADLINE_SECONDS + (given.cpu or 0) if given.deadline is None else given.deadline,
+        output=DEFAULT_OUTPUT_BYTES if given.output is None else given.output,
     )
 
 
 def as_bytes(stdin: object) -> bytes:
-    """The content of a standard input, as bytes. Raises `LocalError` unless it is text or bytes."""
+    """Convert standard input to bytes. Raises `LocalError` unless it is text or bytes."""
     if isinstance(stdin, str):
         try:
             return stdin.encode()
         except UnicodeEncodeError as error:
-            raise LocalError(f"text that cannot be sent: {error}") from None
+            raise LocalError(f"cannot encode the text as UTF-8: {error}") from None
     if isinstance(stdin, bytes | bytearray | memoryview):
         return bytes(stdin)
-    raise LocalError(f"stdin is the content itself, as text or bytes, not {type(stdin).__name__}")
+    raise LocalError(f"stdin must be text or bytes, not {type(stdin).__name__}")
 
 
 def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], dict[str, Client | Server]]:
-    """The names of the snippet's variables for host objects, and all objects as capabilities, by name."""
+    """Return the variable names of host objects, and every given object as a capability by name."""
     names: list[str] = []
     capabilities: dict[str, Client | Server] = {}
     for name, what in (given or {}).items():
         capabilities[name] = held = as_capability(what)
         if isinstance(held, HostObject | HostObject_Server):
             if not name.isidentifier():
-                raise LocalError(f"{name!r} is no name of a variable, under which the snippet could call it")
+                raise LocalError(f"invalid capability name {name!r}: it must be a Python identifier")
             names.append(name)
     return names, capabilities

@@ -1,14 +1,12 @@
-"""The process of a run: its output as it comes, its end, and what is left of it when it is stopped.
+"""Supervises the process of a run: streams its output, waits for its exit, and stops it on cancellation.
 
-Rules that hold here:
+Invariants:
 
-1. No process is left when `finish` returns, raises or is cancelled (test_cancelled).
-2. What was printed is told, also by a run that was stopped (test_output_of_a_run_that_is_stopped). The reply
-   of a snippet, which stands in its output, is told to nobody (test_output_as_it_comes).
-3. A run whose output did not come to its end counts as lost with its node, however its process has ended: its
-   result would lack the rest (test_a_result_without_its_end_is_lost).
-
-The named tests are in `tests/sandbox/`.
+1. No process remains when `finish` returns, raises or is cancelled.
+2. `on_output` receives everything that was printed, even if the run was stopped. It never receives the
+   snippet's reply, which is embedded in the output.
+3. A run whose output was cut off counts as lost with its node, however its process ended, because its result
+   would be incomplete.
 """
 
 from __future__ import annotations
@@ -33,21 +31,21 @@ if TYPE_CHECKING:
 
 __all__ = ["EndedRun", "Running", "collect"]
 
-CHUNK: Final = 1 << 18
-GRACE: Final = 2.0
-"""Seconds that a stopped run's process has to end, and its last output to come."""
-SHORT: Final = 0.02
-"""The seconds within which most runs end: their output is read in one go, without tasks."""
+READ_CHUNK_BYTES: Final = 1 << 18
+STOP_GRACE_SECONDS: Final = 2.0
+"""How long to wait for a stopped process to exit and deliver its last output."""
+SHORT_RUN_SECONDS: Final = 0.02
+"""Most runs finish within this time. Their output is read in one call, without creating tasks."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndedRun:
-    """The process of a run that had ended when its node answered.
+    """A run that had already finished when its node responded.
 
     Attributes:
-        info: the last that is known of it, with its exit reason.
-        output: the content of standard output.
-        errors: the content of standard error.
+        info: Its final state, including the exit reason.
+        output: Its standard output.
+        errors: Its standard error.
     """
 
     info: ProcessInfo
@@ -56,17 +54,17 @@ class EndedRun:
 
 
 class Running:
-    """A running process, with its output so far.
+    """A running process and its output so far.
 
     Args:
-        process: the process, as `spawn` returned it.
-        token: the mark of the snippet's reply in the output; empty for a program, which sends no reply.
-        max_output: the most bytes that a snippet may write, without the reply.
-        on_output: called with each piece of text that the process prints.
+        process: The process, as returned by `spawn`.
+        token: The marker of the snippet's reply in the output; empty for a program, which sends no reply.
+        max_output: The maximum number of bytes that a snippet may write, excluding the reply.
+        on_output: Called with each chunk of text that the process prints.
 
     Attributes:
-        output: the content of standard output.
-        errors: the content of standard error.
+        output: The standard output.
+        errors: The standard error.
     """
 
     def __init__(
@@ -80,13 +78,16 @@ class Running:
         self.token = token
         self.max_output = max_output
         self.output, self.errors = bytearray(), bytearray()
-        self._told = None if on_output is None else (_Told(on_output, token), _Told(on_output))
+        self._forwarders = (
+            None if on_output is None else (_OutputForwarder(on_output, token), _OutputForwarder(on_output))
+        )
         self._killing: asyncio.Future[Any] | None = None
 
     async def finish(self) -> tuple[ExitReason, ProcessInfo | None]:
-        """Read the output until the process ends; its exit reason and usage (None if the node is lost).
+        """Read the output until the process ends, and return its exit reason and final state.
 
-        The process is killed if this call is cancelled, or `on_output` fails.
+        The state is None if the node is lost. The process is killed if this call is cancelled or `on_output`
+        raises.
         """
         if isinstance(self.process, EndedRun):
             ended = self.process
@@ -95,7 +96,7 @@ class Running:
             assert ended.info.reason is not None, "it has ended"
             return ended.info.reason, ended.info
         if isinstance(self.process.stdout, Capture):
-            reason = await self._end_soon()
+            reason = await self._wait_briefly()
             if reason is not None:
                 self._read_nowait()
                 return reason, self.process.info()
@@ -120,50 +121,50 @@ class Running:
         except BrokenError:  # the node was lost after the run had ended
             return reason, None
 
-    def tell_rest(self) -> None:
-        """Tell what was not told yet; to be called once the reply was cut out of the output."""
-        if self._told is not None:
-            self._told[0].rest(self.output)
-            self._told[1].rest(self.errors)
+    def flush_output(self) -> None:
+        """Pass the remaining output to `on_output`. The reply must already have been removed."""
+        if self._forwarders is not None:
+            self._forwarders[0].rest(self.output)
+            self._forwarders[1].rest(self.errors)
 
     def _read_nowait(self) -> None:
         self.output += self.process.stdout.read_nowait()
         self.errors += self.process.stderr.read_nowait()
 
-    async def _end_soon(self) -> ExitReason | None:
-        """The exit reason if the process ends within `SHORT` seconds, else None."""
+    async def _wait_briefly(self) -> ExitReason | None:
+        """Return the exit reason if the process ends within `SHORT_RUN_SECONDS`, otherwise None."""
         if (ended := self.process.reason) is not None:
             return cast("ExitReason", ended)
         try:
-            async with asyncio.timeout(SHORT):
+            async with asyncio.timeout(SHORT_RUN_SECONDS):
                 reason: ExitReason = await self.process.monitor()
                 return reason
         except TimeoutError:
             return None
         except BaseException:
-            async with self.process:  # leaving the block kills the process, which would run on otherwise
+            async with self.process:  # leaving the block kills the process
                 pass
             self._read_nowait()
-            self._tell_last()
+            self._flush_after_stop()
             raise
 
     async def _stop(self, tasks: list[asyncio.Future[Any]]) -> None:
-        """End the process, and tell the last of its output."""
+        """Kill the process, and deliver its remaining output."""
         try:
             with contextlib.suppress(BrokenError):
                 await self._kill()
-            await asyncio.wait(tasks, timeout=GRACE)
+            await asyncio.wait(tasks, timeout=STOP_GRACE_SECONDS)
         finally:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-            self._tell_last()
+            self._flush_after_stop()
 
-    def _tell_last(self) -> None:
+    def _flush_after_stop(self) -> None:
         if self.token:
             cut_reply(self.output, self.token)
-        with contextlib.suppress(Exception):  # the caller is told already why the run was stopped
-            self.tell_rest()
+        with contextlib.suppress(Exception):  # do not mask the error that stopped the run
+            self.flush_output()
 
     async def _kill(self) -> None:
         ended = self.process.kill()
@@ -171,10 +172,10 @@ class Running:
             await ended
 
     def _check_output(self) -> None:
-        """Tell the news; kill a snippet that exceeds its limit, which is lower than its process's."""
-        if self._told is not None:
-            self._told[0].more(self.output)
-            self._told[1].more(self.errors)
+        """Deliver new output, and kill a snippet that exceeds its limit (lower than its process's)."""
+        if self._forwarders is not None:
+            self._forwarders[0].more(self.output)
+            self._forwarders[1].more(self.errors)
         if (
             self.token
             and self._killing is None
@@ -182,54 +183,54 @@ class Running:
             and self.token.encode() not in self.output
         ):
             self._killing = asyncio.ensure_future(self._kill())
-            self._killing.add_done_callback(_look)
+            self._killing.add_done_callback(_ignore_error)
 
 
-class _Told:
-    """The part of one stream that was told.
+class _OutputForwarder:
+    """Decodes one output stream incrementally, and passes new text to a callback.
 
     Args:
-        tell: called with the text.
-        token: the mark at which the telling stops, until the rest is known.
+        callback: Called with the text.
+        token: The reply marker. Output from there on is held back until `rest` is called.
     """
 
-    def __init__(self, tell: Callable[[str], object], token: str = "") -> None:
-        self._tell = tell
+    def __init__(self, callback: Callable[[str], object], token: str = "") -> None:
+        self._callback = callback
         self._token = token.encode()
-        self._at = 0
+        self._position = 0
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
 
     def more(self, stream: bytearray) -> None:
-        """Tell what has come, up to a reply or its beginning."""
+        """Deliver new text, up to the reply marker or a possible prefix of it."""
         end = len(stream)
         if self._token:
-            found = stream.find(self._token, self._at)
+            found = stream.find(self._token, self._position)
             if found >= 0:
                 end = found
             else:
-                begun = range(min(len(self._token) - 1, end - self._at), 0, -1)
-                end -= next((size for size in begun if stream.endswith(self._token[:size])), 0)
-        self._give(stream, end, final=False)
+                prefix_sizes = range(min(len(self._token) - 1, end - self._position), 0, -1)
+                end -= next((size for size in prefix_sizes if stream.endswith(self._token[:size])), 0)
+        self._forward(stream, end, final=False)
 
     def rest(self, stream: bytearray) -> None:
-        """Tell all that is left."""
-        self._give(stream, len(stream), final=True)
+        """Deliver all remaining text."""
+        self._forward(stream, len(stream), final=True)
 
-    def _give(self, stream: bytearray, end: int, *, final: bool) -> None:
-        text = self._decoder.decode(bytes(stream[self._at : end]), final)
-        self._at = max(end, self._at)
+    def _forward(self, stream: bytearray, end: int, *, final: bool) -> None:
+        text = self._decoder.decode(bytes(stream[self._position : end]), final)
+        self._position = max(end, self._position)
         if text:
-            self._tell(text)
+            self._callback(text)
 
 
 async def collect(stream: Any, into: bytearray, check: Callable[[], None]) -> bool:
-    """Read a stream into a buffer until its end; False where its node is lost before that.
+    """Read a stream into a buffer until EOF. Return False if its node is lost first.
 
-    `check` is called after each piece.
+    `check` is called after each chunk.
     """
     try:
-        while piece := await stream.read(CHUNK):
-            into += piece
+        while chunk := await stream.read(READ_CHUNK_BYTES):
+            into += chunk
             check()
     except BrokenError:
         return False
@@ -237,13 +238,13 @@ async def collect(stream: Any, into: bytearray, check: Callable[[], None]) -> bo
 
 
 async def _all_done(tasks: list[asyncio.Future[Any]]) -> None:
-    """Wait for all tasks, or until one fails, whose error is raised."""
+    """Wait for all tasks, raising the first exception immediately."""
     done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
     for task in done:
         task.result()
 
 
-def _look(killing: asyncio.Future[Any]) -> None:
-    """Take note of how a kill went: a node that was lost meanwhile needs none."""
+def _ignore_error(killing: asyncio.Future[Any]) -> None:
+    """Retrieve and ignore the error of a kill, which is unnecessary if the node was lost."""
     if not killing.cancelled():
         killing.exception()

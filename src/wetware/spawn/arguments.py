@@ -1,6 +1,6 @@
-"""The checks of the arguments of every `spawn`, before the arguments are used.
+"""Validates the arguments of every `spawn` before they are used.
 
-Python accepts many mistakes: a string given for a list of strings is a sequence of strings, too.
+Many mistakes would otherwise pass silently: for example, a string is also a sequence of strings.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ G = TypeVar("G", bound=_Granted)
 
 
 def two_at_one_path(directories: Iterable[G]) -> tuple[G, G] | None:
-    """Two different directories that a program would find at the same path; None where all paths differ."""
+    """Return two different directories that are mounted at the same guest path, or None."""
     named: dict[str, G] = {}
     for directory in directories:
         other = named.setdefault(directory.guest.rstrip("/"), directory)
@@ -38,17 +38,17 @@ def two_at_one_path(directories: Iterable[G]) -> tuple[G, G] | None:
     return None
 
 
-def _args(given: Any) -> None:
+def _check_args(given: Any) -> None:
     if isinstance(given, str):
         raise LocalError(f"the arguments are one string, {given!r}; give a list of strings")
 
 
-def _env(given: Any) -> None:
+def _check_env(given: Any) -> None:
     if not isinstance(given, Mapping):
         raise LocalError(f"the environment is {given!r}; give a mapping of names to values")
 
 
-def _dirs(given: Any) -> None:
+def _check_dirs(given: Any) -> None:
     if isinstance(given, Mapping):
         return
     if isinstance(given, str | Path):
@@ -64,28 +64,28 @@ def _dirs(given: Any) -> None:
         raise LocalError(f"two directories are mounted at {pair[0].guest}; give each its own path")
 
 
-def _limits(given: Any) -> None:
+def _check_limits(given: Any) -> None:
     if isinstance(given, str | int | float):
         raise LocalError(f"the limits are {given!r}; pass a Limits object, such as Limits(memory='64MiB')")
 
 
-def _executor(given: Any) -> None:
+def _check_executor(given: Any) -> None:
     if given not in (False, True, "all"):
         raise LocalError(f"invalid executor {given!r}; choose True or 'all'")
 
 
-def _capabilities(given: Any) -> None:
+def _check_capabilities(given: Any) -> None:
     if not isinstance(given, Mapping):
         raise LocalError(f"the capabilities are {given!r}; give a mapping of names to capabilities")
 
 
 _CHECKS: Final[Mapping[str, Callable[[Any], None]]] = {
-    "args": _args,
-    "env": _env,
-    "dirs": _dirs,
-    "limits": _limits,
-    "executor": _executor,
-    "capabilities": _capabilities,
+    "args": _check_args,
+    "env": _check_env,
+    "dirs": _check_dirs,
+    "limits": _check_limits,
+    "executor": _check_executor,
+    "capabilities": _check_capabilities,
 }
 
 

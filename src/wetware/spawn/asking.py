@@ -1,6 +1,7 @@
-"""The spawner's notice to a node that people are asked about calls of a process.
+"""Lets a spawner notify a node that a process's calls are waiting for approval.
 
-The leash is where the spawner is, and the limit of time is counted where the process runs.
+The leash runs at the spawner, but the time limit, which excludes such waits, is enforced by the node that
+runs the process.
 """
 
 from __future__ import annotations
@@ -20,38 +21,38 @@ if TYPE_CHECKING:
 __all__ = ["ASKING", "asking_of", "follow"]
 
 ASKING: Final = "ww.asking"
-"""The name under which a spawner sends it among a process's capabilities; the process never gets it."""
+"""The name under which a spawner sends the notifier among the capabilities. The process never receives it."""
 
 
 def asking_of(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
-    """The extra capability of a process elsewhere; none where nobody is ever asked."""
+    """Return the notifier capability for a remote process, or nothing if no leash asks for approval."""
     watches = deciding(capabilities)
     return {ASKING: _Asking(watches)} if watches else {}
 
 
 class _Asking(Asking_Server):
-    """Tells whether one of several stopwatches runs."""
+    """Reports whether any of several stopwatches is running."""
 
     def __init__(self, watches: list[Stopwatch]) -> None:
         self._watches = watches
 
     async def changed(self, *, asked: bool, context: Any) -> Any:
-        """As the schema says."""
-        news = asyncio.Event()
+        """Wait until the state differs from `asked`, and return the new state."""
+        changed_event = asyncio.Event()
         for watch in self._watches:
-            watch.watchers.append(news.set)
+            watch.watchers.append(changed_event.set)
         try:
             while any(watch.runs for watch in self._watches) == asked:
-                news.clear()
-                await news.wait()
+                changed_event.clear()
+                await changed_event.wait()
         finally:
             for watch in self._watches:
-                watch.watchers.remove(news.set)
+                watch.watchers.remove(changed_event.set)
         return {"asked": not asked}
 
 
 async def follow(asking: Asking, watch: Stopwatch) -> None:
-    """Have a stopwatch run here while somebody is asked there, until that cannot be known any more."""
+    """Run a local stopwatch whenever the spawner is waiting for approval, until the connection fails."""
     try:
         while True:
             if (await asking.changed(asked=watch.runs)).asked:

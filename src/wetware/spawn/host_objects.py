@@ -1,18 +1,18 @@
-"""Functions and objects of this program, as capabilities that carry plain data.
+"""Exposes Python functions and objects of the host as capabilities that exchange plain data.
 
     await node.run("print(await price('tea'))", capabilities={"price": price})
 
-Rules that hold here:
+Invariants:
 
-1. A guest can call the public methods of the object's class, or the function itself, and reads no attribute.
-2. Arguments are checked against the signature and its types before the function is called (`typed.py`).
-3. `ValueError`, `LookupError`, `PermissionError` and `TypeError` of the arguments are told to the caller with
-   their text. The text of any other exception may be secret: the exception is logged here, and the caller
-   learns that the function has failed.
-4. Calls count against `max_calls` here, for all holders of the object together. A call counts as soon as its
+1. A guest can call the function, or the public methods of the object's class. It cannot read attributes.
+2. Arguments are checked against the signature and its type hints before the call (`typed.py`).
+3. `ValueError`, `LookupError`, `PermissionError`, and `TypeError` for invalid arguments, reach the caller
+   with their message. Any other exception's message may be confidential, so it is logged on the host, and the
+   caller learns only that the function failed.
+4. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
    arguments are valid, even if the function then fails.
-5. At most `MAX_CONCURRENT_CALLS` calls are under way for one object; the others wait. The arguments of a
-   call have at most `MAX_ARGUMENTS` bytes.
+5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
+   limited to `MAX_ARGUMENTS` bytes.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ __all__ = ["MAX_ARGUMENTS", "as_capability", "call_number", "exported", "idempot
 
 MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENTS: Final = 4 << 20
-"""The most bytes of the arguments of one call, encoded as plain data."""
+"""The maximum size in bytes of one call's arguments, encoded as plain data."""
 _REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 
 _log = logging.getLogger(__name__)
-_number: Final[ContextVar[str]] = ContextVar("number of the call", default="")
+_idempotency_key: Final[ContextVar[str]] = ContextVar("idempotency_key", default="")
 
 
 def idempotency_key() -> str:
@@ -55,7 +55,7 @@ def idempotency_key() -> str:
     the same key, so a host function that records the keys it has handled can skip duplicates. The key is
     empty for calls that are never repeated.
     """
-    return _number.get()
+    return _idempotency_key.get()
 
 
 call_number = idempotency_key
@@ -66,23 +66,23 @@ call_number = idempotency_key
 def exported(
     what: object, *, only: Collection[str] | None = None, max_calls: int | Mapping[str, int] | None = None
 ) -> _Exported:
-    """Make a capability of a function or an object; of a class, one of a new instance.
+    """Turn a function, an object, or a new instance of a class into a capability.
 
     Args:
-        what: the function, object or class. A function that is no coroutine function runs on the event loop,
-            so it should be quick.
-        only: the names of the methods that can be called; by default all public methods.
-        max_calls: the maximum number of calls, in total or per method: `{"email": 5}`. Further calls raise
+        what: The function, object or class. A synchronous function runs on the event loop, so it should
+            return quickly.
+        only: The names of the methods that can be called; by default all public methods.
+        max_calls: The maximum number of calls, in total or per method: `{"email": 5}`. Further calls raise
             `PermissionError` in the guest.
 
     Raises:
-        LocalError: the object has no public method, or lacks a method that `only` or `max_calls` names; the
-            class needs arguments.
+        LocalError: The object has no public method, or lacks one that `only` or `max_calls` names, or the
+            class requires constructor arguments.
     """
     target = _instance_of(what) if inspect.isclass(what) else what
     methods: dict[str, Callable[..., Any]] = {}
     if isinstance(own := capability_of(target), _Exported):
-        methods = dict(own.functions)  # of a queue, for example, only the methods that are safe for guests
+        methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
     elif inspect.isroutine(target):
         methods[""] = target
     elif type(target).__module__ != "builtins":  # builtins have methods, too, but are data
@@ -99,7 +99,7 @@ def exported(
     if not methods:
         raise LocalError(
             f"a value of type {type(target).__name__} has no method that could be called; "
-            "plain data are handed over as `values` of a run, or as arguments"
+            "pass plain data in the `values` of a run, or as arguments"
         )
     return _Exported(methods, Allowance(max_calls, "calls"))
 
@@ -109,37 +109,37 @@ def _instance_of(kind: type) -> object:
         inspect.signature(kind).bind()
     except TypeError as error:
         raise LocalError(
-            f"a {kind.__name__} cannot be made without arguments ({error}): hand one over"
+            f"cannot create a {kind.__name__} without arguments ({error}): pass an instance"
         ) from None
-    except ValueError:  # a class that tells of no signature
+    except ValueError:  # the class has no introspectable signature
         pass
     return kind()
 
 
 def as_capability(given: object) -> Client | Server:
-    """The capability that a value of `capabilities` stands for.
+    """Convert a value of `capabilities` to a capability.
 
-    A client or a server is one, a process, a channel or a store has one, and `exported` makes one of any
-    other value. Raises `LocalError` for what cannot be handed over.
+    A client or server is returned as is. For a process, channel or store, its capability is returned. Any
+    other value goes through `exported`, which raises `LocalError` if it cannot be exported.
     """
     found = capability_of(given)
     return found if isinstance(found, Client | Server) else exported(given)
 
 
 def methods_of(held: Client | Server) -> Collection[str] | None:
-    """The names of the methods of an exported object, "" for a function; None for one of elsewhere."""
+    """Return the method names of an exported object ("" for a function), or None for other capabilities."""
     return held.functions.keys() if isinstance(held, _Exported) else None
 
 
 class _Exported(HostObject_Server):
-    """The capability of one function or object: its callable methods by name, "" for the function itself."""
+    """The server for an exported function or object. A function's method name is ""."""
 
-    __slots__ = ("_allowance", "_methods", "_slots")
+    __slots__ = ("_allowance", "_methods", "_semaphore")
 
     def __init__(self, methods: dict[str, Callable[..., Any]], allowance: Allowance) -> None:
         self._methods = methods
         self._allowance = allowance
-        self._slots = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
 
     @property
     def functions(self) -> Mapping[str, Callable[..., Any]]:
@@ -152,7 +152,7 @@ class _Exported(HostObject_Server):
             known = ", ".join(sorted(filter(None, self._methods))) or "none"
             return _error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
         if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENTS)):
-            return _error_reply(ValueError(f"the arguments come to more than {limit} bytes"))
+            return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         try:
             positional, named = plain_data.decode(bytes(arguments))
             bound = bind(function, positional, named)
@@ -161,9 +161,9 @@ class _Exported(HostObject_Server):
             return _error_reply(PermissionError(str(error)))
         except (TypeError, ValueError) as error:
             return _error_reply(TypeError(str(error)))
-        async with self._slots:
+        async with self._semaphore:
             if number:
-                _number.set(number)
+                _idempotency_key.set(number)
             try:
                 result = function(*bound.args, **bound.kwargs)
                 if inspect.isawaitable(result):
@@ -172,12 +172,12 @@ class _Exported(HostObject_Server):
             except _REPORTED_ERRORS as error:
                 return _error_reply(error)
             except Exception:  # noqa: BLE001 - the function may raise anything
-                _log.exception("a function that was handed to a guest has failed")
+                _log.exception("a host function called by a guest failed")
                 return _error_reply(RuntimeError("the host's function has failed; its log says why"))
 
 
 def _error_reply(error: Exception) -> dict[str, str]:
     kind = next(kind.__name__ for kind in type(error).__mro__ if kind.__module__ == "builtins")
-    # a KeyError's text is its key, quoted
+    # `str` of a KeyError would add quotes around the key.
     message = str(error.args[0]) if isinstance(error, KeyError) and error.args else str(error)
     return {"raised": kind, "message": message}

@@ -1,11 +1,11 @@
-"""The handle of a process over `process.capnp`, for clients of a cluster and for guests.
+"""A process handle over `process.capnp`, used by cluster clients and by guests.
 
-Rules that hold here:
+Invariants:
 
-1. An ended process answers every call at once: a caller that begins to wait late misses nothing.
-2. Writing is bounded: a write waits until no more than the stream's window is under way.
-3. A piece of output is asked for when the reader wants it: unread output stays at the process's node, which
-   bounds it. Output that was read before a loss of that node is not lost.
+1. An exited process responds to every call immediately, so a caller that starts waiting late misses nothing.
+2. Writes apply backpressure: a write waits until the data in flight fits the stream's window.
+3. Output is pulled on demand: unread output stays in a bounded buffer on the process's node. Output that was
+   already read survives the loss of that node.
 """
 
 from __future__ import annotations
@@ -26,22 +26,25 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
 
-__all__ = ["PIECE", "Input", "Output", "ProcessCapability", "ProcessHandle", "client_of"]
+__all__ = ["CHUNK_BYTES", "Input", "Output", "ProcessCapability", "ProcessHandle", "client_of"]
 
 C = TypeVar("C", bound="Client")
 Ask = Callable[[Awaitable[Any]], Awaitable[Any]]
-"""Waits for an answer that the node can give at once."""
+"""Awaits a response that the node should be able to give immediately, and may apply a timeout."""
 
-PIECE: Final = 64 << 10
-"""The most bytes of one write or read."""
+CHUNK_BYTES: Final = 64 << 10
+"""The maximum size of one write or read."""
 
 
-async def _as_long_as_it_takes(question: Awaitable[Any]) -> Any:
-    return await question
+async def _without_timeout(request: Awaitable[Any]) -> Any:
+    return await request
 
 
 class ProcessCapability(ProcessClient):
-    """The client of a process, to be handed on; calling it returns the capability that the program offers."""
+    """A process capability that can be passed on.
+
+    Calling it returns the capability that the program offers.
+    """
 
     __slots__ = ("_ask",)
 
@@ -49,7 +52,7 @@ class ProcessCapability(ProcessClient):
 
     @classmethod
     def around(cls, process: ProcessClient, ask: Ask) -> Self:
-        """The same capability as this class; `ask` awaits the answers of its calls."""
+        """Cast a process client to this class. Its calls are awaited through `ask`."""
         made = process._as(cls)  # noqa: SLF001 - its way to cast
         made._ask = ask  # noqa: SLF001 - of this class
         return made
@@ -59,14 +62,13 @@ class ProcessCapability(ProcessClient):
     @overload
     async def __call__(self, kind: type[C]) -> C: ...
     async def __call__(self, kind: type[C] | None = None) -> Client | C:
-        """The capability that the program itself offers (`Host.provide`); waits until it does.
+        """Wait for the capability that the program offers (`Host.provide`), and return it.
 
         Args:
-            kind: the generated class of the capability's interface; without a class, the client knows no
-                methods.
+            kind: The generated class of the capability's interface. Without it, the client has no methods.
 
         Raises:
-            BrokenError: the process has ended, which the message explains, or offers nothing in time.
+            BrokenError: The process has ended (the message says why), or offers nothing in time.
         """
         offered: Client = (await self._ask(self.bootstrap())).capability
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - as above
@@ -81,24 +83,24 @@ class Input:
         self._process = process
 
     async def write(self, content: bytes) -> None:
-        """Send bytes to the process, waiting while too much is under way.
+        """Send bytes to the process, waiting while too much data is in flight.
 
         Raises:
-            RemoteError: the process has closed its stdin, has ended, or was spawned without a pipe; this may
-                concern an earlier write.
-            BrokenError: the process's node is lost.
+            RemoteError: The process has closed its stdin, has ended, or was spawned without a pipe. The error
+                may come from an earlier write.
+            BrokenError: The process's node is lost.
         """
-        for at in range(0, len(content), PIECE):
-            await self._process.write_stdin(content=content[at : at + PIECE])
+        for at in range(0, len(content), CHUNK_BYTES):
+            await self._process.write_stdin(content=content[at : at + CHUNK_BYTES])
 
     async def write_eof(self) -> None:
-        """End the stream: the process reads the end of its stdin. Raises the error of a failed write."""
+        """Close the stream, so that the process reads EOF. Raises the error of any failed write."""
         await drained(self._process)
         await self._process.close_stdin()
 
 
 class Output:
-    """The output of a process on one stream, if it was spawned with a capture of it; reading consumes."""
+    """One captured output stream of a process. Reading consumes the data."""
 
     __slots__ = ("_read",)
 
@@ -106,45 +108,45 @@ class Output:
         self._read = read
 
     async def read(self, limit: int | None = None) -> bytes:
-        """The next bytes, at least one and at most `limit`; for None or -1, all to the end of the stream.
+        """Read at least one and at most `limit` bytes; with None or -1, read until EOF.
 
-        Empty at the end.
+        Returns empty bytes at EOF.
 
         Raises:
-            RemoteError: the process was spawned without a capture of this stream.
-            BrokenError: the process's node is lost.
+            RemoteError: This stream of the process is not captured.
+            BrokenError: The process's node is lost.
         """
         if limit is not None and limit >= 0:
-            return await self._piece(min(limit, PIECE)) if limit else b""
-        pieces = []
-        while piece := await self._piece(PIECE):
-            pieces.append(piece)
-        return b"".join(pieces)
+            return await self._read_chunk(min(limit, CHUNK_BYTES)) if limit else b""
+        chunks = []
+        while chunk := await self._read_chunk(CHUNK_BYTES):
+            chunks.append(chunk)
+        return b"".join(chunks)
 
-    async def _piece(self, limit: int) -> bytes:
+    async def _read_chunk(self, limit: int) -> bytes:
         return bytes((await self._read(limit=limit)).content)
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        """The lines of the stream, each with its line break, which the last line may lack."""
-        async for line in lines(partial(self._piece, PIECE)):
+        """Yield the lines of the stream, including their line breaks. The last line may have none."""
+        async for line in lines(partial(self._read_chunk, CHUNK_BYTES)):
             yield line
 
 
 class ProcessHandle:
-    """A running program, or an ended one.
+    """A handle to a running or exited process.
 
     Args:
-        process: the capability of the process.
-        ask: waits for answers that the node can give at once.
+        process: The process's capability.
+        ask: Awaits responses that the node should be able to give immediately.
 
     Attributes:
-        client: the capability of the process, to be handed on.
-        stdin: the writing end of the process's stdin.
-        stdout: the process's output.
-        stderr: the process's error output.
+        client: The process's capability, which can be passed on.
+        stdin: The writing end of the process's standard input.
+        stdout: The process's standard output.
+        stderr: The process's standard error.
     """
 
-    def __init__(self, process: ProcessClient, ask: Ask = _as_long_as_it_takes) -> None:
+    def __init__(self, process: ProcessClient, ask: Ask = _without_timeout) -> None:
         self._ask = ask
         self.client = ProcessCapability.around(process, ask)
         self.stdin = Input(process)
@@ -163,11 +165,11 @@ class ProcessHandle:
         return (await self.client.reason()).reason
 
     async def kill(self) -> None:
-        """End the process, and all below it. No effect on an ended process."""
+        """Kill the process and its descendants. Does nothing if it has already ended."""
         await self._ask(self.client.kill())
 
     async def pause(self, *, force: bool = False) -> None:
-        """Pause the process: by the program's own handler; without one, or with `force`, at once."""
+        """Pause the process through the program's own handler, or immediately without one or with `force`."""
         await self._ask(self.client.suspend() if force else self.client.pause())
 
     async def resume(self) -> None:
@@ -175,49 +177,49 @@ class ProcessHandle:
         await self._ask(self.client.resume())
 
     async def link(self, other: ProcessHandle | ProcessClient | Process_Server) -> None:
-        """Link two processes: the end of either, for any reason, ends the other. Repeating it has no effect.
+        """Link two processes, so that when either ends for any reason, the other ends too. Idempotent.
 
         Args:
-            other: a process of any node of the cluster. A process that cannot be reached counts as ended.
+            other: A process on any node of the cluster. An unreachable process counts as ended.
         """
         await self._ask(self.client.link(other=client_of(other), roundtrip=False))
 
     async def unlink(self, other: ProcessHandle | ProcessClient | Process_Server) -> None:
-        """Undo `link`. No effect where there is no link."""
+        """Undo `link`. Does nothing if the processes are not linked."""
         await self._ask(self.client.unlink(other=client_of(other), roundtrip=False))
 
     async def log(
         self, *, stderr: bool = False, offset: int = 0, wait: bool = False
     ) -> tuple[int, bytes, bool]:
-        """The output that the process's node keeps, from `offset` on, without consuming it.
+        """Read the output that the node retains, from `offset` on, without consuming it.
 
         See `Capture.look`.
 
         Raises:
-            RemoteError: the node keeps no output of this process.
+            RemoteError: The node retains no output of this process.
         """
-        question = self.client.log(stderr=stderr, offset=offset, limit=PIECE, wait=wait)
-        answer = await (question if wait else self._ask(question))
-        return answer.offset, bytes(answer.content), answer.ended
+        request = self.client.log(stderr=stderr, offset=offset, limit=CHUNK_BYTES, wait=wait)
+        response = await (request if wait else self._ask(request))
+        return response.offset, bytes(response.content), response.ended
 
     @overload
     async def bootstrap(self) -> Client: ...
     @overload
     async def bootstrap(self, kind: type[C]) -> C: ...
     async def bootstrap(self, kind: type[C] | None = None) -> Client | C:
-        """The capability that the program offers; waits until it does. The same as a call of `client`."""
+        """Wait for the capability that the program offers, and return it. Equivalent to calling `client`."""
         return await (self.client() if kind is None else self.client(kind))
 
     async def __aenter__(self) -> Self:
-        """`async with await node.spawn(...) as process:` ends it when the block is left."""
+        """Enter a block that kills the process on exit: `async with await node.spawn(...) as process:`."""
         return self
 
     async def __aexit__(self, *_error: object) -> None:
-        with contextlib.suppress(BrokenError):  # the process's node is lost, or hangs
+        with contextlib.suppress(BrokenError):  # the process's node is lost or unresponsive
             await self.kill()
             await self.monitor()
 
 
 def client_of(process: ProcessHandle | ProcessClient | Process_Server) -> ProcessClient | Process_Server:
-    """The capability that names a process in a call."""
+    """Return the capability that identifies a process in a call."""
     return process.client if isinstance(process, ProcessHandle) else process

@@ -19,32 +19,32 @@ if TYPE_CHECKING:
 
 __all__ = ["ProcessInfo", "info_fields", "info_of", "reason_fields", "reason_of"]
 
-MAX_TEXT: Final = 1000
-"""The most characters that are kept of a peer's text."""
+MAX_TEXT_LENGTH: Final = 1000
+"""The maximum number of characters retained from a peer's text."""
 
 _STATES: Final[tuple[Shown, ...]] = get_args(Shown)  # in the order of the schema's `State`
 
 
 @record(frozen=True, slots=True)
 class ProcessInfo:
-    """A snapshot of a process.
+    """A snapshot of a process's status.
 
     Attributes:
-        pid: the process's number on its node.
-        ppid: the pid of the parent; 1 for processes that the node itself spawned.
-        cid: the CID of the process's program.
-        name: the process's argument 0.
-        args: the process's further arguments.
+        pid: The process id on its node.
+        ppid: The parent's pid; 1 for processes that the node itself spawned.
+        cid: The CID of the program.
+        name: Argument 0.
+        args: The remaining arguments.
         state: starting, runnable, running, waiting, paused, ending or exited.
-        created: the time of the spawn, in seconds since the epoch.
-        cpu: seconds of processor time used.
-        memory: bytes of the process's memory, as of its last host call while it lives; for a component, whose
-            memories cannot be looked at, their size at the start.
-        output: bytes written to stdout and stderr.
-        reason: the exit reason, also while the process is ending; None while it lives.
-        node: the peer id of the process's node, if the snapshot came from another node; else empty.
-        usage: what the process and all below it have used; None in listings. Where it is told, `cpu` and
-            `memory` of a program that serves are those of all its processes; a listing has each by itself.
+        created: The Unix time of the spawn.
+        cpu: The CPU time used, in seconds.
+        memory: The memory size in bytes, as of the last host call while the process runs. For a component
+            whose memories cannot be inspected, their initial size.
+        output: The number of bytes written to stdout and stderr.
+        reason: The exit reason, already set while the process is ending; None before that.
+        node: The peer id of the process's node if the snapshot came from another node, otherwise empty.
+        usage: The resources used by the process and its descendants; None in listings. If it is set, `cpu`
+            and `memory` of a web application cover all its processes, which a listing shows separately.
     """
 
     pid: int
@@ -63,7 +63,7 @@ class ProcessInfo:
 
 
 def reason_fields(reason: ExitReason) -> ExitReason_Fields:
-    """The fields of a `process.capnp:ExitReason`."""
+    """Convert an exit reason to the fields of a `process.capnp:ExitReason`."""
     match reason:
         case Exited(code):
             return {"exited": code}
@@ -79,11 +79,11 @@ def reason_fields(reason: ExitReason) -> ExitReason_Fields:
             return {"trapped": message}
         case NodeLost(node):
             return {"node_lost": node}
-    raise TypeError(f"no exit reason: {reason!r}")
+    raise TypeError(f"not an exit reason: {reason!r}")
 
 
 def reason_of(wire: WireReason, node: str) -> ExitReason:
-    """The exit reason in a node's message; a kind that this version does not know becomes `Killed`.
+    """Decode an exit reason from a node's message. An unknown kind becomes `Killed`.
 
     `node` is the peer id of that node, or empty.
     """
@@ -94,34 +94,38 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
             return Shutdown()
         case "linked":
             linked = wire.linked
-            return Linked(_name(linked.origin, node), _name(linked.via, node), linked.lost)
+            return Linked(
+                _qualified_name(linked.origin, node), _qualified_name(linked.via, node), linked.lost
+            )
         case "limit":
             limit = wire.limit
-            return Limit(_text(limit.which_), limit.used or None, limit.allowed or None, _text(limit.then))
+            return Limit(
+                _sanitized(limit.which_), limit.used or None, limit.allowed or None, _sanitized(limit.then)
+            )
         case "trapped":
-            return Trapped(_text(wire.trapped))
+            return Trapped(_sanitized(wire.trapped))
         case "node_lost":
-            return NodeLost(_text(wire.node_lost))
+            return NodeLost(_sanitized(wire.node_lost))
         case "killed":
             return Killed(wire.killed or None)
     return Killed()
 
 
-def _name(said: str, node: str) -> str:
-    """The name of a process that is valid on every node: `pid@peer id`."""
-    text = _text(said)
+def _qualified_name(received: str, node: str) -> str:
+    """Qualify a process name as `pid@peer id`, which is valid on every node."""
+    text = _sanitized(received)
     return f"{text}@{node}" if node and "@" not in text else text
 
 
-def _text(said: str) -> str:
-    """The text of a peer, cut to `MAX_TEXT` characters, and made printable."""
-    text = said[:MAX_TEXT]
+def _sanitized(received: str) -> str:
+    """Truncate a peer's text to `MAX_TEXT_LENGTH`, and replace unprintable characters."""
+    text = received[:MAX_TEXT_LENGTH]
     return text if text.isprintable() else "".join(c if c.isprintable() else " " for c in text)
 
 
 def info_of(wire: WireInfo) -> ProcessInfo:
-    """The snapshot of a process in another node's message."""
-    node = _text(wire.node)
+    """Decode a `ProcessInfo` from another node's message."""
+    node = _sanitized(wire.node)
     return ProcessInfo(
         pid=wire.pid,
         ppid=wire.ppid,
@@ -154,8 +158,8 @@ def _usage_fields(usage: UsageTotals) -> Usage_Fields:
 
 
 def info_fields(info: ProcessInfo, node: str = "") -> Info_Fields:
-    """The fields of a `process.capnp:Info`."""
-    from wetware.schema.process_capnp import State  # `ww run` speaks with nobody, and starts without it
+    """Convert a `ProcessInfo` to the fields of a `process.capnp:Info`."""
+    from wetware.schema.process_capnp import State  # lazy: `ww run` starts faster without it
 
     fields: Info_Fields = {
         "pid": info.pid,

@@ -26,33 +26,33 @@ __all__ = ["SERVE", "VOLUME", "SpawnSpec", "capability_of", "is_isolated"]
 VOLUME: Final = "volume:"
 """The prefix of a volume's name among the capabilities of a session."""
 SERVE: Final = "serve"
-"""The name of the addresses to serve at, among a session's capabilities and in a policy's grants."""
+"""The name of the grant to listen on addresses, in a session's capabilities and in a policy."""
 
 
 class SpawnSpec(TypedDict, total=False):
-    """The arguments, grants and limits of a new process, which gets no other rights.
+    """The arguments, grants and limits of a new process. The process can access nothing else.
 
     Attributes:
-        args: the process's arguments after its name.
-        name: the process's argument 0; by default the file's name, or the program's CID.
-        env: the process's environment variables, all of them.
-        dirs: the directories that the process may use: a sequence, or a mapping from their paths in the
-            program. Each is a `Dir`, or in a mapping a `Path` (read only), of this machine; another node is
-            sent its content. Or, on another node and for a child of a guest, in a mapping: a volume, or the
-            name of a granted volume.
-        limits: the limits of the process: `Limits`, or a mapping of their names. Never above the spawner's.
-        stdin: "closed", "pipe" (to be written to), "inherit" (this program's own, on this machine only), or
-            the whole input as bytes.
-        stdout: "capture" (the last megabyte of unread output is kept), "pipe" (nothing is lost: the process
-            waits for the reader), "inherit" (the spawner's own), "null", or on this machine the path of a
-            file to be written.
-        stderr: the error output, likewise.
-        executor: whether the process's session holds an executor, with which the process can spawn children
-            and see the processes below it; "all": an executor with the reach of the spawner's.
-        cap_store: the capability store in the process's session; True for the spawner's own.
-        capabilities: further capabilities in the process's session, by name: functions, objects and classes
-            of this program, which the process can call (`exported`); clients and servers of Cap'n Proto; and
-            what has a client, such as a process or a channel.
+        args: The command-line arguments after argument 0.
+        name: Argument 0; by default the file's name, or the program's CID.
+        env: The complete environment of the process.
+        dirs: The directories that the process may use: a sequence, or a mapping keyed by guest path. A local
+            directory is a `Dir`, or in a mapping a `Path` (read-only); its content is uploaded if the process
+            runs on another node. On another node, and for a guest's child, a mapping may also hold a volume
+            or the name of a granted volume.
+        limits: `Limits`, or a mapping with the same keys. They never exceed the spawner's.
+        stdin: "closed", "pipe" (to write to it), "inherit" (local processes only), or the whole input as
+            bytes.
+        stdout: "capture" (retains the last megabyte of unread output), "pipe" (loses nothing: the process
+            waits for the reader), "inherit" (the spawner's), "null", or for a local process the path of a
+            file to write.
+        stderr: The same choices, for standard error.
+        executor: Whether to grant an executor, with which the process can spawn children and see its
+            descendants. With "all", it sees the same processes as the spawner.
+        cap_store: The capability store to grant; True for the spawner's.
+        capabilities: Further capabilities to grant, by name: Python functions, objects and classes (see
+            `exported`), Cap'n Proto clients and servers, and objects that wrap a client, such as a process or
+            a channel.
     """
 
     args: Sequence[str]
@@ -69,16 +69,16 @@ class SpawnSpec(TypedDict, total=False):
 
 
 def is_isolated(isolation: str) -> bool:
-    """Whether a process is to have an operating-system process to itself. Raises `LocalError`."""
+    """Return whether `isolation` requests a separate operating-system process. Raises `LocalError`."""
     if isolation not in ("shared", "process"):
         raise LocalError(f"invalid isolation {isolation!r}; choose 'shared' or 'process'")
     return isolation == "process"
 
 
 def capability_of(value: Any) -> Any:
-    """The capability that a channel, a process or another object of wetware has; else the value.
+    """Return the capability inside a wetware object, such as a channel or process; else `value` itself.
 
-    One that an object of the caller's has is not looked for: the object may keep it to itself.
+    The caller's own objects are never unwrapped, because a capability that they hold may be private.
     """
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server

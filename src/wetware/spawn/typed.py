@@ -1,8 +1,8 @@
-"""Arguments that come as plain data, checked against the types that a function declares.
+"""Validates plain-data arguments against a function's type hints, and converts them.
 
-Known are `Any`, the types of plain data, `list`, `tuple`, `set` and `dict` with the types of their items,
-unions, `Literal`, enumerations by value, and dataclasses and `TypedDict` as mappings of their fields. A
-parameter without a type takes anything.
+Supported are `Any`, the plain data types, parameterised `list`, `tuple`, `set` and `dict`, unions, `Literal`,
+enums (by value), and dataclasses and `TypedDict` (as mappings of their fields). A parameter without a type
+hint accepts anything.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ __all__ = ["bind"]
 def bind(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> inspect.BoundArguments:
-    """The arguments, converted to the function's types. Raises `TypeError`, whose text is for the caller."""
+    """Bind and convert the arguments. Raises `TypeError` with a message that is safe for the caller."""
     signature = inspect.signature(function)
     bound = signature.bind(*positional, **named)
     declared = _type_hints(function)
@@ -43,12 +43,12 @@ def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
     target = function if inspect.isroutine(function) else type(function).__call__
     try:
         return typing.get_type_hints(target)
-    except NameError as error:  # a type that is imported for the type checker alone
+    except NameError as error:  # a type imported only under TYPE_CHECKING
         raise TypeError(f"the host's function has a type that is not known at run time: {error}") from None
 
 
 def _convert(value: Any, kind: Any, name: str) -> Any:
-    """The value converted to the type `kind`. Raises `TypeError`, which calls the value `name`."""
+    """Convert a value to the type `kind`. Raises `TypeError`, which refers to the value as `name`."""
     if kind is Any or kind is inspect.Parameter.empty or kind is object:
         return value
     origin, inner = typing.get_origin(kind), typing.get_args(kind)
@@ -84,7 +84,7 @@ def _convert(value: Any, kind: Any, name: str) -> Any:
 
 
 def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Any:
-    if type(value) in kinds:  # else an int would become a float where a union names float first
+    if type(value) in kinds:  # otherwise `float | int` would turn an int into a float
         return value
     for kind in kinds:
         try:

@@ -1,4 +1,4 @@
-"""The usage of programs, added up over processes.
+"""Accumulates the resource usage of processes.
 
     usage = Usage()
     await node.run(source, usage=usage)
@@ -6,16 +6,14 @@
     await usage.refresh()
     print(usage.cpu, usage.memory, usage.calls, usage.requests, usage.bytes)
 
-Rules that hold here:
+Invariants:
 
-1. A process counts in its own `Usage`, in those of the processes above it, and in the one that it was spawned
-   with; also after the end of any of these processes (test_who_ends_first).
-2. Processor time and memory are read from the processes when somebody asks, and when a process ends. The
-   memory of a process never shrinks, so that of all together is highest when one of them ends.
-3. A process on another node counts as far as that node has told: at its end, and after `refresh`. What a lost
-   node has not told is missing.
-
-The named test is in `tests/spawn/test_usage.py`.
+1. A process counts towards its own `Usage`, those of its ancestors, and the one that it was spawned with,
+   even after any of these processes has ended.
+2. CPU time and memory are sampled on request, and when a process ends. A process's memory never shrinks, so
+   the total can only peak just before one of them ends.
+3. A remote process counts as far as its node has reported: when it ends, and on `refresh`. Usage that a lost
+   node had not reported is missing.
 """
 
 from __future__ import annotations
@@ -46,12 +44,12 @@ class UsageTotals:
 
 
 class Metered(Protocol):
-    """The engine's half of a process.
+    """The engine's resource counters for a process.
 
     Attributes:
-        cpu_ns: nanoseconds of processor time used.
-        memory_bytes: bytes of memory used; 0 where the engine does not tell.
-        size: bytes of memory at the start.
+        cpu_ns: The CPU time used, in nanoseconds.
+        memory_bytes: The current memory size; 0 if the engine does not report it.
+        size: The initial memory size in bytes.
     """
 
     @property
@@ -63,89 +61,91 @@ class Metered(Protocol):
 
 
 class Usage:
-    """The resources that processes have used: all that were spawned with this object, and all below them.
+    """The resources used by all processes spawned with this object, and by their descendants.
 
     Attributes:
-        calls: calls of the capabilities that they were handed, but for HTTP.
-        requests: HTTP requests that they have sent.
-        bytes: bytes that went in and out through capabilities and sockets.
+        calls: The number of calls to granted capabilities, excluding HTTP.
+        requests: The number of HTTP requests sent.
+        bytes: The bytes sent and received through capabilities and sockets.
     """
 
-    __slots__ = ("__weakref__", "_ended_ns", "_highest", "_live", "bytes", "calls", "requests")
+    __slots__ = ("__weakref__", "_ended_ns", "_live", "_peak_memory", "bytes", "calls", "requests")
 
     def __init__(self) -> None:
         self._live: set[Metered] = set()
         self._ended_ns = 0
-        self._highest = 0
+        self._peak_memory = 0
         self.calls = 0
         self.requests = 0
         self.bytes = 0
 
     @property
     def cpu(self) -> float:
-        """Seconds of processor time."""
+        """The CPU time in seconds."""
         return (self._ended_ns + sum([process.cpu_ns for process in self._live])) / 1e9
 
     @property
     def memory(self) -> int:
-        """The most bytes of memory that the processes had at one time."""
+        """The peak combined memory of the processes, in bytes."""
         now = sum([process.memory_bytes or process.size for process in self._live])
-        self._highest = max(self._highest, now)
-        return self._highest
+        self._peak_memory = max(self._peak_memory, now)
+        return self._peak_memory
 
     @property
     def totals(self) -> UsageTotals:
-        """A snapshot."""
+        """A snapshot of the current values."""
         return UsageTotals(self.cpu, self.memory, self.calls, self.requests, self.bytes)
 
     async def refresh(self) -> None:
-        """Ask the other nodes what the processes there have used until now."""
+        """Fetch the current usage of remote processes from their nodes."""
         shares = [process for process in self._live if isinstance(process, RemoteShare)]
         await asyncio.gather(*(share.refresh() for share in shares))
 
-    # --- for whoever runs the processes
+    # --- called by the executor
     def begun(self, process: Metered) -> None:
-        """Count a process from now on."""
+        """Start counting a process."""
         self._live.add(process)
 
     def ended(self, process: Metered) -> None:
-        """Keep what an ended process has used, and let go of it."""
+        """Record the final usage of a process, and drop the reference to it."""
         if process in self._live:
+            # Sample the peak while this process still counts towards it.
             _ = self.memory
             self._live.remove(process)
             self._ended_ns += process.cpu_ns
 
 
 class RemoteShare:
-    """The usage of a process on another node, and of all below it, as far as that node has told.
+    """The usage of a remote process and its descendants, as last reported by its node.
 
     Args:
-        usage: counts it.
-        ask: the process's method that asks the node and passes the answer to `told`. It holds no process.
+        usage: The accumulator to update.
+        ask: The process's method that queries the node and passes the result to `told`. It is referenced
+            weakly, so it does not keep the process alive.
     """
 
-    __slots__ = ("_ask", "_told", "_usage", "cpu_ns", "memory_bytes", "size")
+    __slots__ = ("_query", "_reported", "_usage", "cpu_ns", "memory_bytes", "size")
 
     def __init__(self, usage: Usage, ask: Callable[[], Awaitable[object]]) -> None:
         self._usage = usage
-        self._ask = WeakMethod(ask)
-        self._told = UsageTotals()
+        self._query = WeakMethod(ask)
+        self._reported = UsageTotals()
         self.cpu_ns = self.memory_bytes = self.size = 0
         usage.begun(self)
 
     def told(self, totals: UsageTotals | None) -> None:
-        """Take the node's word for it, as far as it can be."""
+        """Apply the totals that the node reported, unless they are invalid."""
         if totals is None or not 0 <= totals.cpu < math.inf:
             return
-        usage, before, self._told = self._usage, self._told, totals
+        usage, before, self._reported = self._usage, self._reported, totals
         self.cpu_ns, self.memory_bytes = round(totals.cpu * 1e9), totals.memory
         usage.calls += totals.calls - before.calls
         usage.requests += totals.requests - before.requests
         usage.bytes += totals.bytes - before.bytes
 
     async def refresh(self) -> None:
-        """Ask the node, if the process is still held here; a lost one has told all that will be known."""
-        ask = self._ask()
+        """Query the node. If the process handle or the node is gone, the last report becomes final."""
+        ask = self._query()
         try:
             if ask is not None:
                 await ask()
@@ -155,6 +155,6 @@ class RemoteShare:
         self._usage.ended(self)
 
     async def end(self) -> None:
-        """Ask a last time: the process has ended."""
+        """Query the node one last time, after the process has ended."""
         await self.refresh()
         self._usage.ended(self)

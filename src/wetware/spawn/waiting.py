@@ -1,7 +1,6 @@
-"""Limits of time for programs that may wait for people.
+"""Time limits that exclude time spent waiting for approval.
 
-What a program was handed may be on a leash, and a call of it wait for somebody's answer. That time does not
-count.
+A granted capability may be on a leash that holds a call until a person approves it.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ __all__ = ["deadline_of", "time_limit"]
 
 
 def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | None:
-    """The limit of time of a program that is handed these things.
+    """Return a deadline that excludes approval waits of the `given` capabilities.
 
-    None where all time counts.
+    Returns None if there is no time limit, or if none of them can wait for approval.
     """
     if seconds is None:
         return None
@@ -34,7 +33,7 @@ def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | No
 
 @contextlib.asynccontextmanager
 async def time_limit(seconds: float, given: Iterable[object]) -> AsyncIterator[asyncio.Timeout]:
-    """As `asyncio.timeout`, for a program that was handed these things."""
+    """Like `asyncio.timeout`, but exclude approval waits of the `given` capabilities."""
     deadline = deadline_of(seconds, given)
     loop = asyncio.get_running_loop()
     async with asyncio.timeout(seconds if deadline is None else None) as limit:
@@ -42,13 +41,13 @@ async def time_limit(seconds: float, given: Iterable[object]) -> AsyncIterator[a
             yield limit
             return
 
-        def look() -> None:
+        def check_deadline() -> None:
             if left := deadline.left():
-                timers.append(loop.call_later(left, look))
+                timers.append(loop.call_later(left, check_deadline))
             else:
                 limit.reschedule(loop.time())
 
-        timers = [loop.call_later(seconds, look)]
+        timers = [loop.call_later(seconds, check_deadline)]
         try:
             yield limit
         finally:

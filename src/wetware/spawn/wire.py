@@ -1,12 +1,11 @@
-"""The arguments of a spawn as a `SpawnRequest`, both ways: clients and guests write it, nodes read it.
+"""Converts spawn arguments to and from a `SpawnRequest`. Clients and guests write it; nodes read it.
 
-Rules that hold here:
+Invariants:
 
-1. An argument whose value is sent unchanged needs no line here: the field of `SpawnRequest` with its name
-   carries it, and arguments of `SpawnSpec` are read from there, too. An unset field stands for an argument
-   that was not given.
-2. A request is no grant: `host/executor_capability.py` and `host/guest_sessions.py` decide what the process
-   gets.
+1. An argument that is sent unchanged needs no code here: it is written to, and read from, the `SpawnRequest`
+   field of the same name. An unset field means that the argument was not given.
+2. A request grants nothing by itself: `host/executor_capability.py` and `host/guest_sessions.py` decide what
+   the process gets.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["REVISION", "arguments_of", "new_request", "session_arguments"]
 
 REVISION: Final = 1
-"""The revision of this version's service to clients and programs (`core.capnp:Session.local`)."""
+"""The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
 
 _OUTPUTS: Final = {
     "null": SpawnRequest.Output.NULL,
@@ -47,35 +46,35 @@ _TRANSLATED: Final = frozenset(
     {"args", "name", "env", "dirs", "limits", "stdin", "stdout", "stderr"}
     | {"executor", "cap_store", "capabilities", "view", "isolation"}
 )
-"""The arguments whose values have another form in the request."""
-_AS_GIVEN: Final = tuple(name for name in SpawnSpec.__annotations__ if name not in _TRANSLATED)
+"""The arguments that are represented differently in the request."""
+_PASSED_THROUGH: Final = tuple(name for name in SpawnSpec.__annotations__ if name not in _TRANSLATED)
 
 
 class Spawner(Protocol):
-    """The object that asks for a process: a client's `RemoteNode`, or a guest's `Host`."""
+    """The object that requests a process: a client's `RemoteNode`, or a guest's `Host`."""
 
     session: Session
 
     @property
     def executor(self) -> Executor:
-        """The spawner's executor. Raises `LocalError` where none was granted."""
+        """The spawner's executor. Raises `LocalError` if none was granted."""
 
     def volume(self, name: str) -> Volume:
-        """A granted volume. Raises `LocalError` for a volume that was not granted."""
+        """Return a granted volume. Raises `LocalError` if it was not granted."""
 
 
 # --- writing ---
 def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: bool) -> SpawnRequest_Builder:
-    """The request for a process, without its program.
+    """Build the request for a process, without its program.
 
     Args:
-        spec: the arguments.
-        spawner: the object that asks for the process; it can hand on only capabilities of its own.
-        output: the default of `stdout` and `stderr`.
-        inherits: whether the process can have its spawner's outputs: only where both run on one node.
+        spec: The spawn arguments.
+        spawner: The requester, which can grant only capabilities that it holds.
+        output: The default for `stdout` and `stderr`.
+        inherits: Whether the process can inherit the spawner's output, which requires the same node.
 
     Raises:
-        LocalError: an argument is invalid, or the spawner lacks a capability that it hands on.
+        LocalError: An argument is invalid, or the spawner lacks a capability that it tries to grant.
     """
     given, own = cast("dict[str, Any]", spec), spawner.session
     stdout, stderr = (_output(given.get(name, output), inherits=inherits) for name in ("stdout", "stderr"))
@@ -127,15 +126,15 @@ def _output(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
 
 
 def _limits(limits: Limits | Limits_Fields | None) -> Limits_Fields:
-    """The limits that differ from the defaults; the node lowers those above the spawner's."""
+    """Return the limits that differ from the defaults. The node caps them at the spawner's."""
     if limits is None or not is_dataclass(limits):
         return limits or {}
-    return _differing(limits)
+    return _non_default_limits(limits)
 
 
 @lru_cache(maxsize=64)
-def _differing(limits: Limits) -> Limits_Fields:
-    default, asked = type(limits)(), {}
+def _non_default_limits(limits: Limits) -> Limits_Fields:
+    default, requested = type(limits)(), {}
     for name in (limit.name for limit in fields(limits)):
         value = getattr(limits, name)
         if value is not None and value != getattr(default, name):
@@ -143,8 +142,8 @@ def _differing(limits: Limits) -> Limits_Fields:
                 raise LocalError(
                     f"a limit of 0 on {name} is not supported for a remote process; use a positive value"
                 )
-            asked[name] = value
-    return cast("Limits_Fields", asked)
+            requested[name] = value
+    return cast("Limits_Fields", requested)
 
 
 def _volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
@@ -160,18 +159,18 @@ def _volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
 
 # --- reading ---
 def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[str, Any]:
-    """The arguments of a request, without its program, limits, directories and relations.
+    """Decode the arguments of a request, except its program, limits, directories and parent or links.
 
     Args:
-        request: the request of a client or a guest.
-        inherited: the outputs of the spawner, by their names.
+        request: The request from a client or a guest.
+        inherited: The spawner's output streams, by name.
 
     Raises:
-        LocalError: a detached process asks for a pipe, which would have no reader.
+        LocalError: A detached process requests a pipe, which would have no reader.
     """
     arguments: dict[str, Any] = {
         **session_arguments(request.session),
-        **{name: _whole(value) for name in _AS_GIVEN if (value := getattr(request, name))},
+        **{name: _detached_copy(value) for name in _PASSED_THROUGH if (value := getattr(request, name))},
         "name": request.name or None,
         "args": list(request.args),
         "env": {variable.name: variable.value for variable in request.env},
@@ -182,21 +181,21 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
         arguments["stdin"] = "pipe"
     elif request.stdin == SpawnRequest.Input.CONTENT:
         arguments["stdin"] = bytes(request.stdin_content)
-    for name, asked in (("stdout", request.stdout), ("stderr", request.stderr)):
-        if asked == SpawnRequest.Output.PIPE and request.detached:
+    for name, requested in (("stdout", request.stdout), ("stderr", request.stderr)):
+        if requested == SpawnRequest.Output.PIPE and request.detached:
             raise LocalError("a detached process cannot pipe its output; capture it instead")
-        kind = next((kind for kind, output in _OUTPUTS.items() if output == asked), "null")
+        kind = next((kind for kind, output in _OUTPUTS.items() if output == requested), "null")
         arguments[name] = inherited[name] if kind == "inherit" else kind
     return arguments
 
 
-def _whole(value: Any) -> Any:
-    """A copy of a value that is a view into the message: the view would keep the whole message in memory."""
+def _detached_copy(value: Any) -> Any:
+    """Copy a value that is a view into the message, which would keep the whole message in memory."""
     return bytes(value) if isinstance(value, memoryview) else value
 
 
 def session_arguments(session: Session) -> dict[str, Any]:
-    """The grants of a session that a spawner has made, as arguments of a spawn."""
+    """Convert the grants in a session that a spawner built to spawn arguments."""
     local = session.local
     return {
         "view": session.view or None,

@@ -1,11 +1,11 @@
-"""The questions that lie on the nodes of a cluster, for accounts that log in at one of them.
+"""Collects the approval requests of all nodes of a cluster, for an account that logs in at one of them.
 
-Rules that hold here:
+Invariants:
 
-1. The node on which a question lies decides whom it asks, by its own policy. Those of functions that wait lie
-   in the store: the node at which an account logs in decides.
-2. Only a login gives this capability. The session that a node gives to an account which another node
-   introduces has none: programs can ask for such sessions, and must not answer in their own cause.
+1. The node that holds a request decides, by its own policy, which account it addresses. Requests of durable
+   functions are in the key-value store, so the node at which the account logs in decides for those.
+2. Only a direct login grants this capability. A session for an account that another node introduces lacks it,
+   because programs can request such sessions and must not approve their own calls.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ __all__ = ["ClusterQuestions"]
 
 
 class ClusterQuestions:
-    """The questions of this node and of the others.
+    """The approval requests of this node and its peers.
 
     Args:
-        policy: tells the names of accounts.
-        peers: gives the other nodes; None while there are none.
-        functions: gives the questions of durable functions that may ask an account; None if there are none.
+        policy: Maps account names to accounts.
+        peers: Returns the other nodes, or None while there are none.
+        functions: Returns the requests of durable functions that may address an account. Optional.
     """
 
     def __init__(
@@ -50,18 +50,18 @@ class ClusterQuestions:
         self._peers = peers
 
     def here(self, account: PeerId) -> QuestionsServer:
-        """The questions on this node that ask an account."""
-        return QuestionsServer(self._own(account))
+        """Return the requests on this node that are addressed to an account."""
+        return QuestionsServer(self._local_requests(account))
 
-    def _own(self, account: PeerId) -> Source:
+    def _local_requests(self, account: PeerId) -> Source:
         return AskedOf(questions_here(), partial(self._policy.is_called, account))
 
     def everywhere(self, account: PeerId) -> QuestionsServer:
-        """The questions on all nodes that ask an account."""
-        own = self._own(account)
-        lasting: dict[str, Source] = {}
+        """Return the requests on all nodes that are addressed to an account."""
+        own = self._local_requests(account)
+        durable: dict[str, Source] = {}
         if self._functions is not None:
-            lasting["functions"] = AskedOf(self._functions(account), partial(self._policy.is_called, account))
+            durable["functions"] = AskedOf(self._functions(account), partial(self._policy.is_called, account))
         known: dict[PeerId, Source] = {}
 
         def sources() -> dict[str, Source]:
@@ -70,16 +70,16 @@ class ClusterQuestions:
             for gone in known.keys() - set(others):
                 del known[gone]
             for peer in others:
-                known.setdefault(peer, RemoteQuestions(partial(self._of, peer, account)))
+                known.setdefault(peer, RemoteQuestions(partial(self._peer_requests, peer, account)))
             return {
                 "this node": own,
-                **lasting,
+                **durable,
                 **{str(peer): source for peer, source in known.items()},
             }
 
         return QuestionsServer(Several(sources))
 
-    async def _of(self, peer: PeerId, account: PeerId) -> Questions:
+    async def _peer_requests(self, peer: PeerId, account: PeerId) -> Questions:
         peers = self._peers()
         if peers is None:
             raise ClosedError("this node has left its cluster")

@@ -1,10 +1,10 @@
-"""The doors of a user's programs on this machine: what `ww approve` and `ww ui` find of them without a node.
+"""Control sockets, through which `ww approve` and `ww ui` reach a user's local programs without a node.
 
-Rules that hold here:
+Invariants:
 
-1. A door is a Unix socket in the run-time directory, which no other user can enter. Who can enter it can as
-   well read the program's memory.
-2. One that was left behind is cleaned up by whoever finds it.
+1. A control socket (a `Door`) is a Unix socket in the runtime directory, which other users cannot enter. A
+   user who can enter it could also read the program's memory.
+2. A stale socket is removed by the first client that finds it.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Door", "Doors", "new_door"]
 
-MOST: Final = 256
-"""Programs that are looked at."""
+MAX_PROGRAMS: Final = 256
+"""The maximum number of programs to connect to."""
 
 
 @contextlib.contextmanager
 def _folder() -> Iterator[tuple[Path, str]]:
-    """The folder of the doors, and a name for it that is short enough for the address of a socket."""
+    """Yield the sockets' directory, and an alias for it that is short enough for a socket address."""
     folder = RuntimeDirectory().folder("programs")
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
@@ -47,7 +47,7 @@ def _folder() -> Iterator[tuple[Path, str]]:
 
 @contextlib.contextmanager
 def new_door() -> Iterator[str]:
-    """The address of a new door of this program, which is removed afterwards."""
+    """Yield the address for a new control socket of this program, and remove the socket on exit."""
     with _folder() as (folder, short):
         name = f"{os.getpid()}-{secrets.token_hex(4)}.sock"
         try:
@@ -57,26 +57,26 @@ def new_door() -> Iterator[str]:
 
 
 class Door:
-    """The view of a program for its user.
+    """A connection to the control socket of one program.
 
     Attributes:
-        questions: its questions to the user, a `Source`.
-        leashes: what it has handed over on leashes.
+        questions: The program's approval requests to its user, as a `Source`.
+        leashes: The leashes that the program shows.
     """
 
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
         program = connection.bootstrap(Program)
         self.leashes = program.leashes().leashes
-        self.questions = RemoteQuestions(partial(_same, program.questions().questions))
+        self.questions = RemoteQuestions(partial(_resolved, program.questions().questions))
 
 
-async def _same(capability: Questions) -> Questions:
+async def _resolved(capability: Questions) -> Questions:
     return capability
 
 
 class Doors:
-    """The doors of all programs of this user on this machine, for an `async with` block."""
+    """Connections to all local programs of this user. Use it as an async context manager."""
 
     def __init__(self) -> None:
         self._vat = Vat()
@@ -89,9 +89,9 @@ class Doors:
         await self._vat.close()
 
     async def look(self) -> Mapping[str, Door]:
-        """The doors that are there now, by their names."""
+        """Rescan the control sockets, and return the connections by name."""
         with _folder() as (folder, short):
-            paths = {path.stem: path for path in sorted(folder.glob("*.sock"))[:MOST]}
+            paths = {path.stem: path for path in sorted(folder.glob("*.sock"))[:MAX_PROGRAMS]}
             for name, door in list(self._known.items()):
                 if name not in paths or door.connection.is_closed:
                     door.connection.kill()

@@ -1,14 +1,12 @@
-"""The view of this program for its user: its questions, and what it has handed over on leashes.
+"""Exposes this program's approval requests and leashes to the user who runs it.
 
     answer = await questions_here().ask("ada", "refund?", by="shop.py")
 
-Rules that hold here:
+Invariants:
 
-1. The door to it (`doors.py`) is there for as long as something is to be seen.
-2. Through it, the user answers what was asked of them: by no name, by their login name, or by the peer id of
-   their clients (test_the_user_of_a_program_answers).
-
-The named test is in `tests/leashes/test_questions.py`.
+1. The control socket (`doors.py`) exists as long as there is a request or a leash to show.
+2. Through it, the user can answer only requests that are addressed to no one in particular, to their login
+   name, or to the peer id of their clients.
 """
 
 from __future__ import annotations
@@ -43,72 +41,74 @@ __all__ = ["program_name", "questions_here", "show"]
 log: Final = logging.getLogger("wetware.services")
 
 
-class _Here(Program_Server):
-    """The questions and leashes of one event loop, and their door."""
+class _ControlServer(Program_Server):
+    """The approval requests and leashes of one event loop, and their control socket."""
 
     def __init__(self) -> None:
-        self.open_questions = OpenQuestions(opened=self._opened)
+        self.open_questions = OpenQuestions(opened=self._on_new_request)
         self.shown: list[Shown] = []
-        self._door: asyncio.Task[None] | None = None
+        self._serve_task: asyncio.Task[None] | None = None
 
     async def questions(self, *, context: Any) -> Any:
-        """The questions that ask the user."""
-        return {"questions": QuestionsServer(AskedOf(self.open_questions, _is_own))}
+        """Return the requests that are addressed to the user."""
+        return {"questions": QuestionsServer(AskedOf(self.open_questions, _is_current_user))}
 
     async def leashes(self, *, context: Any) -> Any:
-        """The leashes that the user can take back."""
+        """Return the leashes that the user can revoke."""
         return {"leashes": LeashesServer(lambda: self.shown)}
 
-    def _opened(self, question: Question) -> None:
+    def _on_new_request(self, question: Question) -> None:
         who = f"{question.to} is asked" if question.to else "you are asked"
         log.warning("%s: %s (ww approve %s yes)", who, question, question.id)
         self.open()
 
     def open(self) -> None:
-        """Open the door, if it is closed."""
-        if self._door is None or self._door.done():
-            self._door = asyncio.create_task(self._serve(), name="what the user sees")
+        """Start listening on the control socket, unless it is already open."""
+        if self._serve_task is None or self._serve_task.done():
+            self._serve_task = asyncio.create_task(self._serve(), name="control socket")
 
-    async def _is_seen(self) -> bool:
+    async def _has_content(self) -> bool:
         return bool(self.shown or await self.open_questions.list())
 
     async def _serve(self) -> None:
-        """Keep the door open while there is something to be seen."""
+        """Serve the control socket while there is something to show."""
         try:
-            while await self._is_seen():  # again, since a question may have come while the door was closed
+            while await self._has_content():  # a request may have arrived while the socket was closing
                 async with Vat(self) as vat:
                     with new_door() as path:
                         await vat.listen_unix(path)
-                        while await self._is_seen():
+                        while await self._has_content():
                             await self.open_questions.changed()
         except WetwareError as error:
             log.warning("`ww approve` and `ww ui` cannot reach this program: %s", error)
 
 
-_of_loops: Final[weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Here]] = weakref.WeakKeyDictionary()
+_servers_by_loop: Final[weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _ControlServer]] = (
+    weakref.WeakKeyDictionary()
+)
 
 
-def _here() -> _Here:
+def _control_server() -> _ControlServer:
     loop = asyncio.get_running_loop()
-    if loop not in _of_loops:
-        _of_loops[loop] = _Here()
-    return _of_loops[loop]
+    if loop not in _servers_by_loop:
+        _servers_by_loop[loop] = _ControlServer()
+    return _servers_by_loop[loop]
 
 
 def questions_here() -> OpenQuestions:
-    """The questions of this program, for the running event loop."""
-    return _here().open_questions
+    """Return this program's approval requests for the running event loop."""
+    return _control_server().open_questions
 
 
 def show(leash: Shown) -> None:
-    """Show the user of this program a leash, until the program ends."""
-    here = _here()
+    """Make a leash visible to the user until this program exits."""
+    here = _control_server()
     here.shown.append(leash)
     here.open()
 
 
 def program_name() -> str:
-    """The name of this program, for people."""
+    """Return a human-readable name for this program."""
     path, *words = sys.argv or [""]
     name = Path(path).name
     if name in {"ww", "__main__.py"}:
@@ -116,13 +116,13 @@ def program_name() -> str:
     return f"{'python' if name in {'', '-c'} else name}, process {os.getpid()}"
 
 
-def _is_own(name: str) -> bool:
-    """Whether a question to this name asks the user of this program."""
+def _is_current_user(name: str) -> bool:
+    """Return whether `name` addresses the user who runs this program."""
     if not name:
         return True
     with contextlib.suppress(OSError, KeyError):  # a user without a name, as in a container
         if name == getpass.getuser():
             return True
-    with contextlib.suppress(LocalError):  # neither a name nor a peer id; or no key can be kept here
+    with contextlib.suppress(LocalError):  # not a peer id, or the account key cannot be stored
         return PeerId.parse(name) == account_key().peer
     return False

@@ -1,16 +1,14 @@
-"""The open questions of this program: asked by those who wait for an answer, and gone with it.
+"""The pending approval requests of this program, held in memory until they are answered.
 
     answer = await questions_here().ask("ada", "refund?", by="shop.py")        # see `local.py`
 
-Rules that hold here:
+Invariants:
 
-1. A question stays open when its asker has given up, and its answer is kept for `KEPT` seconds: the next same
-   question of the same asker finds it, once (test_an_answer_waits_for_the_next_same_question).
-2. An answer is given to one asker: two that ask the same at one time are two questions.
-3. At most `EACH` questions of one asker are open, and `ALL` to one account; further ones are refused. What
-   was given up makes room first.
-
-The named test is in `tests/leashes/test_questions.py`.
+1. A request stays open after its requester stops waiting, for `RETENTION_SECONDS`. If the same requester
+   repeats the request in that time, it receives the stored answer, once.
+2. Each answer goes to one caller: two identical concurrent requests are separate.
+3. At most `MAX_PER_REQUESTER` requests per requester and `MAX_PER_ACCOUNT` per addressee are open. Abandoned
+   requests are evicted first; after that, new ones are refused.
 """
 
 from __future__ import annotations
@@ -26,15 +24,15 @@ from wetware.leashes.approvals.question import Question
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-__all__ = ["ALL", "EACH", "KEPT", "OpenQuestions"]
+__all__ = ["MAX_PER_ACCOUNT", "MAX_PER_REQUESTER", "RETENTION_SECONDS", "OpenQuestions"]
 
-EACH: Final = 16
-ALL: Final = 256
-KEPT: Final = 3600.0
+MAX_PER_REQUESTER: Final = 16
+MAX_PER_ACCOUNT: Final = 256
+RETENTION_SECONDS: Final = 3600.0
 
 
-class _Open:
-    """A question, and who waits for its answer."""
+class _Pending:
+    """A pending request, and the caller that waits for its answer."""
 
     __slots__ = ("answer", "asker", "given_up", "question", "same", "waiter")
 
@@ -48,11 +46,11 @@ class _Open:
 
 
 class OpenQuestions:
-    """The questions of the objects of one event loop; a `Source`.
+    """The approval requests of one event loop. Implements `Source`.
 
     Args:
-        clock: tells the time in seconds.
-        opened: called with each question when it is asked.
+        clock: Returns the time in seconds.
+        opened: Called with each new request.
     """
 
     def __init__(
@@ -61,7 +59,7 @@ class OpenQuestions:
         self.silent: Sequence[str] = ()
         self._clock = clock
         self._opened = opened
-        self._open: dict[str, _Open] = {}
+        self._open: dict[str, _Pending] = {}
         self._watchers: list[asyncio.Future[None]] = []
 
     # --- asking ---
@@ -76,23 +74,24 @@ class OpenQuestions:
         asker: object = None,
         same: str = "",
     ) -> object:
-        """Ask, and wait for the answer.
+        """Open a request, wait for its answer, and return it.
 
         Args:
-            to: who is asked, as of `Question`.
-            what: a text, or the name of a method.
-            arguments: the arguments by their place.
-            named: the arguments by their names.
-            by: who asks, in words.
-            asker: who asks, for the bounds; by default `by`.
-            same: what tells this question from others of the asker, where its arguments were cut.
+            to: The addressee; see `Question`.
+            what: The text of the request, or the name of a method.
+            arguments: The positional arguments.
+            named: The keyword arguments.
+            by: A human-readable name of the requester.
+            asker: The requester's identity, for the limits; by default `by`.
+            same: A key that distinguishes this request from the requester's others if the arguments were
+                truncated.
 
         Raises:
-            LimitError: too many questions are open.
+            LimitError: Too many requests are open.
         """
         asker = by if asker is None else asker
         same = same or repr((what, arguments, named))
-        self._tidy()
+        self._remove_expired()
         found = next(
             (
                 each
@@ -102,10 +101,10 @@ class OpenQuestions:
             None,
         )
         if found is None:
-            self._make_room(asker, to)
+            self._ensure_capacity(asker, to)
             question = Question(secrets.token_hex(4), to, by, what, arguments, dict(named or {}), time.time())
-            found = self._open[question.id] = _Open(question, asker, same)
-            self._changed()
+            found = self._open[question.id] = _Pending(question, asker, same)
+            self._notify_watchers()
             if self._opened is not None:
                 self._opened(question)
         if found.answer is None:
@@ -119,51 +118,54 @@ class OpenQuestions:
         assert found.answer is not None
         return found.answer[0]
 
-    def _tidy(self) -> None:
-        """Forget what was given up long ago."""
-        long_ago = self._clock() - KEPT
+    def _remove_expired(self) -> None:
+        """Remove abandoned requests whose retention time has passed."""
+        cutoff = self._clock() - RETENTION_SECONDS
         for name, each in list(self._open.items()):
-            if each.waiter is None and each.given_up < long_ago:
+            if each.waiter is None and each.given_up < cutoff:
                 del self._open[name]
 
-    def _make_room(self, asker: object, to: str) -> None:
-        for most, whose in (
-            (EACH, [each for each in self._open.values() if each.asker == asker]),
-            (ALL, [each for each in self._open.values() if each.question.to == to]),
+    def _ensure_capacity(self, asker: object, to: str) -> None:
+        for limit, pending in (
+            (MAX_PER_REQUESTER, [each for each in self._open.values() if each.asker == asker]),
+            (MAX_PER_ACCOUNT, [each for each in self._open.values() if each.question.to == to]),
         ):
-            if len(whose) < most:
+            if len(pending) < limit:
                 continue
-            given_up = next((each for each in whose if each.waiter is None), None)
+            given_up = next((each for each in pending if each.waiter is None), None)
             if given_up is None:
                 raise LimitError(
-                    f"{most} questions wait for an answer already", limit="questions", used=most, allowed=most
+                    f"{limit} approval requests are already waiting for an answer",
+                    limit="questions",
+                    used=limit,
+                    allowed=limit,
                 )
             self._open.pop(given_up.question.id, None)
 
     def drop(self, asker: object) -> None:
-        """Forget the questions of an asker whom no answer can help any more."""
+        """Remove all requests of a requester that can no longer use an answer."""
         self._open = {name: each for name, each in self._open.items() if each.asker != asker}
-        self._changed()
+        self._notify_watchers()
 
     # --- answering ---
     async def list(self) -> Sequence[Question]:
-        """The questions without an answer, oldest first."""
-        self._tidy()
+        """Return the unanswered requests, oldest first."""
+        self._remove_expired()
         return [each.question for each in self._open.values() if each.answer is None]
 
     async def answer(self, question: str, answer: object) -> bool:
-        """Answer a question; False where it is not open any more."""
+        """Answer a request. Return False if it is no longer open."""
         found = self._open.get(question)
         if found is None or found.answer is not None:
             return False
         found.answer = (answer,)
         if found.waiter is not None and not found.waiter.done():
             found.waiter.set_result(None)
-        self._changed()
+        self._notify_watchers()
         return True
 
     async def changed(self) -> None:
-        """Wait until a question is asked or answered."""
+        """Wait until a request is opened or answered."""
         watcher = asyncio.get_running_loop().create_future()
         self._watchers.append(watcher)
         try:
@@ -172,7 +174,7 @@ class OpenQuestions:
             if watcher in self._watchers:
                 self._watchers.remove(watcher)
 
-    def _changed(self) -> None:
+    def _notify_watchers(self) -> None:
         watchers, self._watchers = self._watchers, []
         for watcher in watchers:
             if not watcher.done():

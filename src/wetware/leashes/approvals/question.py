@@ -1,7 +1,7 @@
-"""Questions, and the interface of the places where they lie.
+"""Approval requests (`Question`), and the interface for places that hold them (`Source`).
 
-`open_questions.py` has those of this program, which end with it. A `Source` of another kind is listed and
-answered in the same way: by `ww approve`, and by the page of `ww ui`.
+`open_questions.py` holds this program's requests in memory. `ww approve` and `ww ui` list and answer the
+requests of every `Source` in the same way.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ if TYPE_CHECKING:
 __all__ = ["CUT", "Question", "Source", "call_text"]
 
 CUT: Final = "…"
-"""The placeholder of a value that was left out."""
+"""The placeholder for an omitted value."""
 
 
 @record(frozen=True, slots=True)
 class Question:
-    """A question to a person.
+    """A request for a person's approval or input.
 
     Attributes:
-        id: its name, which no other question has.
-        to: who is asked: the name of an account, or its peer id; empty for the user whose program asks.
-        by: who asks, in words.
-        what: a text; or the name of a method that is to be called with the arguments.
-        arguments: the arguments by their place.
-        named: the arguments by their names.
-        since: the time of the question, in seconds since 1970.
+        id: A unique identifier.
+        to: The addressee: an account name or peer id, or empty for the user who runs the program.
+        by: A human-readable name of the requester.
+        what: The text of the request, or the name of the method to be called with the arguments.
+        arguments: The positional arguments.
+        named: The keyword arguments.
+        since: The Unix time of the request.
         approval: True if the answer is a decision: a boolean, or a mapping of `approved` and `reason`.
     """
 
@@ -45,7 +45,7 @@ class Question:
     approval: bool = False
 
     def __str__(self) -> str:
-        """The question in one line, which a terminal can show."""
+        """Format the request as one line that is safe to print in a terminal."""
         asked = (
             call_text(self.what, self.arguments, self.named) if self.arguments or self.named else self.what
         )
@@ -53,7 +53,7 @@ class Question:
 
 
 def call_text(name: str, arguments: Sequence[object], named: Mapping[str, object]) -> str:
-    """A call as Python writes it; of a request of HTTP, its method, address and body."""
+    """Format a call in Python syntax. An HTTP request shows its method, URL and body."""
     if name == "request" and isinstance(request := named.get("request"), Mapping):
         arguments, named = (request.get("method"), request.get("url")), {}
         if request.get("body"):
@@ -64,23 +64,23 @@ def call_text(name: str, arguments: Sequence[object], named: Mapping[str, object
 
 
 class Source(Protocol):
-    """A place where open questions lie.
+    """A collection of open approval requests.
 
     Attributes:
-        silent: what could not be asked for its questions, and why, when `list` was called last.
+        silent: The sources that the last `list` could not query, each with the reason.
     """
 
     @property
     def silent(self) -> Sequence[str]: ...
 
     async def list(self) -> Sequence[Question]:
-        """The open questions, oldest first."""
+        """Return the open requests, oldest first."""
 
     async def answer(self, question: str, answer: object) -> bool:
-        """Answer the question of this id with plain data; False where it is not open any more.
+        """Answer the request with this id. Return False if it is no longer open.
 
-        True and False are yes and no.
+        The answer is plain data; True approves and False denies.
         """
 
     async def changed(self) -> None:
-        """Wait until a question was asked or answered, or may have been."""
+        """Wait until a request is opened or answered. May return spuriously."""

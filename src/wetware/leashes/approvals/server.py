@@ -1,12 +1,10 @@
-"""Open questions as a capability: the end of those who are asked, and that of the node.
+"""The server and client of the capability that lists and answers approval requests.
 
-Rules that hold here:
+Invariants:
 
-1. An account sees and answers what asks it, and nothing else (test_only_who_was_asked_can_answer).
-2. The capability is given to those who log in, never to a program: a program that was asked about could
-   answer in its own cause (`leashes/approvals/cluster_questions.py`).
-
-The named test is in `tests/leashes/test_questions.py`.
+1. An account can see and answer only the requests that are addressed to it.
+2. The capability is granted at login, never to a program, which could otherwise approve its own calls
+   (`leashes/approvals/cluster_questions.py`).
 """
 
 from __future__ import annotations
@@ -30,15 +28,15 @@ __all__ = ["QUESTIONS", "QuestionsServer", "RemoteQuestions"]
 
 QUESTIONS: Final = "questions"
 """The name of the capability in a session, and in a policy's grants."""
-WAIT: Final = 30.0
-"""Seconds after which an account that waits for news is answered without any."""
+LONG_POLL_SECONDS: Final = 30.0
+"""The time after which a long poll returns even if nothing has changed."""
 
 
 class QuestionsServer(Questions_Server):
-    """The questions that ask one account.
+    """Serves the approval requests of one account.
 
     Args:
-        source: those, and no others.
+        source: The requests, already filtered for that account.
     """
 
     __slots__ = ("_source",)
@@ -47,25 +45,25 @@ class QuestionsServer(Questions_Server):
         self._source = source
 
     async def list(self, *, after: int, context: Any) -> Any:
-        """The open questions, once they are not those of the version `after` any more."""
-        source, end = self._source, asyncio.get_running_loop().time() + WAIT
+        """Return the open requests, waiting until their version differs from `after` (a long poll)."""
+        source, end = self._source, asyncio.get_running_loop().time() + LONG_POLL_SECONDS
         while True:
-            news = asyncio.ensure_future(source.changed()) if after else None
+            change = asyncio.ensure_future(source.changed()) if after else None
             try:
-                await asyncio.sleep(0)  # from here on it listens, so that nothing is missed
+                await asyncio.sleep(0)  # let the watcher register before listing, or a change could be missed
                 found = await source.list()
                 version = _version(found)
                 left = end - asyncio.get_running_loop().time()
-                if news is None or version != after or left <= 0:
+                if change is None or version != after or left <= 0:
                     questions = [_fields(question) for question in found]
                     return {"questions": questions, "version": version, "silent": list(source.silent)}
-                await asyncio.wait([news], timeout=left)
+                await asyncio.wait([change], timeout=left)
             finally:
-                if news is not None:
-                    news.cancel()
+                if change is not None:
+                    change.cancel()
 
     async def answer(self, *, id: str, content: Any, context: Any) -> Any:  # noqa: A002 - the schema's
-        """Answer a question that asks this account."""
+        """Answer a request that is addressed to this account."""
         try:
             answer = plain_data.decode(bytes(content))
         except ValueError as error:
@@ -91,13 +89,13 @@ def _fields(question: Question) -> dict[str, object]:
 
 
 class RemoteQuestions:
-    """The questions behind a capability; a `Source`.
+    """A `Source` backed by a remote `Questions` capability.
 
     Args:
-        find: gives the capability, anew after its connection was lost.
+        find: Returns the capability, reconnecting if necessary.
 
     Attributes:
-        silent: what could not be asked for its questions, and why, when `list` was called last.
+        silent: The sources that the last `list` could not query, each with the reason.
     """
 
     def __init__(self, find: Callable[[], Awaitable[Questions]]) -> None:
@@ -106,11 +104,11 @@ class RemoteQuestions:
         self.silent: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
-        """The open questions that ask this account, oldest first."""
+        """Return the open requests for this account, oldest first."""
         return await self._read(0)
 
     async def changed(self) -> None:
-        """Wait until there are others than `list` has given last, or for half a minute."""
+        """Wait until the requests differ from the last `list`, or the long poll times out."""
         await self._read(self._version)
 
     async def _read(self, after: int) -> Sequence[Question]:
@@ -119,7 +117,7 @@ class RemoteQuestions:
         return [_question(each) for each in answer.questions]
 
     async def answer(self, question: str, answer: object) -> bool:
-        """Answer a question; False where it is not open any more."""
+        """Answer a request. Return False if it is no longer open."""
         content = plain_data.encode(answer)
         return bool((await (await self._find()).answer(id=question, content=content)).known)
 

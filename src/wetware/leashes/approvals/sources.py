@@ -1,11 +1,9 @@
-"""Sources of questions that are made of others: those for one account, and several in one.
+"""Sources of approval requests that filter or merge other sources.
 
-Rules that hold here:
+Invariants:
 
-1. An account sees and answers what asks it, and nothing else (test_only_who_was_asked_can_answer).
-2. A source that fails hides no other one, and is told of in `silent`.
-
-The named test is in `tests/leashes/test_questions.py`.
+1. An account can see and answer only the requests that are addressed to it.
+2. A failing source does not hide the others, and is reported in `silent`.
 """
 
 from __future__ import annotations
@@ -23,42 +21,42 @@ if TYPE_CHECKING:
 
 __all__ = ["AskedOf", "Several"]
 
-PATIENCE: Final = 5.0
-"""Seconds that a source has for its questions."""
+LIST_TIMEOUT_SECONDS: Final = 5.0
+"""How long a source may take to list its requests."""
 
 
 class AskedOf:
-    """The questions of a source that ask one account; a `Source` of its own.
+    """A `Source` with only the requests that are addressed to one account.
 
     Args:
-        source: all questions.
-        asked: whether a name, as of `Question.to`, is the account's.
+        source: All requests.
+        asked: Returns whether a `Question.to` refers to the account.
     """
 
     def __init__(self, source: Source, asked: Callable[[str], bool]) -> None:
         self._source = source
-        self._asked = asked
+        self._is_addressee = asked
         self.silent: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
-        """As of `Source`."""
-        return [question for question in await self._source.list() if self._asked(question.to)]
+        """See `Source.list`."""
+        return [question for question in await self._source.list() if self._is_addressee(question.to)]
 
     async def answer(self, question: str, answer: object) -> bool:
-        """As of `Source`."""
+        """See `Source.answer`."""
         mine = any(each.id == question for each in await self.list())
         return mine and await self._source.answer(question, answer)
 
     async def changed(self) -> None:
-        """As of `Source`."""
+        """See `Source.changed`."""
         await self._source.changed()
 
 
 class Several:
-    """The questions of several sources; a `Source`.
+    """A `Source` that merges several others.
 
     Args:
-        sources: gives them by their names.
+        sources: Returns the current sources by name.
     """
 
     def __init__(self, sources: Callable[[], Mapping[str, Source]]) -> None:
@@ -66,16 +64,16 @@ class Several:
         self.silent: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
-        """As of `Source`."""
+        """See `Source.list`."""
         sources = self._sources()
         answers = await asyncio.gather(
-            *(asyncio.wait_for(source.list(), PATIENCE) for source in sources.values()),
+            *(asyncio.wait_for(source.list(), LIST_TIMEOUT_SECONDS) for source in sources.values()),
             return_exceptions=True,
         )
         found: dict[str, Question] = {}
         silent: list[str] = []
         for (name, source), answer in zip(sources.items(), answers, strict=True):
-            if isinstance(answer, UnimplementedError):  # a node of an earlier version, which has none
+            if isinstance(answer, UnimplementedError):  # an older node without approval requests
                 continue
             if isinstance(answer, WetwareError | TimeoutError):
                 silent.append(f"{name}: {str(answer) or 'no answer in time'}")
@@ -88,7 +86,7 @@ class Several:
         return sorted(found.values(), key=lambda question: question.since)
 
     async def answer(self, question: str, answer: object) -> bool:
-        """As of `Source`. Raises what a source has raised, where no other one knows the question."""
+        """See `Source.answer`. A source's error is raised only if no other source has the request."""
         problem: WetwareError | None = None
         for source in self._sources().values():
             try:
@@ -103,10 +101,10 @@ class Several:
         return False
 
     async def changed(self) -> None:
-        """As of `Source`."""
-        news = [asyncio.ensure_future(source.changed()) for source in self._sources().values()]
+        """See `Source.changed`."""
+        changes = [asyncio.ensure_future(source.changed()) for source in self._sources().values()]
         try:
-            await asyncio.wait(news, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(changes, return_when=asyncio.FIRST_COMPLETED)
         finally:
-            for each in news:
+            for each in changes:
                 each.cancel()

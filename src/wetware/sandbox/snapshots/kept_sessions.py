@@ -1,18 +1,18 @@
-"""The saved sessions of a store of blobs, by their names.
+"""The index of saved sessions in a blob store, by name.
 
-    ROOT/sessions/DIGEST        a name, its account, the CID of the session, and when it expires
-    ROOT/sessions/DIGEST.lock   held by whoever goes on with that name, and will save it again
-    ROOT/sessions.sweep         the time at which to look for expired sessions next
+    ROOT/sessions/DIGEST        a name, its account, the session's CID, and its expiry time
+    ROOT/sessions/DIGEST.lock   held by the interpreter that is using the name, and will save it again
+    ROOT/sessions.sweep         the time of the next scan for expired sessions
 
-Rules that hold here:
+Invariants:
 
-1. Each saved session has a name: the one that it was given, or its CID. Several names may stand for one
-   session, whose blob stays pinned as long as there is one.
-2. A session that has expired is not there any more, and is removed when the next one is saved.
-3. A new state of a session is kept whole before its name leads there. So whenever a process is killed, the
-   name leads to the old state or the new one (test: `test_killed_while_it_is_saved`).
+1. Every saved session has a name, which defaults to its CID. Several names may refer to one session, whose
+   blob stays pinned while any of them exists.
+2. An expired session is treated as missing, and is removed when the next session is saved.
+3. A new snapshot is stored completely before its name is updated. So after a crash at any point, the name
+   refers to either the old or the new snapshot.
 
-Every method waits for the disk, and may be called from any thread.
+All methods block on disk I/O, and may be called from any thread.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
 __all__ = ["KeptSession", "KeptSessions", "NoSessionError", "SessionLock"]
 
 _FOLDER: Final = "sessions"
-_LONGEST: Final = 200
-_NEXT_SWEEP: Final = "sessions.sweep"
+_MAX_NAME_LENGTH: Final = 200
+_NEXT_SWEEP_FILE: Final = "sessions.sweep"
 _SWEEP_INTERVAL_SECONDS: Final = 3600.0
 """The maximum time between sweeps: earlier versions save sessions without scheduling one."""
 
@@ -51,15 +51,15 @@ class NoSessionError(LocalError):
 
 @dataclass(frozen=True, slots=True)
 class KeptSession:
-    """A saved session.
+    """The index entry of a saved session.
 
     Attributes:
-        name: its name.
-        cid: the CID of its blob.
-        size: the bytes of all files of the blob, which it may share with others.
-        saved: the time at which it got the name, in seconds since 1970.
-        expires: the time at which it is to be removed, likewise; 0 for never.
-        forked: whether it is a fork that has not run yet, and so needs new random seeds.
+        name: Its name.
+        cid: The CID of its blob.
+        size: The total size of the blob's files in bytes, including files shared with other sessions.
+        saved: The Unix time at which it was saved under this name.
+        expires: The Unix time at which it expires; 0 for never.
+        forked: Whether it is a fork that has not run yet, and so needs new random seeds.
     """
 
     name: str
@@ -71,7 +71,7 @@ class KeptSession:
 
 
 class SessionLock:
-    """The right to save a session under its name, held by one interpreter at a time."""
+    """An exclusive lock on a session name, held by the interpreter that uses it."""
 
     def __init__(self, path: Path, name: str) -> None:
         self._file = path.open("wb")
@@ -80,30 +80,30 @@ class SessionLock:
             raise LocalError(f"the session {name!r} is in use: end it there, or fork it")
 
     def release(self) -> None:
-        """Let others have it."""
+        """Release the lock."""
         self._file.close()
 
 
 class KeptSessions:
-    """The sessions that an account keeps in a store.
+    """The saved sessions of one account in a blob store.
 
     Args:
-        store: the store of blobs.
-        owner: the account; empty for whoever runs the node.
-        most: the most bytes that the account may have pinned; None for no limit.
+        store: The blob store.
+        owner: The account; empty for the node's operator.
+        max_bytes: The maximum number of bytes that the account may pin; None for no limit.
     """
 
-    def __init__(self, store: BlobStore, owner: str = "", most: int | None = None) -> None:
+    def __init__(self, store: BlobStore, owner: str = "", max_bytes: int | None = None) -> None:
         self._store = store
         self._owner = owner
-        self._most = most
+        self._max_bytes = max_bytes
         self._folder = store.root / _FOLDER
         self._folder.mkdir(mode=0o700, exist_ok=True)
 
     def _path(self, name: str) -> Path:
-        if not name or len(name) > _LONGEST or not name.isprintable():
+        if not name or len(name) > _MAX_NAME_LENGTH or not name.isprintable():
             raise LocalError(
-                f"{name[:60]!r} is no name of a session: up to {_LONGEST} characters that are shown"
+                f"invalid session name {name[:60]!r}: use 1 to {_MAX_NAME_LENGTH} printable characters"
             )
         return self._folder / blake2b(f"{self._owner}\\0{name}".encode(), digest_size=20).hexdigest()
 
@@ -123,19 +123,19 @@ class KeptSessions:
             return None
 
     def lock(self, name: str) -> SessionLock:
-        """Keep others from saving a session of this name. Raises `LocalError` where another one does that."""
+        """Lock a session name for exclusive use. Raises `LocalError` if it is already in use."""
         return SessionLock(self._path(name).with_suffix(".lock"), name)
 
     def all(self) -> list[KeptSession]:
-        """All sessions, the latest first."""
+        """Return all sessions, newest first."""
         found = [session for path in self._paths() if (session := self._read(path)) is not None]
         return sorted(found, key=lambda session: (-session.saved, session.name))
 
     def find(self, name: str) -> KeptSession:
-        """The session of this name, or with this CID. Raises `NoSessionError`."""
+        """Return the session with this name or CID. Raises `NoSessionError`."""
         session = self._read(self._path(name))
         if session is None:
-            with contextlib.suppress(LocalError):  # only a CID is worth reading all records for
+            with contextlib.suppress(LocalError):  # scan all records only if the name is a CID
                 session = self._with_cid(BlobCid.parse(name))
         if session is None:
             raise NoSessionError(f"no saved session is called {name!r}")
@@ -157,25 +157,25 @@ class KeptSessions:
     def put(
         self, cid: BlobCid, name: str = "", expires: float = 0.0, *, new: bool = False, forked: bool = False
     ) -> None:
-        """Give a session whose blob is in the store a name; what had it before is let go.
+        """Name a session whose blob is in the store, releasing the session that had the name before.
 
         Args:
-            cid: the CID of the blob.
-            name: the name; by default the CID.
-            expires: the time at which the session is to be removed, in seconds since 1970; 0 for never.
-            new: whether no session may have the name yet.
-            forked: whether the session gets new random seeds when it is resumed under this name.
+            cid: The CID of the blob.
+            name: The name; by default the CID.
+            expires: The Unix time at which the session expires; 0 for never.
+            new: Whether to fail if the name is taken.
+            forked: Whether the session gets new random seeds when it is resumed under this name.
 
         Raises:
-            LocalError: a session has this name, or the name cannot be one.
-            LimitError: the account has no room for the session.
+            LocalError: The name is invalid, or `new` is set and the name is taken.
+            LimitError: The session exceeds the account's quota.
         """
         path = self._path(name or str(cid))
         with one_at_a_time(self._folder):
             before = self._read(path)
             if new and before is not None:
                 raise LocalError(f"there is a session {name!r} already: remove it, or choose another name")
-            self._store.hold(cid, Hold(self._owner, "session", private=True), self._most)
+            self._store.hold(cid, Hold(self._owner, "session", private=True), self._max_bytes)
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
             if forked:
                 content["forked"] = True
@@ -183,18 +183,18 @@ class KeptSessions:
                 self._schedule_sweep(expires)
             write_private(path, json.dumps(content).encode(), replace=True)
             if before is not None and before.cid != cid:
-                self._let_go(before.cid)
+                self._remove_if_unnamed(before.cid)
             self._remove_expired()
 
     def _next_sweep(self) -> float:
         """Return the time before which no session expires; 0 if it is unknown."""
         try:
-            return float((self._store.root / _NEXT_SWEEP).read_bytes())
+            return float((self._store.root / _NEXT_SWEEP_FILE).read_bytes())
         except (OSError, ValueError):
             return 0.0
 
     def _schedule_sweep(self, moment: float) -> None:
-        write_private(self._store.root / _NEXT_SWEEP, str(moment).encode(), replace=True)
+        write_private(self._store.root / _NEXT_SWEEP_FILE, str(moment).encode(), replace=True)
 
     def _remove_expired(self) -> None:
         """Remove the expired sessions of all accounts, if one may have expired."""
@@ -210,21 +210,21 @@ class KeptSessions:
                 elif expires > 0:
                     path.unlink()
                     owner = KeptSessions(self._store, found["owner"])
-                    owner._let_go(BlobCid.parse(found["cid"]))
+                    owner._remove_if_unnamed(BlobCid.parse(found["cid"]))
         self._schedule_sweep(earliest)
 
     def remove(self, name: str) -> BlobCid | None:
-        """Take a name away, and remove the session if it was the last one; then returns its CID.
+        """Remove a name. If it was the session's last, remove the session too and return its CID.
 
-        Raises `NoSessionError`.
+        Raises `NoSessionError` if the name does not exist.
         """
         with one_at_a_time(self._folder):
             session = self.find(name)
             self._path(session.name).unlink(missing_ok=True)
-            return session.cid if self._let_go(session.cid) else None
+            return session.cid if self._remove_if_unnamed(session.cid) else None
 
-    def _let_go(self, cid: BlobCid) -> bool:
-        """Remove a session without a name; False for one that has another."""
+    def _remove_if_unnamed(self, cid: BlobCid) -> bool:
+        """Remove a session unless another name refers to it. Return True if it was removed."""
         if self._with_cid(cid) is not None:
             return False
         self._store.discard(cid, lambda hold: hold.owner == self._owner and hold.kind != "named")

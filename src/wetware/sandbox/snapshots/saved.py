@@ -1,4 +1,4 @@
-"""Sessions as they were at one moment, from which others go on.
+"""Saved sessions: snapshots of an interpreter, from which new interpreters can resume.
 
 saved = await python.save()
 async with node.interpreter(start=saved) as other: ...
@@ -20,11 +20,11 @@ __all__ = ["SavedSession", "Sessions", "Start", "sessions_of"]
 
 
 class SavedSession:
-    """A session of an interpreter as it was when it was saved.
+    """A snapshot of an interpreter.
 
     Attributes:
-        limits: the limits of the session; those of sessions that go on from here are no wider.
-        size: bytes of the session's memory.
+        limits: The session's limits. Interpreters that resume from it cannot have higher ones.
+        size: The size of its memory in bytes.
     """
 
     __slots__ = ("_cid", "limits", "size")
@@ -36,22 +36,22 @@ class SavedSession:
 
     @property
     def cid(self) -> BlobCid:
-        """The name of the session, by which other nodes and later programs go on with it."""
-        assert self._cid is not None  # only forks begin with a session that is not kept
+        """The content identifier, with which other nodes and later programs can resume the session."""
+        assert self._cid is not None  # only forks start from a snapshot that is not stored
         return self._cid
 
     def __str__(self) -> str:
         return str(self.cid)
 
     def narrowed(self, given: Limits | Mapping[str, Any] | None) -> Limits:
-        """The limits of a session that goes on from here. Raises `LocalError` for wider ones."""
+        """Return the limits for a resumed session. Raises `LocalError` if `given` raises any of them."""
         if given is None:
             return self.limits
         limits = Limits.of(given)
         for field in fields(Limits):
-            most, wanted = getattr(self.limits, field.name), getattr(limits, field.name)
-            if most is not None and (wanted is None or wanted > most):
-                raise LocalError(f"the saved session has {field.name}={most}, which can only be lowered")
+            ceiling, wanted = getattr(self.limits, field.name), getattr(limits, field.name)
+            if ceiling is not None and (wanted is None or wanted > ceiling):
+                raise LocalError(f"the saved session has {field.name}={ceiling}, which can only be lowered")
         return limits
 
 
@@ -60,51 +60,51 @@ Start = SavedSession | BlobCid | str
 
 
 class Sessions(Protocol):
-    """The saved sessions of a node, as an interpreter uses them."""
+    """The interface through which an interpreter uses a node's saved sessions."""
 
     async def find(self, start: Start) -> SavedSession:
-        """A saved session.
+        """Look up a saved session.
 
         Raises:
-            NoBlobError: nobody has it.
-            InvalidSessionError: it is damaged, or no session.
+            NoBlobError: No node has it.
+            InvalidSessionError: The blob is corrupt, or is not a session.
         """
 
     async def program(self, saved: SavedSession, limits: Limits) -> Any:
-        """The program whose processes go on from a session, for `spawn`.
+        """Return a program, for `spawn`, whose processes resume from a session.
 
-        Raises `LimitError` where the session does not fit into the limits.
+        Raises `LimitError` if the session does not fit within the limits.
         """
 
     async def rest(self, process: Any, request_rest: Coroutine[Any, Any, None]) -> Any:
-        """Take down an interpreter's process when it rests next, for `taken`.
+        """Capture an interpreter's process the next time it is idle, for `taken`.
 
         Args:
-            process: the process, which goes on then.
-            request_rest: asks the interpreter to prepare for that.
+            process: The process, which continues afterwards.
+            request_rest: Asks the interpreter to prepare for the snapshot.
 
         Raises:
-            LocalError: the process runs where its state cannot be taken.
-            BrokenError: the interpreter does not come to rest.
+            LocalError: Snapshots are not supported where the process runs.
+            BrokenError: The interpreter does not become idle in time.
         """
 
     async def taken(self, rested: Any, limits: Limits) -> SavedSession:
-        """The session of a process that was taken down, which is not kept yet."""
+        """Turn a captured process into a snapshot, which is not stored yet."""
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0
     ) -> SavedSession:
-        """Keep a session until it is removed, or has expired.
+        """Store a session until it is removed or expires.
 
         Raises:
-            LimitError: the node has no room for it.
-            BrokenError: fewer nodes than asked for could keep it.
+            LimitError: The node has no space for it.
+            BrokenError: Fewer nodes than requested could store it.
         """
 
 
 def sessions_of(node: object) -> Sessions:
-    """The saved sessions of a node. Raises `LocalError` for an object that has none."""
+    """Return a node's saved sessions. Raises `LocalError` if the object does not support them."""
     sessions: Sessions | None = getattr(node, "sessions", None)
     if sessions is None:
-        raise LocalError("sessions are saved, forked and gone on with on a `Node` or a `RemoteNode`")
+        raise LocalError("saving, forking and resuming sessions requires a `Node` or a `RemoteNode`")
     return sessions

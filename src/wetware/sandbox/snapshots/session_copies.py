@@ -1,10 +1,10 @@
-"""Saved sessions that several nodes of a cluster keep, so that they outlive the node that has saved them.
+"""Replicates saved sessions across a cluster, so that they outlive the node that saved them.
 
-Rules that hold here:
+Invariants:
 
-1. Nodes tell each other whose session it is, and trust each other in that. An account that does not own a
-   session gets it from no node (test_sessions_of_others_do_not_go_on).
-2. A copy stays until it is removed, or expires, as the session itself does.
+1. Nodes trust each other's statements about who owns a session. No node gives a session to an account that
+   does not own it.
+2. A replica remains until it is removed or expires, like the original.
 """
 
 from __future__ import annotations
@@ -34,20 +34,20 @@ class Neighbours(Protocol):
     """The other nodes of a cluster."""
 
     def others(self) -> Sequence[str]:
-        """Their peer ids."""
+        """Return their peer ids."""
 
     async def member(self, peer: str) -> Member:
-        """The part of one that keeps things for others. Raises `WetwareError` for one out of reach."""
+        """Return a peer's storage interface. Raises `WetwareError` if the peer is unreachable."""
 
 
 class SessionCopies:
-    """This node's part in keeping the saved sessions of a cluster.
+    """This node's role in replicating the saved sessions of a cluster.
 
     Args:
-        blobs: the node's blobs.
+        blobs: The node's blob service.
 
     Attributes:
-        neighbours: the other nodes; None outside a cluster.
+        neighbours: The other nodes; None outside a cluster.
     """
 
     def __init__(self, blobs: NodeBlobs[Any]) -> None:
@@ -55,48 +55,49 @@ class SessionCopies:
         self.neighbours: Neighbours | None = None
 
     async def spread(self, cid: BlobCid, owner: str, copies: int, expires: float) -> None:
-        """Have so many nodes keep a session, with this one, which has it.
+        """Replicate a local session until `copies` nodes, including this one, store it.
 
-        Raises `BrokenError` where fewer of them can: those that could go on to keep it.
+        Raises `BrokenError` if too few nodes can. The replicas that were made remain.
         """
         neighbours = self.neighbours
         places = [] if neighbours is None else neighbours.others()
 
         async def ask(peer: str) -> None:
-            assert neighbours is not None  # it has named the peer
+            assert neighbours is not None  # the peer came from it
             member = await neighbours.member(peer)
             await member.keep(cid=cid.binary, owner=owner, session=True, until=int(expires))
 
         had, failure = await spread(order(cid, places), copies - 1, ask)
         if had < copies - 1:
-            why = f": {failure}" if failure else ", since the cluster has no more"
-            raise BrokenError(f"the session {cid} is kept by {had + 1} nodes, and not by {copies}{why}")
+            why = f": {failure}" if failure else ", because the cluster has no more nodes"
+            raise BrokenError(f"session {cid} is stored on only {had + 1} of {copies} nodes{why}")
 
     async def keep(self, cid: BlobCid, owner: str, expires: float) -> None:
-        """Keep a session that another node has saved."""
+        """Store a replica of a session that another node saved."""
         fetcher = await self._blobs.opened()
         kept = await asyncio.to_thread(KeptSessions, fetcher.store, owner, self._blobs.rights_of(owner).limit)
         await fetcher.fetch(cid, pin=partial(kept.put, expires=expires), private=True)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
-        """Remove what `keep` has kept."""
+        """Remove a replica that `keep` stored."""
         store = (await self._blobs.opened()).store
         with contextlib.suppress(NoSessionError):
             await asyncio.to_thread(KeptSessions(store, owner).remove, str(cid))
 
     async def forget_copies(self, cid: BlobCid, owner: str) -> None:
-        """Have all nodes that can be reached remove a session."""
+        """Remove a session from all reachable nodes."""
         neighbours = self.neighbours
 
         async def ask(peer: str) -> None:
-            assert neighbours is not None  # as above
-            with contextlib.suppress(WetwareError):  # it goes when it expires, or is removed there
+            assert neighbours is not None  # the peer came from it
+            # that replica remains until it expires or is removed there
+            with contextlib.suppress(WetwareError):
                 await (await neighbours.member(peer)).forget(cid=cid.binary, owner=owner)
 
         await asyncio.gather(*map(ask, [] if neighbours is None else neighbours.others()))
 
     async def belongs(self, cid: BlobCid, account: str) -> bool:
-        """Whether a session is an account's, as this node or another one says."""
+        """Return whether an account owns a session, according to this node or another."""
         fetcher = await self._blobs.opened()
         if await asyncio.to_thread(fetcher.store.private_to, cid) == account:
             return True

@@ -1,4 +1,4 @@
-"""The files of a saved session, as they lie in a store of blobs; and as an archive, for other machines."""
+"""Reads the files of a saved session from a blob store, and exports and imports them as an archive."""
 
 from __future__ import annotations
 
@@ -23,57 +23,57 @@ if TYPE_CHECKING:
 
 __all__ = ["SessionFiles", "read_archive"]
 
-_NEEDED: Final = {
+_REQUIRED_FILES: Final = {
     layout.DESCRIPTION: layout.MAX_DESCRIPTION,
     layout.PROGRAM: 1 << 30,
     layout.COMPONENT: 1 << 30,
     layout.IMAGE: layout.MOST_MEMORY,
     layout.FILES: layout.MAX_CONTENT,
 }
-"""The files that each session has, with the most bytes of each."""
-_READ: Final = 1 << 20
+"""The files that every session must have, with the maximum size of each in bytes."""
+_READ_CHUNK_BYTES: Final = 1 << 20
 
 
 class SessionFiles:
-    """The files of one session, held open: they last as long as this object.
+    """The files of one session, which stay open for the lifetime of this object.
 
     Args:
-        store: the store that has the session's blob.
-        cid: the CID of the blob.
+        store: The blob store that has the session.
+        cid: The CID of the blob.
 
     Attributes:
-        entries: the entry in the blob's manifest, and the file, by path.
+        entries: The manifest entry and the open file, by path.
 
     Raises:
-        NoBlobError: the blob is not here.
-        InvalidSessionError: the blob is no saved session.
+        NoBlobError: The blob is not in the store.
+        InvalidSessionError: The blob is not a saved session.
     """
 
     def __init__(self, store: BlobStore, cid: BlobCid) -> None:
         manifest = store.manifest(cid)
         if manifest is None:
-            raise NoBlobError(f"the session {cid} is not here")
+            raise NoBlobError(f"the session {cid} is not on this node")
         self.entries: dict[str, tuple[Entry, HeldFile]] = {}
         for number, entry in enumerate(manifest.entries):
             try:
                 file = HeldFile(store.content_path(manifest.key(number)) if entry.size else os.devnull)
             except OSError:
-                raise NoBlobError(f"the session {cid} is not here any more") from None
+                raise NoBlobError(f"the session {cid} is no longer on this node") from None
             self.entries[entry.path] = entry, file
-        for path, most in _NEEDED.items():
-            if path not in self.entries or self.entries[path][0].size > most:
-                raise InvalidSessionError(f"the blob {cid} is no saved session: it has no file {path}")
+        for path, max_bytes in _REQUIRED_FILES.items():
+            if path not in self.entries or self.entries[path][0].size > max_bytes:
+                raise InvalidSessionError(f"the blob {cid} is not a saved session: it has no file {path}")
 
     def file(self, path: str) -> HeldFile:
-        """One of the files."""
+        """Return the open file at `path`."""
         return self.entries[path][1]
 
     def content(self, path: str) -> bytes:
-        """The content of a file that is not large."""
+        """Read a small file completely."""
         return os.pread(self.file(path).descriptor, self.entries[path][0].size, 0)
 
     def describe(self) -> Description:
-        """The description of the session, checked. Raises as `session_format.decode`."""
+        """Return the validated description of the session. See `session_format.decode` for errors."""
         sizes = {path: entry.size for path, (entry, _) in self.entries.items()}
         base = sizes[layout.IMAGE]
         return layout.decode(self.content(layout.DESCRIPTION), self.content(layout.FILES), base, sizes)
@@ -90,11 +90,11 @@ class SessionFiles:
 
 
 def read_archive(store: BlobStore, source: Path) -> BlobCid:
-    """Put the session of an archive into a store; returns its CID.
+    """Import a session archive into a blob store, and return its CID.
 
     Raises:
-        InvalidSessionError: the file is no such archive, or a damaged one.
-        LimitError: the store has no room for it.
+        InvalidSessionError: The file is not a session archive, or is corrupt.
+        LimitError: The store is full.
     """
     upload = Upload(store)
     try:
@@ -102,10 +102,10 @@ def read_archive(store: BlobStore, source: Path) -> BlobCid:
             for member in archive:
                 content = archive.extractfile(member) if member.isreg() else None
                 if content is None:
-                    raise InvalidSessionError(f"{source} is no archive of a session")
+                    raise InvalidSessionError(f"{source} is not a session archive")
                 upload.file(member.name)
-                while piece := content.read(_READ):
-                    upload.write(piece)
+                while chunk := content.read(_READ_CHUNK_BYTES):
+                    upload.write(chunk)
         cid = upload.finish()
         SessionFiles(store, cid).describe()
     except (tarfile.TarError, EOFError, OSError) as error:
@@ -113,7 +113,7 @@ def read_archive(store: BlobStore, source: Path) -> BlobCid:
     except LimitError:
         raise
     except LocalError as error:
-        raise InvalidSessionError(f"{source} is no archive of a session: {error}") from None
+        raise InvalidSessionError(f"{source} is not a session archive: {error}") from None
     finally:
         upload.close()
     return cid

@@ -1,6 +1,6 @@
-"""The sessions of an account as capabilities, for programs on other machines: `core.capnp:State`.
+"""Exposes an account's snapshots to remote clients as `core.capnp:State` capabilities.
 
-Whoever holds a state can have processes go on from it. A saved one is given to its account alone.
+The holder of a state can resume processes from it. A saved state is given only to the account that owns it.
 """
 
 from __future__ import annotations
@@ -24,17 +24,17 @@ __all__ = ["SessionStates"]
 
 
 class SessionStates:
-    """The states that an account gets from a node.
+    """Creates the `State` capabilities of one account on a node.
 
     Args:
-        store: the account's saved sessions.
+        store: The account's saved sessions.
     """
 
     def __init__(self, store: SessionStore) -> None:
         self._store = store
 
     async def at_rest(self, process: Any) -> State_Server:
-        """The state of a process when it rests next, which its spawner asks it to do after this."""
+        """Return the state that a process will have when next idle. Its spawner then requests that."""
         ready = asyncio.Event()
 
         async def take() -> SavedSession:
@@ -52,18 +52,18 @@ class SessionStates:
         return state
 
     async def saved(self, cid: bytes) -> State_Server:
-        """The state of a saved session. Raises as `Sessions.find`."""
+        """Return the state of a saved session. See `Sessions.find` for errors."""
         state = _State(self._store, self._store.find(BlobCid(cid)))
         await state.found()
         return state
 
     def state_of(self, saved: SavedSession) -> State_Server:
-        """The state of a saved session that was found already."""
+        """Return the state of a saved session that has already been looked up."""
         return _State(self._store, self._store.find(saved))
 
 
 class _State(State_Server):
-    """A session as it was at one moment, once `task` has it."""
+    """The capability for one snapshot, which is available once `task` finishes."""
 
     __slots__ = ("_kept", "_store", "task")
 
@@ -71,14 +71,14 @@ class _State(State_Server):
         self._store = store
         self._kept: SavedSession | None = None
         self.task = asyncio.ensure_future(finding)
-        self.task.add_done_callback(lambda task: task.cancelled() or task.exception())  # told by each call
+        self.task.add_done_callback(lambda task: task.cancelled() or task.exception())  # each call reports it
 
     async def found(self) -> SavedSession:
-        """The session. Raises what taking or finding it has raised."""
+        """Wait for the snapshot, raising any error from capturing or finding it."""
         return await asyncio.shield(self.task)
 
     async def program(self, limits: Limits) -> Program:
-        """The program whose processes go on from here. Raises as `Sessions.program`."""
+        """Return a program that resumes from this state. See `Sessions.program` for errors."""
         return await self._store.program(await self.found(), limits)
 
     async def info(self, *, context: Any) -> Any:

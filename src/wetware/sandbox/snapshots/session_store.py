@@ -1,13 +1,12 @@
-"""The saved sessions of a node, kept as blobs.
+"""Stores the saved sessions of a node as blobs.
 
-Rules that hold here:
+Invariants:
 
-1. A session's blob has all that it needs anywhere: its interpreter, its program, and its pages
-   (`session_format.py`). Sessions that were saved one after the other share the files of what has not
-   changed.
-2. The blob is checked whole before any of it is used: the hash of each piece, then the description.
-3. A session is private to the account that has saved it. The program that runs the node is the account "",
-   and may go on with all of them.
+1. A session's blob is self-contained: it has the interpreter, the program and the memory pages
+   (`session_format.py`). Successive snapshots share the files that have not changed.
+2. The whole blob is verified before any of it is used: first the hash of each chunk, then the description.
+3. A session is private to the account that saved it. The program that runs the node is the account "", and
+   may resume any session.
 """
 
 from __future__ import annotations
@@ -59,20 +58,20 @@ if TYPE_CHECKING:
 __all__ = ["SessionBlob", "SessionHere", "SessionStore"]
 
 _NAME: Final = "session"
-MOST_SOUND: Final = 10_000
-"""Files whose check is remembered."""
+MAX_VERIFIED_FILES: Final = 10_000
+"""The maximum number of files whose verification result is cached."""
 MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
 """How much the state of a function may grow in one turn while its account is over its blob limit."""
-PATIENCE: Final = 15.0
-"""Seconds that an interpreter has to come to rest."""
+QUIESCE_TIMEOUT_SECONDS: Final = 15.0
+"""How long an interpreter may take to become idle for a snapshot."""
 
 
 class SessionHere(SavedSession):
-    """A session whose state this program has.
+    """A saved session whose state is loaded in this process.
 
     Attributes:
-        state: the state.
-        blob: its blob, if it was kept.
+        state: The interpreter state.
+        blob: Its blob, if it has been stored.
     """
 
     __slots__ = ("blob", "state")
@@ -87,7 +86,7 @@ class SessionHere(SavedSession):
 
 @dataclass(frozen=True, slots=True)
 class SessionBlob:
-    """The blob of a session on this machine, with the files that hold its content."""
+    """The local blob of a session, with the open files that hold its content."""
 
     content: LocalBlob
     files: tuple[HeldFile, ...]
@@ -102,9 +101,9 @@ class SessionStore:
     """The saved sessions of one node.
 
     Args:
-        blobs: the node's blobs.
-        loader: the node's programs.
-        copies: returns this node's part in keeping the sessions of a cluster.
+        blobs: The node's blob service.
+        loader: The node's program loader.
+        copies: Returns the object that replicates sessions to other nodes.
     """
 
     def __init__(self, blobs: NodeBlobs[Any], loader: Loader, copies: Callable[[], SessionCopies]) -> None:
@@ -112,17 +111,17 @@ class SessionStore:
         self._loader = loader
         self._copies = copies
         self._account = ""
-        self._most: int | None = None
+        self._max_bytes: int | None = None
         self._pages = SharedPages()
         self._hashed: WeakKeyDictionary[HeldFile, LocalBlob] = WeakKeyDictionary()
-        self._sound: dict[tuple[str, int, int], None] = {}  # files that were found to be sound
+        self._verified: dict[tuple[str, int, int], None] = {}  # an ordered set, oldest first
         self._imported: WeakKeyDictionary[HeldFile, list[Run]] = WeakKeyDictionary()
 
-    def of(self, account: str, most: int | None) -> SessionStore:
-        """The saved sessions of an account, which may have so many bytes pinned here; None for no limit."""
-        theirs = copy(self)  # with what is known of files
-        theirs._account, theirs._most = account, most  # noqa: SLF001 - of this class
-        return theirs
+    def of(self, account: str, max_bytes: int | None) -> SessionStore:
+        """Return an account's view of this store, with a quota in bytes or None for no limit."""
+        view = copy(self)  # a shallow copy shares the caches
+        view._account, view._max_bytes = account, max_bytes  # noqa: SLF001 - of this class
+        return view
 
     # --- saving
     async def rest(
@@ -133,23 +132,25 @@ class SessionStore:
         loop = asyncio.get_running_loop()
         taken: asyncio.Future[RestedProcess | RestedGuest] = loop.create_future()
 
-        def tell(found: RestedProcess | RestedGuest | Exception) -> None:
+        def deliver(found: RestedProcess | RestedGuest | Exception) -> None:
             if not taken.done():
                 taken.set_exception(found) if isinstance(found, Exception) else taken.set_result(found)
 
         if isinstance(guest, Fiber):
-            take_at_rest(guest, lambda found: loop.call_soon_threadsafe(tell, found))
+            take_at_rest(guest, lambda found: loop.call_soon_threadsafe(deliver, found))
         else:
-            guest.take_at_rest(tell)
+            guest.take_at_rest(deliver)
         await request_rest
         ended = asyncio.ensure_future(process.monitor())
         try:
-            await asyncio.wait([taken, ended], timeout=PATIENCE, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(
+                [taken, ended], timeout=QUIESCE_TIMEOUT_SECONDS, return_when=asyncio.FIRST_COMPLETED
+            )
         finally:
             ended.cancel()
         if not taken.done():
             taken.cancel()
-            raise BrokenError("this interpreter does not come to rest, and so cannot be saved")
+            raise BrokenError("cannot save the interpreter: it did not become idle in time")
         return taken.result()
 
     async def taken(self, rested: RestedProcess | RestedGuest, limits: Limits) -> SessionHere:
@@ -167,11 +168,12 @@ class SessionStore:
         return saved
 
     async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
-        """Keep the session of an account until the cluster's store names it (`kv/named_blobs.py`).
+        """Store an account's session until the key-value store refers to it (`kv/named_blobs.py`).
 
-        It is kept with pages of other sessions that were offered (`shared_pages.py`). A session that replaces
-        the one with the CID `previous` is not an addition: the account's limit only bounds its growth.
-        Raises as `keep`.
+        It shares pages with other offered sessions (`shared_pages.py`). A session that replaces the one with
+        the CID `previous` does not count as an addition: the account's quota only bounds its growth.
+
+        See `keep` for errors.
         """
         store, limit = (await self._blobs.opened()).store, self._blobs.rights_of(account).limit
 
@@ -183,7 +185,7 @@ class SessionStore:
         return (await self._put(saved, pin, account)).cid
 
     async def release(self, cid: BlobCid, account: str) -> None:
-        """Release an account's offered session that the cluster's store does not name any more."""
+        """Release an account's offered session once the key-value store no longer refers to it."""
         store = (await self._blobs.opened()).store
 
         def is_offer(hold: Hold) -> bool:
@@ -200,14 +202,14 @@ class SessionStore:
     async def _put(
         self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
     ) -> SessionHere:
-        """Put the blob of a session into the node's store, pinned.
+        """Add a session's blob to the node's blob store, and pin it.
 
-        `shares` is the account whose sessions it may have pages in common with.
+        `shares` is the account with whose sessions it may share pages.
         """
-        assert isinstance(saved, SessionHere)  # it was taken here
+        assert isinstance(saved, SessionHere)  # it was captured on this node
         if saved.blob is None:
             state = saved.state
-            source = state.source or _file_with(self._loader.source_of(state.program))
+            source = state.source or _memory_file(self._loader.source_of(state.program))
             blob = await asyncio.to_thread(self._make_blob, state, saved.limits, source, shares)
             saved = SessionHere(state, saved.limits, blob)
         assert saved.blob is not None
@@ -216,14 +218,14 @@ class SessionStore:
         return saved
 
     async def kept(self) -> KeptSessions:
-        """The sessions that are kept here, by their names."""
+        """Return the index of named sessions on this node."""
         store = (await self._blobs.opened()).store
-        return await asyncio.to_thread(KeptSessions, store, self._account, self._most)
+        return await asyncio.to_thread(KeptSessions, store, self._account, self._max_bytes)
 
     async def remove(self, session: object) -> None:
-        """Remove a saved session, given as an object or by its name, and its copies at other nodes.
+        """Remove a saved session, given as an object or a name, and its replicas on other nodes.
 
-        Raises `NoSessionError`.
+        Raises `NoSessionError` if it does not exist.
         """
         gone = await asyncio.to_thread((await self.kept()).remove, str(session))
         if gone is not None and (await self._blobs.opened()).peers is not None:
@@ -231,7 +233,7 @@ class SessionStore:
 
     def _make_blob(self, state: State, limits: Limits, source: HeldFile, shares: str | None) -> SessionBlob:
         parts = state.program.runner.parts
-        assert parts.source is not None  # this is no worker
+        assert parts.source is not None  # it is None only in an isolated worker
         runs = self._runs(state.image, parts.image)
         if shares is not None:
             runs = self._pages.shared(runs, shares)
@@ -249,22 +251,22 @@ class SessionStore:
             limits=limits,
         )
         files = {
-            layout.DESCRIPTION: _file_with(layout.encode(description)),
+            layout.DESCRIPTION: _memory_file(layout.encode(description)),
             layout.PROGRAM: source,
             layout.COMPONENT: parts.source,
             layout.IMAGE: parts.image.file,
-            layout.FILES: _file_with(layout.content_of(state.files)),
+            layout.FILES: _memory_file(layout.content_of(state.files)),
             **{layout.pages_file(number): pack for number, pack in enumerate(packs)},
         }
         hashed = {path: self._hash(file) for path, file in files.items()}
         return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
 
     def _runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
-        """The pages that make an image where they lie over the interpreter's."""
+        """Return the pages that reproduce `image` when laid over the interpreter's base image."""
         if image.file is interpreter.file:
             return image.runs
         below = self._imported.get(image.file)
-        if below is None:  # the process began with modules that were imported ahead
+        if below is None:  # the process started from an image with preloaded modules
             base, same = MemoryImage(image.file), interpreter.size
             changed = [*differences(base.address, interpreter.address, same), (same, base.size - same)]
             parts = [Part(begin, size, base.address + begin) for begin, size in changed if size]
@@ -278,7 +280,7 @@ class SessionStore:
             found = self._hashed[file] = scan(f"/proc/self/fd/{file.descriptor}")
         return found
 
-    # --- going on
+    # --- resuming
     async def find(self, start: Start) -> SavedSession:
         """See `Sessions.find`."""
         if isinstance(start, SavedSession):
@@ -289,7 +291,7 @@ class SessionStore:
         """See `Sessions.program`."""
         if not isinstance(saved, SessionHere):
             saved = await self.open(saved.cid)
-        elif not self._loader.owns(saved.state.program):  # of another node of this program
+        elif not self._loader.owns(saved.state.program):  # it belongs to another node in this process
             await self.keep(saved)
             saved = await self.open(saved.cid)
         program = ResumedProgram(saved.state)
@@ -304,7 +306,7 @@ class SessionStore:
         return program
 
     async def open(self, cid: BlobCid) -> SessionHere:
-        """A session that this node or another one of its cluster has kept. Raises as `Sessions.find`."""
+        """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""
         if self._account and not await self._copies().belongs(cid, self._account):
             raise NoBlobError(f"no saved session of this account is called {cid}")
         fetcher = await self._blobs.opened()
@@ -312,18 +314,18 @@ class SessionStore:
         files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
         interpreter = [files.entries[path] for path in (layout.COMPONENT, layout.IMAGE)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
-        await asyncio.to_thread(self._check, files.entries.values())
+        await asyncio.to_thread(self._verify, files.entries.values())
         runner = await self._loader.interpreters.sent(name, *(file for _, file in interpreter))
         program: Any = await self._loader.load_in(runner, files.content(layout.PROGRAM))
         state, limits = await asyncio.to_thread(_state_of, files, program)
         return SessionHere(state, limits, cid=cid)
 
-    def _check(self, files: Iterable[tuple[Entry, HeldFile]]) -> None:
-        """Raise `InvalidSessionError` where a file has other bytes than its blob says."""
+    def _verify(self, files: Iterable[tuple[Entry, HeldFile]]) -> None:
+        """Raise `InvalidSessionError` if a file does not match the hashes in the blob's manifest."""
         for entry, file in files:
             state = os.fstat(file.descriptor)
             version = entry.content.key, state.st_ino, state.st_mtime_ns
-            if not entry.size or version in self._sound:
+            if not entry.size or version in self._verified:
                 continue
             for number, start in enumerate(range(0, entry.size, PIECE)):
                 piece = os.pread(file.descriptor, PIECE, start)
@@ -331,9 +333,9 @@ class SessionStore:
                     raise InvalidSessionError(
                         f"the saved session is damaged: its file {entry.path} has changed"
                     )
-            self._sound[version] = None
-            if len(self._sound) > MOST_SOUND:
-                self._sound.pop(next(iter(self._sound)), None)
+            self._verified[version] = None
+            if len(self._verified) > MAX_VERIFIED_FILES:
+                self._verified.pop(next(iter(self._verified)), None)
 
 
 def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limits]:
@@ -354,7 +356,7 @@ def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limit
     return state, found.limits
 
 
-def _file_with(content: bytes) -> HeldFile:
+def _memory_file(content: bytes) -> HeldFile:
     file = HeldFile(memfd_create("ww-session"))
     with open(file.descriptor, "wb", closefd=False) as opened:
         opened.write(content)

@@ -1,18 +1,17 @@
-"""The pages of memory that small sessions have in common, so that a node keeps them once.
+"""Deduplicates memory pages between small saved sessions on a node.
 
-Functions that wait at the same line differ in a few pages. Without this, each of a thousand would keep a
-megabyte that all of them have.
+Durable functions that are suspended at the same line differ in only a few pages. Without deduplication, each
+of a thousand such functions would store the same megabyte.
 
-Rules that hold here:
+Invariants:
 
-1. A session whose own pages come to more than `SMALL` is left as it is: what was kept before is not written
-   again.
-2. Where a session has more than `FEW` bytes of its own, these are remembered for later ones: `PACKS` times.
-3. Only functions of one account share pages. A session is kept with whole files, also with the pages in them
-   that it does not have: those of another account could be read in it (test_accounts_share_no_pages). So
-   sessions that people save share none: they are handed on.
-
-The named test is in `tests/sandbox/test_shared_pages.py`.
+1. A session with more than `MAX_SESSION_BYTES` of pages is left unchanged, so that data that is already
+   stored is not rewritten.
+2. If a session has more than `MIN_PACK_BYTES` of new pages, they form a *pack* that later sessions can reuse.
+   The `MAX_PACKS` most recently used packs are remembered.
+3. Only durable functions of the same account share pages. A session is stored with whole packs, including
+   pages that it does not use, so sharing across accounts would leak their data. For the same reason, sessions
+   that users save, and may pass on, share no pages.
 """
 
 from __future__ import annotations
@@ -32,34 +31,34 @@ if TYPE_CHECKING:
 
 __all__ = ["SharedPages"]
 
-SMALL: Final = 4 << 20
-FEW: Final = 16 * PAGE
-PACKS: Final = 32
-MOST_USED: Final = 4
-"""The most of them that one session takes pages from."""
+MAX_SESSION_BYTES: Final = 4 << 20
+MIN_PACK_BYTES: Final = 16 * PAGE
+MAX_PACKS: Final = 32
+MAX_PACKS_PER_SESSION: Final = 4
+"""The maximum number of packs from which one session takes pages."""
 
 
 class SharedPages:
-    """The pages that some sessions of a node have had."""
+    """An index of the pages that recent sessions on a node have stored."""
 
     def __init__(self) -> None:
-        # the account, and the offsets by the pages' hashes
+        # For each pack: its account, and the offset of each page by hash.
         self._packs: OrderedDict[HeldFile, tuple[str, dict[bytes, int]]] = OrderedDict()
         self._lock = threading.Lock()
 
     def shared(self, runs: list[Run], account: str) -> list[Run]:
-        """The same pages of a memory, those that the account has kept already from where they are."""
-        if not runs or sum(run.size for run in runs) > SMALL:
+        """Return equivalent runs that reuse the pages which the account has already stored."""
+        if not runs or sum(run.size for run in runs) > MAX_SESSION_BYTES:
             return runs
         with self._lock:
-            return self._shared(list(_pages(runs)), account)
+            return self._deduplicate(list(_pages(runs)), account)
 
-    def _shared(self, pages: list[tuple[int, bytes, bytes]], account: str) -> list[Run]:
+    def _deduplicate(self, pages: list[tuple[int, bytes, bytes]], account: str) -> list[Run]:
         known = {pack: offsets for pack, (owner, offsets) in self._packs.items() if owner == account}
-        # the packs with the most of them: a session is to have few files
+        # Prefer the packs with the most matching pages, so that a session needs few files.
         packs = sorted(known, key=lambda pack: -sum(digest in known[pack] for _, digest, _ in pages))
         own, content = HeldFile(memfd_create("ww-memory")), bytearray()
-        places = {own: dict[bytes, int](), **{pack: known[pack] for pack in packs[:MOST_USED]}}
+        places = {own: dict[bytes, int](), **{pack: known[pack] for pack in packs[:MAX_PACKS_PER_SESSION]}}
         found: list[Run] = []
         for begin, digest, page in pages:
             file = next((file for file, offsets in places.items() if digest in offsets), None)
@@ -69,17 +68,17 @@ class SharedPages:
                 content += page
             _add(found, Run(begin, PAGE, file, places[file][digest]))
         os.pwrite(own.descriptor, content, 0)
-        if len(content) > FEW:
+        if len(content) > MIN_PACK_BYTES:
             self._packs[own] = account, places[own]
         for file in {run.file for run in found} & self._packs.keys():
             self._packs.move_to_end(file)
-        while len(self._packs) > PACKS:
+        while len(self._packs) > MAX_PACKS:
             self._packs.popitem(last=False)
         return found
 
 
 def _pages(runs: Iterable[Run]) -> Iterator[tuple[int, bytes, bytes]]:
-    """Offset in the memory, hash and content of each page."""
+    """Yield the memory offset, hash and content of each page."""
     for run in runs:
         content = os.pread(run.file.descriptor, run.size, run.offset)
         for at in range(0, run.size, PAGE):
@@ -88,7 +87,7 @@ def _pages(runs: Iterable[Run]) -> Iterator[tuple[int, bytes, bytes]]:
 
 
 def _add(runs: list[Run], page: Run) -> None:
-    """Add a page, as a part of the last run where it follows that."""
+    """Append a page, extending the last run if the two are contiguous."""
     if runs:
         last = runs[-1]
         if last.end == page.begin and last.file is page.file and last.offset + last.size == page.offset:

@@ -21,7 +21,7 @@ from wetware.base.backoff import exponential
 from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
-from wetware.sandbox.interpreter import FOR_BEGINNING, Interpreter
+from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter
 from wetware.sandbox.result import Result
 from wetware.services.blobs.client import blobs_of
 from wetware.wasm.limits import Limits
@@ -149,7 +149,7 @@ class Turn:
         place, task, runner = self._place, self._task, self._runner
         node = runner.session(place.account)
         start = self._state.cid or None
-        left_out = FOR_BEGINNING if start else ()
+        left_out = NEW_SESSION_ARGUMENTS if start else ()
         given = {name: what for name, what in self._given.spec.items() if name not in left_out}
         if self._worker.admission is not None:
             # Only the memory: the deadline of a run does not apply to a function.
