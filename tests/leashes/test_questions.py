@@ -96,7 +96,7 @@ async def test_a_given_up_question_is_gone_on_with(questions):
 async def test_open_questions_are_bounded(questions):
     first = await asked(questions, "0")
     waiting = [await asked(questions, str(number)) for number in range(1, MAX_PER_REQUESTER)]
-    with pytest.raises(LimitError, match="16 questions wait"):
+    with pytest.raises(LimitError, match="16 approval requests are already waiting"):
         await questions.ask("bob", "one more", by="shop.py")
     await given_up(first)
     await asked(questions, "one more")

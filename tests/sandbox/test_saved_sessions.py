@@ -250,7 +250,7 @@ async def test_limits_go_along(node):
         await begin(limits=Limits(memory="256MiB"))
     with pytest.raises(LimitError, match="MiB of memory, and the limit is 64 MiB"):
         await begin(limits=Limits(memory="64MiB"))
-    with pytest.raises(LocalError, match="has its packages"):
+    with pytest.raises(LocalError, match="cannot change packages"):
         await begin(packages=["jinja2"])
     async with node.interpreter(start=saved) as python:
         result = await python.run("y = bytearray(100 << 20)")

@@ -129,9 +129,7 @@ async def test_what_cannot_be_handed_over_is_refused_at_once(node, program):
 
 
 def test_a_class_that_needs_arguments_is_refused():
-    with pytest.raises(
-        LocalError, match=r"cannot create a Keeper without arguments \(missing .* 'client'\)"
-    ):
+    with pytest.raises(LocalError, match=r"cannot create a Keeper without arguments \(missing .* 'client'\)"):
         exported(Keeper)
 
 
