@@ -27,7 +27,7 @@ import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Iterable
 from copy import copy
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, TypeVar, overload
 
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.client import Client, hook_of
@@ -51,9 +51,12 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.capnp.wire.message import MessageReader
 
-__all__ = ["Check", "Crossing", "Membrane", "deciding", "methods", "only"]
+__all__ = ["Check", "Crossing", "Membrane", "deciding", "innermost", "methods", "only", "wrapped_by"]
 
 C = TypeVar("C", bound=Client)
+
+MAX_NESTING: Final = 100
+"""The number of membranes that can wrap one capability. A call recurses through each of them."""
 
 
 class Crossing:
@@ -202,8 +205,16 @@ class Membrane:
         key = (id(cap), inward)
         known = self._wrappers.get(key)
         if known is None:
-            known = self._wrappers[key] = _Wrapper(self, cap, inward=inward)
+            depth = cap.depth + 1 if isinstance(cap, _Wrapper) else 1
+            if depth > MAX_NESTING:
+                return BrokenCap(FailedError(f"the capability is wrapped in more than {MAX_NESTING} proxies"))
+            known = self._wrappers[key] = _Wrapper(self, cap, depth, inward=inward)
         return known
+
+    @property
+    def size(self) -> int:
+        """The number of wrapped capabilities that are still referenced, in both directions."""
+        return len(self._wrappers)
 
     def cross_all(self, content: Content, *, inward: bool) -> Content:
         """A content as it looks from the other side; calls to what it names then go `inward`, or outward."""
@@ -311,6 +322,18 @@ def deciding(capabilities: Iterable[object]) -> list[Stopwatch]:
     return list(watches.values())
 
 
+def wrapped_by(cap: Cap) -> tuple[Membrane, Cap] | None:
+    """Return the outermost membrane that protects `cap`, and the capability inside; None if there is none."""
+    return (cap.membrane, cap.inner) if isinstance(cap, _Wrapper) and cap.inward else None
+
+
+def innermost(cap: Cap) -> Cap:
+    """Return the capability behind all membranes."""
+    while isinstance(cap, _Wrapper):
+        cap = cap.inner.resolved()
+    return cap
+
+
 def refusal(error: Exception) -> WetwareError:
     """The error for the caller when a check has raised; one that is not ours is logged."""
     if isinstance(error, WetwareError):
@@ -322,9 +345,10 @@ def refusal(error: Exception) -> WetwareError:
 class _Wrapper(Cap):
     """A capability seen through a membrane."""
 
-    __slots__ = ("inner", "inward", "membrane")
+    __slots__ = ("depth", "inner", "inward", "membrane")
 
-    def __init__(self, membrane: Membrane, inner: Cap, *, inward: bool) -> None:
+    def __init__(self, membrane: Membrane, inner: Cap, depth: int, *, inward: bool) -> None:
+        self.depth = depth
         self.membrane = membrane
         self.inner = inner
         self.inward = inward

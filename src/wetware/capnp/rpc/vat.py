@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.hooks import Hook, ServerBase
@@ -42,6 +42,9 @@ if TYPE_CHECKING:
 __all__ = ["Connection", "Listener", "Offer", "Vat", "local"]
 
 C = TypeVar("C", bound=Client)
+
+HANDOFF_LINGER_SECONDS: Final = 3.0
+"""How long a graceful close waits for recipients to accept the capabilities that this side has passed on."""
 
 Capability = Client | ServerBase | Hook
 Offer = Capability | None | Callable[["Connection"], "Capability | None"]
@@ -128,6 +131,11 @@ class Connection:
     async def close(self) -> None:
         """End the connection: answers that are there reach the peer first, and what is about to be sent."""
         self.link.runner.agenda.run()
+        handoff = self.link.peer.connection.handoff
+        if handoff is not None and handoff.gifts:
+            accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+            handoff.on_drained.append(lambda: accepted.set_result(None))
+            await asyncio.wait([accepted], timeout=HANDOFF_LINGER_SECONDS)
         await cast("Any", self.link).close()
 
     def kill(self, why: str = "this side has cut the connection") -> None:

@@ -689,12 +689,10 @@ class Release(_rt.StructReader, size=(1, 0), id=0xad1a6c0d7dd07497):
 class Release_Builder(Release, _rt.StructBuilder): __slots__ = ()
 class Release_Promise(_rt.PendingCall[Release]): __slots__ = ()
 
-class Disembargo_Context(_rt.StructReader, size=(1, 1), id=0xd562b4df655bdd4d):
+class Disembargo_Context(_rt.StructReader, size=(1, 2), id=0xd562b4df655bdd4d):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Disembargo_Context_Builder"
-    which: _rt.Which[_rt.Literal[
-        "sender_loopback", "receiver_loopback", "accept", "provide", "unknown",
-    ]] = _rt.at(2)
+    which: _rt.Which[_rt.Literal["sender_loopback", "receiver_loopback", "accept", "unknown"]] = _rt.at(2)
     sender_loopback: _rt.UInt32 = _rt.at(0, 0, doc="""The sender is requesting a disembargo on a promise that is known to resolve back to a
     capability hosted by the sender.  As soon as the receiver has echoed back all pipelined calls
     on this promise, it will deliver the Disembargo back to the sender with `receiverLoopback`
@@ -708,27 +706,14 @@ class Disembargo_Context(_rt.StructReader, size=(1, 1), id=0xd562b4df655bdd4d):
     receiver_loopback: _rt.UInt32 = _rt.at(0, 1, doc="""The receiver previously sent a `senderLoopback` Disembargo towards a promise resolving to
     this capability, and that Disembargo is now being echoed back.
     """)
-    accept: _rt.VoidMember = _rt.at(0, 2, doc="""**(level 3)**
+    accept: _rt.Data = _rt.at(1, 2, doc="""**(level 3)** Changed to the layout of Cap'n Proto 2, which also drops `provide @4`.
 
-    The sender is requesting a disembargo on a promise that is known to resolve to a third-party
-    capability that the sender is currently in the process of accepting (using `Accept`).
-    The receiver of this `Disembargo` has an outstanding `Provide` on said capability.  The
-    receiver should now send a `Disembargo` with `provide` set to the question ID of that
-    `Provide` message.
-
-    See `Accept.embargo` for an example.
-    """)
-    provide: _rt.UInt32 = _rt.at(0, 3, doc="""**(level 3)**
-
-    The sender is requesting a disembargo on a capability currently being provided to a third
-    party.  The question ID identifies the `Provide` message previously sent by the sender to
-    this capability.  On receipt, the receiver (the capability host) shall release the embargo
-    on the `Accept` message that it has received from the third party.  See `Accept.embargo` for
-    an example.
+    The id of the embargo to lift, as in `Accept.embargo`.  A recipient addresses this message to
+    the vine.  The provider forwards it to the host, addressed to the question of its `Provide`.
     """)
 class Disembargo_Context_Builder(Disembargo_Context, _rt.StructBuilder): __slots__ = ()
 
-class Disembargo(_rt.StructReader, size=(1, 1), id=0xf964368b0fbd3711):
+class Disembargo(_rt.StructReader, size=(1, 2), id=0xf964368b0fbd3711):
     """**(level 1)**
 
     Message sent to indicate that an embargo on a recently-resolved promise may now be lifted.
@@ -826,11 +811,7 @@ class Provide(_rt.StructReader, size=(1, 2), id=0x9c6a046bfbc1ac5a):
     """
     __slots__ = ()
     Builder: _rt.TypeAlias = "Provide_Builder"
-    question_id: _rt.UInt32 = _rt.at(0, doc="""Question ID to be held open until the recipient has received the capability.  A result will be
-    returned once the third party has successfully received the capability.  The sender must at some
-    point send a `Finish` message as with any other call, and that message can be used to cancel the
-    whole operation.
-    """)
+    question_id: _rt.UInt32 = _rt.at(0, doc="""The provision lasts until this question is finished.  As in Cap'n Proto 2, it gets no `Return`.""")
     target: _rt.Struct[MessageTarget, MessageTarget_Builder, MessageTarget_Fields] = _rt.at(0, doc="""What is to be provided to the third party.""")
     has_target = _rt.has("target")
     recipient: _rt.AnyPointer = _rt.at(1, doc="""Identity of the third party that is expected to pick up the capability.""")
@@ -845,7 +826,7 @@ class Provide_Pipeline(_rt.Pipeline):
     recipient: _rt.Pipelined[_rt.AnyPipeline] = _rt.pipelined(1)
 class Provide_Promise(Provide_Pipeline, _rt.PendingCall[Provide]): __slots__ = ()
 
-class Accept(_rt.StructReader, size=(1, 1), id=0xd4c9b56290554016):
+class Accept(_rt.StructReader, size=(1, 2), id=0xd4c9b56290554016):
     """**(level 3)**
 
     Message type sent to pick up a capability hosted by the receiving vat and provided by a third
@@ -860,38 +841,11 @@ class Accept(_rt.StructReader, size=(1, 1), id=0xd4c9b56290554016):
     return).
     """)
     provision: _rt.AnyPointer = _rt.at(0, doc="""Identifies the provided object to be picked up.""")
-    embargo: _rt.Bool = _rt.at(32, doc="""If true, this accept shall be temporarily embargoed.  The resulting `Return` will not be sent,
-    and any pipelined calls will not be delivered, until the embargo is released.  The receiver
-    (the capability host) will expect the provider (the vat that sent the `Provide` message) to
-    eventually send a `Disembargo` message with the field `context.provide` set to the question ID
-    of the original `Provide` message.  At that point, the embargo is released and the queued
-    messages are delivered.
+    embargo: _rt.Data = _rt.at(1, doc="""Changed to the layout of Cap'n Proto 2: an embargo id, or null for no embargo.
 
-    For example:
-    - Alice, in Vat A, holds a promise P, which currently points toward Vat B.
-    - Alice calls foo() on P.  The `Call` message is sent to Vat B.
-    - The promise P in Vat B ends up resolving to Carol, in Vat C.
-    - Vat B sends a `Provide` message to Vat C, identifying Vat A as the recipient.
-    - Vat B sends a `Resolve` message to Vat A, indicating that the promise has resolved to a
-      `ThirdPartyCapId` identifying Carol in Vat C.
-    - Vat A sends an `Accept` message to Vat C to pick up the capability.  Since Vat A knows that
-      it has an outstanding call to the promise, it sets `embargo` to `true` in the `Accept`
-      message.
-    - Vat A sends a `Disembargo` message to Vat B on promise P, with `context.accept` set.
-    - Alice makes a call bar() to promise P, which is now pointing towards Vat C.  Alice doesn't
-      know anything about the mechanics of promise resolution happening under the hood, but she
-      expects that bar() will be delivered after foo() because that is the order in which she
-      initiated the calls.
-    - Vat A sends the bar() call to Vat C, as a pipelined call on the result of the `Accept` (which
-      hasn't returned yet, due to the embargo).  Since calls to the newly-accepted capability
-      are embargoed, Vat C does not deliver the call yet.
-    - At some point, Vat B forwards the foo() call from the beginning of this example on to Vat C.
-    - Vat B forwards the `Disembargo` from Vat A on to vat C.  It sets `context.provide` to the
-      question ID of the `Provide` message it had sent previously.
-    - Vat C receives foo() before `Disembargo`, thus allowing it to correctly deliver foo()
-      before delivering bar().
-    - Vat C receives `Disembargo` from Vat B.  It can now send a `Return` for the `Accept` from
-      Vat A, as well as deliver bar().
+    The host holds back the `Return`, and calls that are pipelined on it, until a `Disembargo` with
+    this id in `context.accept` has come from the provider.  That message follows the recipient's
+    earlier calls through the provider, so they are delivered before any direct call.
     """)
     @staticmethod
     def new(**fields: _rt.Unpack[Accept_Fields]) -> Accept_Builder:
@@ -1294,7 +1248,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Release_Fields = _rt.TypedDict("Release_Fields", {"id": "int", "reference_count": "int"}, total=False)
     Disembargo_Context_Fields = _rt.TypedDict("Disembargo_Context_Fields", {
-        "sender_loopback": "int", "receiver_loopback": "int", "accept": "bool", "provide": "int",
+        "sender_loopback": "int", "receiver_loopback": "int", "accept": "_rt.Bytes",
     }, total=False)
     Disembargo_Fields = _rt.TypedDict("Disembargo_Fields", {
         "target": "MessageTarget | MessageTarget_Fields", "context_": "Disembargo_Context_Fields",
@@ -1303,7 +1257,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "question_id": "int", "target": "MessageTarget | MessageTarget_Fields", "recipient": "_rt.AnyValue",
     }, total=False)
     Accept_Fields = _rt.TypedDict("Accept_Fields", {
-        "question_id": "int", "provision": "_rt.AnyValue", "embargo": "bool",
+        "question_id": "int", "provision": "_rt.AnyValue", "embargo": "_rt.Bytes",
     }, total=False)
     Join_Fields = _rt.TypedDict("Join_Fields", {
         "question_id": "int", "target": "MessageTarget | MessageTarget_Fields", "key_part": "_rt.AnyValue",

@@ -247,6 +247,10 @@ class Answers:
 
     def on_bootstrap(self, number: int) -> None:
         """Handle a `Bootstrap`."""
+        self.add(number, self._connection.bootstrap_answer)
+
+    def add(self, number: int, start: Callable[[], Answer]) -> None:
+        """Answer a question without params with `start()`, unless it exceeds a limit."""
         if number in self.entries:
             raise ProtocolError(f"question {number} is already in use")
         connection = self._connection
@@ -256,16 +260,18 @@ class Answers:
             return
         entry = self.entries[number] = AnswerEntry(connection, number, 0, False)
         self.running += 1
-        answer = connection.bootstrap_answer()
+        answer = start()
         entry.answer = answer
         answer.listen(entry.on_done)
 
     def on_finish(self, number: int, *, release_results: bool, after_delivery: bool) -> None:
         """Handle a `Finish`."""
         entry = self.entries.pop(number, None)
-        if entry is None:
-            return  # its `Return` said that no `Finish` is needed
         connection = self._connection
+        if entry is None:  # a `Provide`, or a call whose `Return` said that no `Finish` is needed
+            if connection.handoff is not None:
+                connection.handoff.on_finish(number)
+            return
         if entry.returned:
             if release_results and entry.descriptors:
                 self.finished.append(entry)

@@ -5,8 +5,7 @@ Rules that hold here:
 1. Messages are handled one at a time and whole. No user code runs meanwhile: calls of local objects go to
    the agenda.
 2. A peer that breaks the protocol gets an `Abort` and loses the connection; nothing else of the vat notices.
-3. A message that is not known, third-party hand-off (`Provide`, `Accept`, `Join`) among them, is sent back
-   as `Unimplemented`.
+3. An unknown message is echoed as `Unimplemented`. So are `Provide` and `Accept`, unless `handoff` is set.
 4. When the connection ends everything in its tables ends: questions fail, promises break, imports are dead,
    answers are cancelled, exports are released (rpc.capnp, *The Four Tables*).
 """
@@ -33,6 +32,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.rpc.core.agenda import Agenda
     from wetware.capnp.rpc.core.capability import Cap
+    from wetware.capnp.rpc.core.handoff import Handoff
     from wetware.capnp.rpc.core.wire import Descriptor, Target, Wire
 
 __all__ = ["Connection"]
@@ -53,6 +53,7 @@ class Connection:
         ending: called with this connection when it has ended, before its tables are emptied.
         error: why the connection has ended, once it has.
         exceeded: the limit that the peer broke, where that ended it.
+        handoff: the three-party handoff of this connection; None if it speaks only level 1.
     """
 
     __slots__ = (
@@ -66,6 +67,7 @@ class Connection:
         "error",
         "exceeded",
         "exports",
+        "handoff",
         "imports",
         "limits",
         "questions",
@@ -89,6 +91,7 @@ class Connection:
         self.ending: Callable[[Connection], None] | None = None
         self.error: BaseException | None = None
         self.exceeded: LimitError | None = None
+        self.handoff: Handoff | None = None
         self._offer = bootstrap
         self._bootstrap: weakref.ref[Cap] | None = None
         self.questions = Questions(self)
@@ -137,6 +140,9 @@ class Connection:
         self.embargoes.disconnect(error)
         self.imports.disconnect(error)
         self.exports.disconnect()
+        handoff = self.handoff
+        if handoff is not None:
+            handoff.disconnect()
 
     def wire_release(self, export: int, count: int) -> None:
         """Send a `Release`, unless the connection has ended."""
@@ -185,6 +191,7 @@ class Connection:
             or self.imports.entries
             or self.exports.entries
             or self.embargoes.entries
+            or (self.handoff is not None and self.handoff.provided)
         )
 
 

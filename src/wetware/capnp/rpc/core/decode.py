@@ -26,7 +26,9 @@ from wetware.capnp.rpc.core.wire import (
     RECEIVER_ANSWER,
     RECEIVER_HOSTED,
     RESULTS,
+    SENDER_HOSTED,
     THIRD_PARTY_HOSTED,
+    TRANSFERABLE,
     YOURSELF,
     Descriptor,
     Target,
@@ -63,6 +65,8 @@ Place = tuple["Segment", int, int, int]
 """A struct: its segment, and the byte offsets of its data, its pointers and its end."""
 
 _NOWHERE: Place = (bytes(64), 0, 0, 0)
+
+MAX_HANDOFF_ID_BYTES: Final = 256
 
 
 def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
@@ -104,6 +108,21 @@ def _list(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, 
     return s, o + 8, count, data << 3, pointers << 3
 
 
+def _handoff_id(m: RpcMessage, s: Segment, p: int, e: int) -> bytes:
+    """Read an identifier of a handoff from the pointer at byte `p` of a struct that ends at `e`.
+
+    Return no bytes unless it is a short `Data`: each network defines its own format, and an unknown one
+    is not an error.
+    """
+    if p >= e:
+        return b""
+    try:
+        s, start, end = blob_at(m, s, p, 8)
+    except DecodeError:
+        return b""
+    return bytes(s[start:end]) if 0 <= end <= start + MAX_HANDOFF_ID_BYTES else b""
+
+
 class Decoder:
     """Hands each message to a connection.
 
@@ -134,6 +153,8 @@ class Decoder:
             5: self._resolve,
             6: self._release,
             8: self._bootstrap,
+            10: self._provide,
+            11: self._accept,
             13: self._disembargo,
         }
 
@@ -254,18 +275,19 @@ class Decoder:
         raise ProtocolError("unknown message target type")
 
     def _descriptor(self, m: RpcMessage, s: Segment, o: int, q: int, e: int) -> Descriptor:
-        kind, _, number = _HHI(s, o) if q > o else (0, 0, 0)
+        kind, flags, number = _HHI(s, o) if q > o else (0, 0, 0)
         if kind == RECEIVER_ANSWER:
             if q >= e:
                 raise DecodeError("a capability descriptor is missing its promised answer")
             number, path = self._path(m, s, q)
             return kind, number, path
         if kind == THIRD_PARTY_HOSTED:
-            # without third-party hand-off the vine is used
             s, o, q, e = _struct(m, s, q) if q < e else _NOWHERE
-            return kind, _II(s, o)[0] if q > o else 0, None
+            return kind, _II(s, o)[0] if q > o else 0, tuple(_handoff_id(m, s, q, e))
         if kind > THIRD_PARTY_HOSTED:
             raise ProtocolError(f"unknown capability descriptor type {kind}")
+        if kind == SENDER_HOSTED and flags & layout.TRANSFERABLE_FLAG:
+            kind = TRANSFERABLE
         return kind, number, None
 
     def _payload(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
@@ -286,8 +308,8 @@ class Decoder:
         lo, hi = _pointer(s, p)
         at = p + 8 + (lo >> 2 << 3)
         if lo & 3 == 1 and hi == 2 << 3 | 7 and 0 <= at <= len(s) - 24:
-            tag, kind, _, number, path = _ONE_CAPABILITY(s, at)
-            if tag == layout.ONE_CAPABILITY_TAG and not path and kind <= RECEIVER_HOSTED:
+            tag, kind, flags, number, path = _ONE_CAPABILITY(s, at)
+            if tag == layout.ONE_CAPABILITY_TAG and not (path or flags) and kind <= RECEIVER_HOSTED:
                 return ((kind, number, None),)
         s, at, count, data, pointers = _list(m, s, p, self._connection.limits.caps_in_message)
         out = []
@@ -383,10 +405,33 @@ class Decoder:
         kind &= 0xFFFF
         if q >= e:
             raise DecodeError("Disembargo message has no target")
-        if kind > 1:
+        handoff = self._connection.handoff
+        if kind <= 1:
+            self._connection.on_disembargo(self._target(m, s, q), number, reply=kind == 1)
+        elif kind == layout.DISEMBARGO_ACCEPT and handoff is not None:
+            handoff.on_disembargo_accept(self._target(m, s, q), _handoff_id(m, s, q + 8, e))
+        else:
+            self._encoder.unimplemented(m)
+
+    def _provide(self, m: RpcMessage, s: Segment, p: int) -> None:
+        handoff = self._connection.handoff
+        if handoff is None:
             self._encoder.unimplemented(m)
             return
-        self._connection.on_disembargo(self._target(m, s, q), number, reply=kind == 1)
+        s, o, q, e = _struct(m, s, p)
+        if q <= o or q >= e:
+            raise DecodeError("Provide message has no question id or target")
+        handoff.on_provide(_II(s, o)[0], self._target(m, s, q), _handoff_id(m, s, q + 8, e))
+
+    def _accept(self, m: RpcMessage, s: Segment, p: int) -> None:
+        handoff = self._connection.handoff
+        if handoff is None:
+            self._encoder.unimplemented(m)
+            return
+        s, o, q, e = _struct(m, s, p)
+        if q <= o:
+            raise DecodeError("Accept message has no question id")
+        handoff.on_accept(_II(s, o)[0], _handoff_id(m, s, q, e), _handoff_id(m, s, q + 8, e))
 
     def _abort(self, m: RpcMessage, s: Segment, p: int) -> None:
         self._connection.on_abort(self._exception(m, s, p)[1])
@@ -404,7 +449,7 @@ class Decoder:
         if which == 2 and q - o >= 8:
             number, _, send_to = _IHH(s, o)
             connection.on_unimplemented_call(number, elsewhere=send_to == YOURSELF)
-        elif which == 8 and q > o:
+        elif which in (8, 10, 11) and q > o:  # Bootstrap, Provide, Accept
             connection.on_unimplemented_call(_II(s, o)[0], elsewhere=False)
         elif which == 5 and q < e:
             if _II(s, o)[1] & 0xFFFF == 0:
@@ -412,5 +457,7 @@ class Decoder:
                 connection.on_unimplemented_resolve(self._descriptor(m, s, o, q, e))
         elif which == 3:
             connection.tail_calls = False
+        elif which == 13 and q > o and _II(s, o)[1] & 0xFFFF == layout.DISEMBARGO_ACCEPT:
+            pass  # the Accept fails or times out, and the vine is used
         else:
             raise ProtocolError(f"the peer does not implement the required message type {which}")

@@ -8,6 +8,8 @@ Rules that hold here:
    a protocol error.
 3. A request whose target is itself under an embargo (a promise from a third vat) is answered after that
    one.
+4. If calls to the target have gone to a third vat that the peer may now call directly, the reply waits
+   until that vat has received them (the Tribble 4-way race).
 
 Source: rpc.capnp, `Disembargo`. Test: `tests/capnp/test_core_transcripts.py`.
 """
@@ -18,6 +20,7 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import BrokenCap
 from wetware.capnp.rpc.core.promise import PromiseCap
+from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.core.tables import Ids
 from wetware.capnp.rpc.core.wire import RECEIVER_HOSTED, Descriptor, Target
 from wetware.capnp.rpc.exceptions import ProtocolError
@@ -87,7 +90,22 @@ class Embargoes:
             end.watch(self._reflect, what)
             return
         address: Target = (where, None) if kind == RECEIVER_HOSTED else (where, path or ())
-        connection.wire.disembargo(address, number, reply=True)
+        third = end.connection
+        if (
+            connection.handoff is not None
+            and third is not None
+            and third is not connection
+            and isinstance(end, ImportCap)
+            and end.transferable
+        ):
+            # Any round trip will do. Without it, the peer's next call could overtake ours (rule 4).
+            third.questions.ask_bootstrap().listen(lambda _: self._reply(address, number))
+        else:
+            self._reply(address, number)
+
+    def _reply(self, address: Target, number: int) -> None:
+        if self._connection.error is None:
+            self._connection.wire.disembargo(address, number, reply=True)
 
     def disconnect(self, error: BaseException) -> None:
         """Break all embargoed promises: the connection has ended."""

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.hooks import AT_ONCE, NO_PIPELINING
 from wetware.capnp.rpc.core import layout
 from wetware.capnp.rpc.core.payload import RpcMessage
+from wetware.capnp.rpc.core.wire import SENDER_HOSTED, THIRD_PARTY_HOSTED, TRANSFERABLE
 from wetware.capnp.rpc.exceptions import MAX_REASON
 from wetware.capnp.wire.message import SMALL_MESSAGE, MessageBuilder, MessageReader
 from wetware.errors import LimitError, LocalError
@@ -374,15 +375,7 @@ class Encoder:
     def disembargo(self, target: Target, embargo: int, *, reply: bool) -> None:
         """Send a `Disembargo`."""
         # Disembargo: 3 data, 4 its target; 5, 6 MessageTarget
-        number, path = target
-        if path is None:
-            rest = _QQ.pack(number, 0)
-        else:
-            steps = len(path)
-            rest = _QQ.pack(1 << 32, layout.struct(6, 7, 1, 1)) + _QQ.pack(
-                number, layout.composite(8, 9, steps) if steps else 0
-            )
-            rest += _steps(path)
+        rest = _target(target)
         head = layout.DISEMBARGO_HEAD.pack(
             0,
             5 + (len(rest) >> 3),
@@ -395,6 +388,30 @@ class Encoder:
             layout.struct(4, 5, 1, 1),
         )
         self._plain(head + rest)
+
+    def provide(self, question: int, target: Target, recipient: bytes) -> None:
+        """Send a `Provide`."""
+        self._handoff(layout.PROVIDE, question, layout.struct(4, 6, 1, 1), _target(target), recipient)
+
+    def accept(self, question: int, provision: bytes, embargo: bytes) -> None:
+        """Send an `Accept`."""
+        pointer = layout.byte_list(4, 6, len(provision))
+        self._handoff(layout.ACCEPT, question, pointer, _padded(provision), embargo)
+
+    def disembargo_accept(self, target: Target, embargo: bytes) -> None:
+        """Send the `Disembargo` that releases an embargoed `Accept`."""
+        context = layout.DISEMBARGO_ACCEPT << 32
+        self._handoff(layout.DISEMBARGO, context, layout.struct(4, 6, 1, 1), _target(target), embargo)
+
+    def _handoff(self, kind: int, word: int, pointer: int, first: bytes, second: bytes) -> None:
+        """Send a level 3 message: one data word, `pointer` to the object `first`, and `second` as `Data`."""
+        rest = first + _padded(second)
+        to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
+        size = 6 + (len(rest) >> 3)
+        self._plain(
+            layout.HANDOFF_HEAD.pack(size, layout.ROOT, kind, layout.TO_HANDOFF, word, pointer, to_second)
+            + rest
+        )
 
     def abort(self, kind: int, reason: str) -> None:
         """Send an `Abort`."""
@@ -438,20 +455,38 @@ def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
     count = len(descriptors)
     if count == 1:
         kind, number, path = descriptors[0]
-        if path is None:
+        if path is None and kind != TRANSFERABLE:
             return layout.ONE_CAPABILITY.pack(layout.ONE_CAPABILITY_TAG, kind, 0, number, 0)
     out = bytearray(_Q.pack(count << 2 | 1 << 32 | 1 << 48))
     later = b""
     for index, (kind, number, path) in enumerate(descriptors):
-        if path is None:
+        if kind == TRANSFERABLE:
+            out += _DESCRIPTOR.pack(SENDER_HOSTED, layout.TRANSFERABLE_FLAG, number, 0)
+        elif path is None:
             out += _DESCRIPTOR.pack(kind, 0, number, 0)
         else:
             at = 2 + 2 * index  # the word of the descriptor's pointer, the tag being word 0
             to = 1 + 2 * count + (len(later) >> 3)
             out += _DESCRIPTOR.pack(kind, 0, 0, layout.struct(at, to, 1, 1))
             steps = len(path)
-            later += _QQ.pack(number, layout.composite(to + 1, to + 2, steps) if steps else 0) + _steps(path)
+            if kind == THIRD_PARTY_HOSTED:
+                later += _QQ.pack(number, layout.byte_list(0, 1, steps)) + _padded(bytes(path))
+            else:
+                later += _QQ.pack(number, layout.composite(0, 1, steps) if steps else 0) + _steps(path)
     return bytes(out) + later
+
+
+def _target(target: Target) -> bytes:
+    """Encode a `MessageTarget`, followed by the objects that it points to."""
+    number, path = target
+    if path is None:
+        return _QQ.pack(number, 0)
+    answer = _QQ.pack(number, layout.composite(0, 1, len(path)) if path else 0)
+    return _QQ.pack(1 << 32, layout.struct(0, 1, 1, 1)) + answer + _steps(path)
+
+
+def _padded(data: bytes) -> bytes:
+    return data + bytes(-len(data) & 7)
 
 
 def _steps(path: Sequence[int]) -> bytes:

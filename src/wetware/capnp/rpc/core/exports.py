@@ -9,6 +9,7 @@ Rules that hold here:
    entry (rpc.capnp, `Resolve.cap` and *the Tribble 4-way race condition*).
 3. A promise that resolves to another promise of this side keeps its entry; no `Resolve` is sent.
 4. A broken capability is sent as a promise, followed by a `Resolve` with its exception.
+5. Each handoff exports a vine of its own. If the peer keeps using it, it becomes an ordinary entry.
 """
 
 from __future__ import annotations
@@ -25,22 +26,47 @@ from wetware.capnp.rpc.core.wire import (
     RECEIVER_HOSTED,
     SENDER_HOSTED,
     SENDER_PROMISE,
+    THIRD_PARTY_HOSTED,
+    TRANSFERABLE,
     Descriptor,
 )
 from wetware.capnp.rpc.exceptions import ProtocolError, for_peer
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
-    from wetware.capnp.hooks import Hook
+    from wetware.capnp.hooks import Content, Hook
+    from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.rpc.core.connection import Connection
 
-__all__ = ["Export", "Exports"]
+__all__ = ["Export", "Exports", "Vine"]
 
 _NOTHING: Descriptor = (NONE, 0, None)
 _HOME: Final = (RECEIVER_HOSTED, RECEIVER_ANSWER)
-_OURS: Final = (SENDER_HOSTED, SENDER_PROMISE)
+_OURS: Final = (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANSFERABLE)
+
+
+class Vine(Cap):
+    """The export through which the recipient of a handoff can reach the capability via this vat.
+
+    Attributes:
+        cap: the capability that is being handed off.
+        close: ends the handoff. Called when the recipient uses or releases the vine.
+    """
+
+    __slots__ = ("cap", "close")
+
+    def __init__(self, cap: Cap, close: Callable[[], None]) -> None:
+        self.cap = cap
+        self.close = close
+
+    def resolved(self) -> Cap:
+        self.close()  # every use of an export resolves it first
+        return self.cap.resolved()
+
+    def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
+        return self.resolved().send(interface_id, method_id, content, hints)
 
 
 class Export:
@@ -51,14 +77,16 @@ class Export:
         cap: what calls to it go to.
         count: how often it was sent and not released.
         told: what the `Resolve` said, once a promise has resolved.
+        kind: its kind of descriptor, unless it is a promise.
     """
 
-    __slots__ = ("cap", "count", "id", "told")
+    __slots__ = ("cap", "count", "id", "kind", "told")
 
     def __init__(self, number: int, cap: Cap) -> None:
         self.id = number
         self.cap = cap
         self.count = 0
+        self.kind = SENDER_HOSTED
         self.told: Descriptor | None = None
 
 
@@ -89,6 +117,11 @@ class Exports:
         key = id(cap)
         entry = self._by_cap.get(key)
         if entry is None:
+            handoff = self._connection.handoff
+            if handoff is not None and isinstance(cap, ImportCap) and cap.transferable:
+                descriptor = handoff.give(cap)
+                if descriptor is not None:
+                    return descriptor
             number = self._ids.take()
             entry = self.entries[number] = self._by_cap[key] = Export(number, cap)
             if promise:
@@ -96,8 +129,23 @@ class Exports:
                     cap.watch(self._on_step, entry)
                 else:
                     self._connection.agenda.post(self._on_step, entry)
+            elif handoff is not None and handoff.is_transferable(cap):
+                entry.kind = TRANSFERABLE
         entry.count += 1
-        return (SENDER_PROMISE if promise else SENDER_HOSTED, entry.id, None)
+        return (SENDER_PROMISE if promise else entry.kind, entry.id, None)
+
+    def add_vine(self, vine: Vine) -> Export:
+        """Export a vine with one reference."""
+        number = self._ids.take()
+        entry = self.entries[number] = Export(number, vine)
+        entry.count = 1
+        return entry
+
+    def keep_vine(self, entry: Export, cap: Cap) -> None:
+        """Turn a vine into the ordinary export of `cap`, so that `cap` keeps its identity when sent again."""
+        entry.cap = cap
+        if self.entries.get(entry.id) is entry:
+            self._by_cap.setdefault(id(cap), entry)
 
     def describe_all(self, hooks: Sequence[Hook | None]) -> Sequence[Descriptor]:
         """The `CapDescriptor`s of a payload."""
@@ -155,6 +203,8 @@ class Exports:
             del self._by_cap[key]
         if cap.__class__ is not LocalCap:
             cap.unwatch(entry)
+            if isinstance(cap, Vine):
+                cap.close()
 
     def _on_step(self, entry: Export) -> None:
         """Send the `Resolve` of an exported promise."""

@@ -23,6 +23,8 @@ from wetware.capnp.rpc.core.wire import (
     RECEIVER_HOSTED,
     SENDER_HOSTED,
     SENDER_PROMISE,
+    THIRD_PARTY_HOSTED,
+    TRANSFERABLE,
     Descriptor,
 )
 from wetware.capnp.rpc.exceptions import FailedError, ProtocolError
@@ -74,9 +76,14 @@ class Imports:
             return self._connection.exports.get(number)
         if kind == RECEIVER_ANSWER:
             return self._connection.answers.pipelined(number, path or ())
-        return self._import(
-            number, promise=kind == SENDER_PROMISE
-        )  # a third party's vine is an ordinary import
+        cap = self._import(number, promise=kind == SENDER_PROMISE)
+        if kind >= THIRD_PARTY_HOSTED and isinstance(cap, ImportCap):
+            handoff = self._connection.handoff
+            if kind == TRANSFERABLE:
+                cap.transferable = True
+            elif handoff is not None:  # at level 1 the vine is an ordinary import
+                return handoff.receive(cap, bytes(path or ()))
+        return cap
 
     def receive_all(self, descriptors: Sequence[Descriptor]) -> list[Hook | None]:
         """The capabilities of a payload."""
@@ -117,7 +124,7 @@ class Imports:
     def refuse(self, descriptors: Sequence[Descriptor]) -> None:
         """Release the capabilities of a payload that is refused."""
         for kind, number, _path in descriptors:
-            if kind in (SENDER_HOSTED, SENDER_PROMISE, 5):
+            if kind in (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANSFERABLE):
                 self._connection.wire_release(number, 1)
 
     def on_resolve(self, promise: int, descriptor: Descriptor) -> None:

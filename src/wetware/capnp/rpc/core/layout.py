@@ -39,7 +39,7 @@ def words(*values: int) -> bytes:
 ROOT: Final = struct(0, 1, 1, 1)
 
 UNIMPLEMENTED, ABORT, CALL, RETURN, FINISH, RESOLVE, RELEASE = range(7)
-BOOTSTRAP, DISEMBARGO = 8, 13
+BOOTSTRAP, PROVIDE, ACCEPT, DISEMBARGO = 8, 10, 11, 13
 
 # Call: 3-5 data, 6-8 target, params, thirdParty; 9, 10 MessageTarget; 11, 12 Payload; 13… content
 TO_CALL: Final = struct(2, 3, 3, 3)
@@ -68,6 +68,12 @@ EXCEPTION: Final = Struct("<QQQ")
 # a list of one capability: its tag; kind, number; no path
 ONE_CAPABILITY: Final = Struct("<8sHHIQ")
 ONE_CAPABILITY_TAG: Final = words(1 << 2 | 1 << 32 | 1 << 48)
+# Not in the standard: the last padding bit beside a CapDescriptor's kind, which other readers ignore
+TRANSFERABLE_FLAG: Final = 0x8000
+# Provide, Accept, Disembargo of an Accept: 3 data, 4 and 5 pointers; 6… what they point to
+TO_HANDOFF: Final = struct(2, 3, 1, 2)
+HANDOFF_HEAD: Final = Struct("<4xIQQQQQQ")
+DISEMBARGO_ACCEPT: Final = 2
 # Finish, Release: 3 data
 FINISH_HEAD: Final = words(ROOT, FINISH, struct(2, 3, 1, 0))
 RELEASE_HEAD: Final = words(ROOT, RELEASE, struct(2, 3, 1, 0))

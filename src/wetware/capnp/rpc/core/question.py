@@ -14,7 +14,7 @@ from wetware.capnp.rpc.exceptions import CallCancelledError
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.capability import Cap
@@ -85,6 +85,23 @@ class Question(Answer):
         if self._used is None:
             self._used = set()
         self._used.add(path)
+
+    def settle_tail(self) -> None:
+        """Release the listeners of a tail call. Its promises stay addressed to the peer, and keep working."""
+        pipes, self._pipes = self._pipes, None
+        self.settle(None, CallCancelledError("the results were redirected by a tail call"))
+        self._pipes = pipes
+
+    def when_unheld(self, callback: Callable[[object], None]) -> bool:
+        """Have `callback` called, in any thread, when a held promise is dropped. Return False if none is."""
+        pipes = self._pipes or {}
+        for path, ref in pipes.items():
+            cap = ref()
+            if cap is not None:
+                pipes[path] = weakref.ref(cap, callback)
+                return True
+        self._pipes = None  # an earlier callback refers to this question
+        return False
 
     def _promises(self) -> list[PipelinedCap]:
         """The pipelined promises to resolve: those that are held or were called."""

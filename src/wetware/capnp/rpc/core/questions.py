@@ -9,7 +9,7 @@ Rules that hold here:
 3. A cancelled question has sent its `Finish`, with which the peer releases the results: a later `Return`
    only frees the id.
 4. The question of a tail call stays until the call that it answers is finished, since the caller may still
-   pipeline through it.
+   pipeline through it. It also stays while this vat holds one of its promises, which would otherwise break.
 """
 
 from __future__ import annotations
@@ -98,9 +98,14 @@ class Questions:
         connection = self._connection
         if connection.error is not None:
             return failed_answer(connection.error)
+        question = self.add()
+        connection.wire.bootstrap(question.id)
+        return question
+
+    def add(self) -> Question:
+        """Add a question without params. The caller sends its message."""
         number = self._ids.take()
-        question = self.entries[number] = Question(connection, number, ())
-        connection.wire.bootstrap(number)
+        question = self.entries[number] = Question(self._connection, number, ())
         return question
 
     def _refusal(self, content: Content) -> OverloadedError | None:
@@ -141,9 +146,10 @@ class Questions:
             self._end(question)
 
     def end_tail(self, question: Question) -> None:
-        """Finish a tail call, whose caller has finished."""
-        self.finish(question)
-        question.settle(None, CallCancelledError("the results were redirected by a tail call"))
+        """Finish a tail call, whose caller has finished, once none of its promises is held."""
+        question.settle_tail()
+        if not question.when_unheld(lambda _: self._connection.agenda.post(self.end_tail, question)):
+            self.finish(question)
 
     def on_results(
         self,

@@ -34,14 +34,16 @@ class ImportCap(Cap):
 
     Attributes:
         target: the same object behind another connection, once this one has ended and it was found again.
+        transferable: whether the peer allows this capability to be handed off to a third party.
     """
 
-    __slots__ = ("_home", "connection", "entry", "target")
+    __slots__ = ("_home", "connection", "entry", "target", "transferable")
 
     def __init__(self, connection: Connection, entry: Import) -> None:
         self.connection = self._home = connection
         self.entry = entry
         self.target: Cap | None = None
+        self.transferable = False
 
     def resume(self, target: Cap) -> None:
         """Lead to `target` from now on: the connection has ended, and the object was found there."""

@@ -76,6 +76,7 @@ def _descriptor(descriptor: Descriptor) -> str:
         f"cap {number}",
         f"#{number}{_path(path)}",
         f"third party, vine {number}",
+        f"mine {number} (transferable)",
     )[kind]
 
 
@@ -91,7 +92,7 @@ class _Words:
         self.limits = Limits()
         self.line = ""
         self.tail_calls = False
-        self.answers = self.questions = self.imports = self
+        self.answers = self.questions = self.imports = self.handoff = self
 
     def on_call(
         self,
@@ -158,6 +159,17 @@ class _Words:
 
     def on_disembargo(self, target: Target, embargo: int, *, reply: bool) -> None:
         self.line = f"disembargo {embargo} {'done' if reply else 'asked'} {_target(target)}"
+
+    # The identifiers of a handoff are secrets, so they are not shown.
+
+    def on_provide(self, number: int, target: Target, _recipient: bytes) -> None:
+        self.line = f"provide #{number} {_target(target)}"
+
+    def on_accept(self, number: int, _provision: bytes, embargo: bytes) -> None:
+        self.line = f"accept #{number}" + (", embargoed" if embargo else "")
+
+    def on_disembargo_accept(self, target: Target, _embargo: bytes) -> None:
+        self.line = f"disembargo accept {_target(target)}"
 
     def on_abort(self, reason: str) -> None:
         self.line = f"abort: {reason}"

@@ -31,6 +31,7 @@ __all__ = [
     "SENT_ELSEWHERE",
     "TAKE_FROM_OTHER",
     "THIRD_PARTY_HOSTED",
+    "TRANSFERABLE",
     "YOURSELF",
     "Descriptor",
     "Target",
@@ -41,7 +42,7 @@ Target = tuple[int, "tuple[int, ...] | None"]
 """(import id, None) or (question id, path): what a message is addressed to."""
 
 Descriptor = tuple[int, int, "tuple[int, ...] | None"]
-"""(kind, id, path): how a capability is named in a payload."""
+"""(kind, id, path): a capability in a payload. For `THIRD_PARTY_HOSTED`: (kind, vine id, contact bytes)."""
 
 # kinds of descriptor (rpc.capnp, `CapDescriptor`)
 NONE: Final = 0
@@ -50,6 +51,8 @@ SENDER_PROMISE: Final = 2
 RECEIVER_HOSTED: Final = 3
 RECEIVER_ANSWER: Final = 4
 THIRD_PARTY_HOSTED: Final = 5
+TRANSFERABLE: Final = 6
+"""`senderHosted` with the flag `layout.TRANSFERABLE_FLAG`: the sender would honour a `Provide` for it."""
 
 # `Call.sendResultsTo`
 CALLER: Final = 0
@@ -111,5 +114,11 @@ class Wire(Protocol):
     def resolve_broken(self, promise: int, kind: int, reason: str) -> None: ...
 
     def disembargo(self, target: Target, embargo: int, *, reply: bool) -> None: ...
+
+    def provide(self, question: int, target: Target, recipient: bytes) -> None: ...
+
+    def accept(self, question: int, provision: bytes, embargo: bytes) -> None: ...
+
+    def disembargo_accept(self, target: Target, embargo: bytes) -> None: ...
 
     def abort(self, kind: int, reason: str) -> None: ...

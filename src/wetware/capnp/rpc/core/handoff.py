@@ -1,0 +1,293 @@
+"""Three-party handoff (level 3 of the protocol) on one connection.
+
+A *giver* passes a capability of a *host* to a *recipient*:
+
+    giver     -> host        Provide(capability, recipient + token)
+    giver     -> recipient   thirdPartyHosted(host + giver + token, vine)
+    recipient -> host        Accept(giver + token, embargo id)
+    recipient -> giver       Disembargo(vine, embargo id), which the giver forwards to the host
+    host      -> recipient   Return(capability)
+    recipient -> giver       Release(vine), after which the giver sends Finish to the host
+
+Invariants:
+
+1. A handoff starts only for an import that its host has marked as transferable. A membrane is not an
+   import, so no handoff bypasses one. The host checks its own mark again.
+2. The recipient queues calls until the handoff has ended, and then sends them either all to the host or all
+   to the vine. No call is sent twice, and a failed handoff fails no call.
+3. Every `Accept` is embargoed. Calls that took the path through the giver, also on a promise for the
+   capability, therefore arrive before the first direct call.
+4. Every step has a timeout, and open handoffs are bounded per connection.
+
+Only vats that take part in handoffs import this module. Tests: `tests/capnp/test_rpc_handoff.py`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.capnp.rpc.core.capability import BrokenCap, capability_at, failed_answer
+from wetware.capnp.rpc.core.connection import promise
+from wetware.capnp.rpc.core.exports import Vine
+from wetware.capnp.rpc.core.provisions import (
+    MAX_OPEN_PROVISIONS,
+    PROVISION_TIMEOUT_SECONDS,
+    ProvisionKey,
+    refused,
+)
+from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED
+from wetware.capnp.rpc.exceptions import ProtocolError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.capnp.rpc.core.capability import Answer, Cap
+    from wetware.capnp.rpc.core.connection import Connection
+    from wetware.capnp.rpc.core.network import Timer
+    from wetware.capnp.rpc.core.provisions import Provisions
+    from wetware.capnp.rpc.core.remote import ImportCap
+    from wetware.capnp.rpc.core.wire import Descriptor, Target
+
+__all__ = ["TOKEN_BYTES", "Handoff"]
+
+TOKEN_BYTES: Final = 16
+ACCEPT_TIMEOUT_SECONDS: Final = 10.0
+"""How long a recipient queues calls before it falls back to the vine."""
+LOST_GIVER_TIMEOUT_SECONDS: Final = 1.0
+"""The same after the giver has disconnected: the host's `Return` is then in flight, or will never be sent."""
+
+
+class Handoff:
+    """The handoffs of one connection, in all three roles. Creating it enables level 3 on the connection.
+
+    Args:
+        connection: the connection.
+        provisions: the open provisions of this vat, shared by its connections.
+        peer: the authenticated id of the vat at the other end.
+        peer_accepts: whether the peer can be a recipient.
+
+    Attributes:
+        gifts: the open handoffs that this vat has started, with the peer as host or as recipient.
+        provided: the peer's provisions by question id, until their `Finish`.
+        receiving: the open handoffs that the peer has started, with this vat as recipient.
+        on_drained: callbacks to run once when `gifts` becomes empty.
+    """
+
+    def __init__(
+        self, connection: Connection, provisions: Provisions, peer: bytes, *, peer_accepts: bool
+    ) -> None:
+        self.connection = connection
+        self.provisions = provisions
+        self.network = provisions.network
+        self.peer = peer
+        self.peer_accepts = peer_accepts
+        # Dictionaries serve as ordered sets, so that a simulation with the same seed takes the same course.
+        self.gifts: dict[_Gift, None] = {}
+        self.receiving: dict[_Acceptance, None] = {}
+        self.provided: dict[int, ProvisionKey] = {}
+        self.vines: dict[int, _Gift] = {}
+        self.on_drained: list[Callable[[], None]] = []
+        connection.handoff = self
+
+    # --- as giver
+
+    def give(self, cap: ImportCap) -> Descriptor | None:
+        """Start to hand off an import of another connection to the peer; return None to proxy it instead."""
+        home = cap.connection
+        if not self.peer_accepts or home is None or home.handoff is None:
+            return None
+        host = home.handoff
+        if home.error is not None or self.connection.error is not None:
+            return None
+        if max(len(host.gifts), len(self.gifts)) >= MAX_OPEN_PROVISIONS:
+            return None
+        token = self.network.random_bytes(TOKEN_BYTES)
+        gift = _Gift(cap, host, self, token)
+        # The giver's id is the one that the host knows: a program can use another key on each connection.
+        contact = token + bytes([len(host.peer)]) + host.peer + host.network.identity
+        return (THIRD_PARTY_HOSTED, gift.vine.id, tuple(contact))
+
+    def forget(self, gift: _Gift) -> None:
+        """Remove a handoff that has ended."""
+        del self.gifts[gift]
+        while self.on_drained and not self.gifts:
+            self.on_drained.pop()()
+
+    def on_disembargo_accept(self, target: Target, embargo: bytes) -> None:
+        """Forward a `Disembargo` as giver, or apply it as host. Ignore it if the handoff has ended."""
+        number, path = target
+        if path is None:
+            if (gift := self.vines.get(number)) is not None:
+                # Through the agenda, to stay behind calls that a resolved promise has yet to flush.
+                self.connection.agenda.post(gift.disembargo, embargo)
+        elif (key := self.provided.get(number)) is not None:
+            self.provisions.disembargo(key, embargo)
+
+    # --- as host
+
+    def is_transferable(self, cap: Cap) -> bool:
+        """Return whether the peer may hand off a capability that this vat exports to it."""
+        return self.network.is_transferable(cap) and self.network.allows_giver(self.peer)
+
+    def on_provide(self, number: int, target: Target, recipient: bytes) -> None:
+        """Handle a `Provide`. It gets no `Return`: a refusal shows in the answer to the `Accept`."""
+        if number in self.provided or number in self.connection.answers.entries:
+            raise ProtocolError(f"question {number} is already in use")
+        cap = self.connection.answers.target(target).resolved()
+        key = ProvisionKey(self.peer, recipient[TOKEN_BYTES:], recipient[:TOKEN_BYTES])
+        if len(self.provided) >= MAX_OPEN_PROVISIONS or cap.is_promise:
+            self.provisions.close(key)
+            return
+        self.provided[number] = key
+        self.provisions.provide(key, cap)
+
+    def on_finish(self, number: int) -> None:
+        """Handle a `Finish` that may belong to a `Provide`."""
+        key = self.provided.pop(number, None)
+        if key is not None:
+            self.provisions.close(key)
+
+    def on_accept(self, number: int, provision: bytes, embargo: bytes) -> None:
+        """Handle an `Accept`."""
+
+        def start() -> Answer:
+            if not (self.peer_accepts and self.network.allows_recipient(self.peer)):
+                return failed_answer(refused())
+            key = ProvisionKey(provision[TOKEN_BYTES:], self.peer, provision[:TOKEN_BYTES])
+            return self.provisions.accept(key, embargo, self.connection.agenda)
+
+        self.connection.answers.add(number, start)
+
+    # --- as recipient
+
+    def receive(self, vine: ImportCap, contact: bytes) -> Cap:
+        """Return the capability for a `thirdPartyHosted` descriptor: a promise, or the vine itself."""
+        if (
+            len(contact) <= TOKEN_BYTES
+            or len(self.receiving) >= MAX_OPEN_PROVISIONS
+            or not self.network.allows_giver(self.peer)
+        ):
+            return vine
+        start = TOKEN_BYTES + 1
+        end = start + contact[TOKEN_BYTES]
+        key = ProvisionKey(contact[end:], self.network.identity, contact[:TOKEN_BYTES])
+        acceptance = _Acceptance(self, vine, key)
+        # Through the agenda: the promises that this message resolves must stop sending to the giver first.
+        self.connection.agenda.post(acceptance.start, contact[start:end])
+        return acceptance.promise
+
+    def disconnect(self) -> None:
+        """End the handoffs that depend on this connection."""
+        for number in list(self.provided):
+            self.on_finish(number)
+        for acceptance in self.receiving:
+            acceptance.expire_in(LOST_GIVER_TIMEOUT_SECONDS)
+
+
+class _Gift:
+    """One handoff at the giver: a `Provide` question to the host, and a vine for the recipient."""
+
+    def __init__(self, cap: ImportCap, host: Handoff, recipient: Handoff, token: bytes) -> None:
+        self._cap: Cap | None = cap
+        self._host = host
+        self._recipient = recipient
+        self._question = question = host.connection.questions.add()
+        host.connection.wire.provide(question.id, cap.address(), token + recipient.peer)
+        self.vine = recipient.connection.exports.add_vine(Vine(cap, self.close))
+        recipient.vines[self.vine.id] = self
+        host.gifts[self] = recipient.gifts[self] = None
+        # A recipient that speaks level 1 may keep the vine without ever using it.
+        self._timer = host.network.call_later(PROVISION_TIMEOUT_SECONDS, self.close)
+        question.listen(lambda _: self.close())  # the host has disconnected, or does not know `Provide`
+
+    def disembargo(self, embargo: bytes) -> None:
+        """Forward the recipient's `Disembargo` to the host."""
+        if self._cap is not None:
+            self._host.connection.wire.disembargo_accept((self._question.id, ()), embargo)
+
+    def close(self) -> None:
+        """Withdraw the provision. The vine keeps working as an ordinary export. Idempotent."""
+        cap, self._cap = self._cap, None
+        if cap is None:
+            return
+        self._timer.cancel()
+        question = self._question
+        if not question.done:
+            question.returned = True  # no `Return` will come, so the `Finish` frees the id
+            self._host.connection.questions.finish(question)
+            question.settle(None, refused())
+        del self._recipient.vines[self.vine.id]
+        self._recipient.connection.exports.keep_vine(self.vine, cap)
+        del self.vine  # so that the import is released as soon as the export is
+        self._host.forget(self)
+        self._recipient.forget(self)
+
+
+class _Acceptance:
+    """One handoff at the recipient.
+
+    Attributes:
+        promise: queues calls, and resolves to the host's capability or to the vine.
+    """
+
+    def __init__(self, giver: Handoff, vine: ImportCap, key: ProvisionKey) -> None:
+        self.promise = promise(giver.connection.agenda)
+        self._giver = giver
+        self._vine: ImportCap | None = vine
+        self._key = key
+        self._answer: Answer | None = None
+        self._timer: Timer = giver.network.call_later(ACCEPT_TIMEOUT_SECONDS, self._end)
+        giver.receiving[self] = None
+
+    def expire_in(self, seconds: float) -> None:
+        """Replace the timeout."""
+        self._timer.cancel()
+        self._timer = self._giver.network.call_later(seconds, self._end)
+
+    def start(self, host: bytes) -> None:
+        """Connect to the host and accept the provision."""
+        network = self._giver.network
+        if host == network.identity:  # the capability has come back to its host over another connection
+            self._accept(None)
+        else:
+            network.connect(host, self._connected)
+
+    def _connected(self, host: Connection | None) -> None:
+        if host is None or host.error is not None or len(host.questions.entries) >= host.limits.questions:
+            self._end()
+        else:
+            self._accept(host)
+
+    def _accept(self, host: Connection | None) -> None:
+        """Send the `Accept`, or handle it here if `host` is None, and send the `Disembargo`."""
+        vine, giver, key = self._vine, self._giver, self._key
+        if vine is None or giver.connection.error is not None:
+            self._end()
+            return
+        embargo = giver.network.random_bytes(TOKEN_BYTES)
+        answer: Answer
+        if host is None:
+            answer = giver.provisions.accept(key, embargo, giver.connection.agenda)
+        else:
+            answer = question = host.questions.add()
+            host.wire.accept(question.id, key.token + key.giver, embargo)
+        giver.connection.wire.disembargo_accept(vine.address(), embargo)
+        self._answer = answer
+        answer.listen(lambda _: self._end())
+
+    def _end(self) -> None:
+        """Resolve the promise: to the accepted capability if it has arrived, or else to the vine."""
+        vine, self._vine = self._vine, None
+        if vine is None:
+            return
+        answer, self._answer = self._answer, None
+        self._timer.cancel()
+        del self._giver.receiving[self]
+        cap: Cap = vine
+        if answer is not None and not answer.done:
+            answer.cancel()
+        elif answer is not None and not isinstance(direct := capability_at(answer, ()), BrokenCap):
+            cap = direct
+            self._giver.network.accepted(cap, self._giver.peer)
+        self.promise.resolve(cap)
+        del self.promise  # a connection attempt may keep this object, which must not keep the capability

@@ -1,0 +1,399 @@
+"""Three-party handoff in the core: vat `b` passes objects of the host `a` to the recipient `c`."""
+
+import gc
+import itertools
+import random
+
+import handoff_simulation
+import pytest
+from core_vats import INTERFACE, cap_of, content, text_of
+from handoff_vats import HandoffVat, join, leftovers
+
+from wetware.capnp.rpc import delegations, membrane
+from wetware.capnp.rpc.core import handoff, provisions
+from wetware.capnp.rpc.core.capability import capability_at
+from wetware.capnp.rpc.core.encode import Encoder
+from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED, TRANSFERABLE
+from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.standard.rpc_capnp import Message
+
+
+class World:
+    """Fully connected vats, each of which offers one object with its own name."""
+
+    def __init__(self, names="abc", *, old="", private=""):
+        self.vats = {name: HandoffVat(name, level=1 if name in old else 3) for name in names}
+        self.log = []
+        offers = {name: vat.object(name + "!" * (name in private)) for name, vat in self.vats.items()}
+        self.links = {
+            a + b: join(self.vats[a], self.vats[b], offers, self.log.append)
+            for a, b in itertools.combinations(names, 2)
+        }
+
+    def __getitem__(self, name):
+        return self.vats[name]
+
+    def link(self, a, b):
+        return self.links["".join(sorted(a + b))]
+
+    def connection(self, a, b):
+        return self.link(a, b).connection(a)
+
+    def settle(self, *stalled):
+        """Deliver all messages, except in the stalled directions: "ba" is from b to a."""
+        busy = True
+        while busy:
+            busy = False
+            for vat in self.vats.values():
+                vat.agenda.run()
+                while vat.dials:
+                    vat.dials.pop(0)()
+            for link in self.links.values():
+                link.pump()
+            for a, b in itertools.permutations(self.vats, 2):
+                busy = (a + b not in stalled and self.link(a, b).deliver(a)) or busy
+
+    def root(self, holder, host):
+        cap = self.connection(holder, host).bootstrap()
+        self.settle()
+        return cap.resolved()
+
+    def give(self, giver, recipient, *caps, stalled=()):
+        """Pass capabilities as the arguments of a call; return the first one as the recipient has it."""
+        self.connection(giver, recipient).bootstrap().send(INTERFACE, 0, content(*caps))
+        self.settle(*stalled)
+        call = self[recipient].inbox.pop()
+        self.received = [cap_of(call.params, index) for index in range(len(caps))]
+        call.finish(content(), None)
+        self.settle(*stalled)
+        return self.received[0] if len(caps) > 1 else self.received.pop()
+
+    def path(self, cap):
+        """Make a call that reaches `a`, and return the directions in which it travels."""
+        self.log.clear()
+        answer = say(cap, "hello")
+        self.settle()
+        assert self.heard() == ["hello"]
+        self.settle()
+        assert answer.done
+        assert answer.failure is None
+        return [line[0] + line[4] for line in self.log if ": call " in line]
+
+    def heard(self, name="a"):
+        """Answer the calls that have reached a vat, and return their texts."""
+        calls, texts = self[name].inbox, []
+        while calls:
+            texts.append(text_of(calls[0].params))
+            calls.popleft().finish(content(), None)
+        return texts
+
+    def leftovers(self):
+        self.settle()
+        return leftovers(self.vats.values(), self.links.values())
+
+
+def say(cap, text):
+    return cap.send(INTERFACE, 0, content(text=text))
+
+
+def test_passed_capability_is_called_directly_and_outlives_the_giver():
+    world = World()
+    cap = world.give("b", "c", world.root("b", "a"))
+    assert [line for line in world.log if any(w in line for w in ("provide", "accept", "third"))] == [
+        "b → a: provide #0 cap 0",
+        "b → c: call #1 #0 e.0 [third party, vine 0] (200 bytes)",
+        "c → a: accept #0, embargoed",
+        "c → b: disembargo accept cap 0",
+        "b → a: disembargo accept #0",
+    ]
+    assert set(world.leftovers()) == {"a with c", "c with a"}
+    world.link("a", "b").cut()
+    world.link("b", "c").cut()
+    assert world.path(cap) == ["ca"]
+    del cap
+    assert world.leftovers() == {}
+
+
+def test_chain_of_givers_ends_in_one_hop_and_one_membrane():
+    world = World("abcde")
+    cap = world.root("b", "a")
+    for giver, recipient in itertools.pairwise("bcde"):
+        cap = world.give(giver, recipient, cap)
+    assert world.path(cap) == ["ea"]
+    (export,) = world.connection("a", "e").exports.entries.values()
+    assert export.cap.depth == 1
+
+
+def test_calls_on_a_promise_arrive_before_direct_calls():
+    world = World()
+    target, promise = world.root("b", "a"), world["b"].promise()
+    cap = world.give("b", "c", promise)
+    say(cap, "first")
+    promise.resolve(target)
+    world.settle("cb")
+    say(cap, "second")
+    world.settle("cb")
+    assert world.heard() == []
+    world.settle()
+    assert world.heard() == ["first", "second"]
+    assert world.path(cap) == ["ca"]
+
+
+def test_givers_calls_arrive_before_the_recipients():
+    world = World()
+    target = world.root("b", "a")
+    say(target, "first")
+    say(world.give("b", "c", target, stalled=["ba"]), "second")
+    world.settle("ba")
+    world.settle()
+    assert world.heard() == ["first", "second"]
+
+
+def test_call_that_is_reflected_to_the_host_is_not_overtaken_by_the_giver():
+    """The Tribble race: c's promise resolves to b's promise, while that one resolves to an object of a."""
+    world = World()
+    target, of_b, of_c = world.root("b", "a"), world["b"].promise(), world["c"].promise()
+    at_c, at_b = world.give("b", "c", of_b), world.give("c", "b", of_c)
+    of_b.resolve(target)
+    world.link("b", "c").pump()  # this Resolve is ahead of the call
+    say(at_b, "first")
+    of_c.resolve(at_c)
+    world.settle("ac")
+    say(at_b, "second")
+    world.settle("ca")
+    world.settle()
+    assert world.heard() == ["first", "second"]
+
+
+def test_capability_that_returns_to_its_host_over_another_connection_becomes_local():
+    world = World("ab")
+    target = world.root("b", "a")
+    first, world.links["ab"] = world.links["ab"], join(world["a"], world["b"], {"a": world["a"].object("a")})
+    cap = world.give("b", "a", target)
+    first.settle()
+    first.cut()
+    assert world.path(cap) == []
+
+
+@pytest.mark.parametrize(
+    "obstacle",
+    [
+        lambda world: world["c"].unreachable.add("a"),
+        lambda world: world["a"].denied.add("c"),
+        lambda world: world["a"].denied.add("b"),
+        lambda world: world["c"].denied.add("b"),
+        lambda world: setattr(world.connection("a", "c"), "handoff", None),
+        lambda world: setattr(world.connection("a", "c").handoff, "peer_accepts", False),
+    ],
+    ids=["unreachable", "recipient denied", "giver denied", "giver denied by c", "no Accept", "no node"],
+)
+def test_failed_handoff_falls_back_to_the_giver(obstacle):
+    world = World()
+    target = world.root("b", "a")
+    obstacle(world)
+    cap = world.give("b", "c", target)
+    assert world.path(cap) == ["cb", "ba"]
+    assert world.give("b", "c", target) is cap.resolved()
+    del cap, target
+    assert world.leftovers() == {}
+
+
+@pytest.mark.parametrize("old", "abc")
+def test_vat_of_level_1_in_any_role_falls_back_to_the_giver(old):
+    world = World(old=old)
+    assert world.path(world.give("b", "c", world.root("b", "a"))) == ["cb", "ba"]
+    assert world.leftovers() == {}
+
+
+def test_capability_that_the_host_has_not_marked_is_not_offered():
+    world = World(private="a")
+    cap = world.give("b", "c", world.root("b", "a"))
+    assert not [line for line in world.log if "provide" in line]
+    assert world.path(cap) == ["cb", "ba"]
+
+
+def test_host_refuses_a_provision_of_a_capability_that_it_has_not_marked():
+    world = World(private="a")
+    target = world.root("b", "a")
+    target.transferable = True
+    assert world.path(world.give("b", "c", target)) == ["cb", "ba"]
+
+
+def test_membrane_of_the_giver_is_not_bypassed():
+    world, boundary = World(), Membrane()
+    cap = world.give("b", "c", boundary.wrap_hook(world.root("b", "a")))
+    assert world.path(cap) == ["cb", "ba"]
+    assert boundary.calls == 1
+
+
+def test_only_the_named_recipient_can_accept_and_only_once():
+    world, token = World("abcd"), bytes(handoff.TOKEN_BYTES)
+    target = world.root("b", "a")
+    world.connection("b", "a").wire.provide(9, target.address(), token + b"c")
+
+    def accept(name):
+        connection = world.connection(name, "a")
+        question = connection.questions.add()
+        connection.wire.accept(question.id, token + b"b", b"")
+        world.settle()
+        return question
+
+    other, first, second = accept("d"), accept("c"), accept("c")
+    assert world.path(capability_at(first, ())) == ["ca"]
+    assert isinstance(second.failure, FailedError)
+    assert not other.done
+    world["a"].timers[0].fire()
+    world.settle()
+    assert isinstance(other.failure, FailedError)
+
+
+@pytest.mark.parametrize("giver", "bc")
+def test_revoking_any_giver_ends_the_capability_and_its_results(giver):
+    world = World("abcd")
+    cap = world.give("c", "d", world.give("b", "c", world.root("b", "a")))
+    result = say(cap, "").pipeline((0,))
+    world.settle()
+    world["a"].inbox.pop().finish(content(world["a"].object("result")), None)
+    assert world.path(result) == ["da"]
+    in_flight = say(cap, "")
+    world.settle()
+    world["a"].delegations.revoke(giver.encode(), "revoked")
+    answers = [in_flight, say(cap, ""), say(result, "")]
+    world.settle()
+    assert [type(answer.failure) for answer in answers] == [DisconnectedError] * 3
+
+
+def test_revocation_reaches_an_open_provision():
+    world = World()
+    cap = world.give("b", "c", world.root("b", "a"), stalled=["ca"])
+    world["a"].delegations.revoke(b"b", "revoked")
+    answer = say(cap, "")
+    world.settle()
+    assert isinstance(answer.failure, DisconnectedError)
+
+
+@pytest.mark.parametrize("stalled", ["ba", "ca", "cb", "ac"])
+def test_call_ends_and_nothing_leaks_if_the_giver_dies_in_the_middle(stalled):
+    world = World()
+    world.root("b", "c")
+    answer = say(world.give("b", "c", world.root("b", "a"), stalled=[stalled]), "hello")
+    world.link("a", "b").cut()
+    world.link("b", "c").cut()
+    world.settle()
+    for timer in list(world["c"].timers):
+        assert timer.seconds == handoff.LOST_GIVER_TIMEOUT_SECONDS
+        timer.fire()
+    assert world.heard() == (["hello"] if stalled == "ac" else [])
+    assert world.leftovers() == {}
+    assert answer.done
+
+
+@pytest.mark.parametrize(
+    ("module", "limit"),
+    [
+        (handoff, "MAX_OPEN_PROVISIONS"),
+        (provisions, "MAX_OPEN_PROVISIONS"),
+        (provisions, "MAX_WAITING_ACCEPTS"),
+    ],
+)
+def test_handoffs_beyond_a_limit_fall_back(monkeypatch, module, limit):
+    monkeypatch.setattr(module, limit, 2)
+    world = World()
+    world.give("b", "c", *[world.root("b", "a")] * 3, stalled=["cb"])
+    world.settle()
+    assert [world.path(cap) for cap in world.received] == [["ca"], ["ca"], ["cb", "ba"]]
+
+
+def test_giver_with_too_many_live_capabilities_is_refused(monkeypatch):
+    monkeypatch.setattr(delegations, "MAX_CAPABILITIES_PER_GIVER", 1)
+    vat = HandoffVat("a")
+    held = vat.delegate(vat.object("one"), b"b")
+    assert vat.delegate(vat.object("two"), b"b") is None
+    assert vat.delegate(vat.object("two"), b"c") is not None
+    del held
+    assert vat.delegate(vat.object("two"), b"b") is not None
+
+
+def test_membranes_nest_only_to_a_limit():
+    cap = HandoffVat("a").object("a")
+    for _ in range(membrane.MAX_NESTING):
+        cap = Membrane().wrap_hook(cap)
+    assert not say(cap, "").done
+    assert isinstance(say(Membrane().wrap_hook(cap), "").failure, FailedError)
+
+
+@pytest.mark.parametrize("contact", [b"", bytes(16), bytes(17), bytes(16) + b"\xffab", bytes(300)])
+def test_unusable_contact_falls_back_to_the_vine(contact):
+    world = World()
+    vine = world.connection("b", "c").exports.describe(world["b"].object("vine"))[1]
+    world.log.clear()
+    cap = world.connection("c", "b").imports.receive((THIRD_PARTY_HOSTED, vine, tuple(contact)))
+    say(cap, "hello")
+    world.settle()
+    assert world.heard("b") == ["hello"]
+
+
+def test_promise_of_a_tail_call_outlives_the_callers_finish():
+    world = World("ab")
+    home = world["a"].object("home")
+    question = world.root("a", "b").send(INTERFACE, 0, content(home))
+    world.root("a", "b").send(INTERFACE, 0, content(question.pipeline((0,))))
+    world.link("a", "b").pump()
+    while len(world["b"].inbox) < 1:
+        world.link("a", "b").deliver("a")
+    call = world["b"].inbox.pop()
+    call.tail_call(cap_of(call.params, 0), INTERFACE, 0, content())
+    world.settle()
+    promise = cap_of(world["b"].inbox.pop().params, 0)
+    world["a"].inbox.pop().finish(content(home), None)
+    assert world.path(promise) == ["ba"]
+
+
+def test_messages_have_the_layout_of_the_schema():
+    encoder = Encoder(1 << 20, lambda: None, lambda: None)
+    encoder.provide(1, (2, None), b"recipient")
+    encoder.accept(3, b"provision", b"embargo")
+    encoder.disembargo_accept((4, ()), b"embargo")
+    encoder.resolve(5, (THIRD_PARTY_HOSTED, 6, tuple(b"contact")))
+    encoder.resolve(7, (TRANSFERABLE, 8, None))
+    provide, accept, disembargo, third, hosted = (Message.read(piece) for piece in encoder.take())
+    assert (provide.provide.question_id, provide.provide.target.imported_cap) == (1, 2)
+    assert bytes(provide.provide.recipient.as_data()) == b"recipient"
+    assert (accept.accept.question_id, bytes(accept.accept.embargo)) == (3, b"embargo")
+    assert bytes(accept.accept.provision.as_data()) == b"provision"
+    assert disembargo.disembargo.target.promised_answer.question_id == 4
+    assert bytes(disembargo.disembargo.context_.accept) == b"embargo"
+    assert third.resolve.cap.third_party_hosted.vine_id == 6
+    assert bytes(third.resolve.cap.third_party_hosted.id.as_data()) == b"contact"
+    assert (hosted.resolve.cap.sender_hosted, hosted.resolve.cap.attached_fd) == (8, 255)
+
+
+def simulate(seeds, steps):
+    """Run the simulation without the garbage collector, which would hide leaks; return the handoffs."""
+    handoffs = 0
+    gc.disable()
+    try:
+        for count, seed in enumerate(seeds, 1):
+            print(f"seed {seed}, {steps} steps")
+            handoffs += sum(vat.handoffs for vat in handoff_simulation.run(seed, steps).vats)
+            if count % 50 == 0:
+                gc.collect()
+    finally:
+        gc.enable()
+    return handoffs
+
+
+def test_simulation():
+    assert simulate(range(12), 200) > 50
+
+
+@pytest.mark.slow
+def test_simulation_with_more_seeds():
+    assert simulate(range(12, 100), 300) > 1000
+
+
+@pytest.mark.nightly
+@pytest.mark.timeout(3600)
+def test_simulation_with_thousands_of_seeds():
+    simulate([*range(100, 5000), *random.SystemRandom().sample(range(1 << 60), 500)], 300)
