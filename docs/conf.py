@@ -28,10 +28,8 @@ exclude_patterns = [".*", "build", "dist", "src", "tests", "docs/package.md"]
 myst_heading_anchors = 4
 smartquotes = False  # it would turn the two hyphens of an option into a dash
 
-autodoc_default_options = {"members": True, "show-inheritance": False}
+autodoc_default_options = {"members": True}
 autodoc_member_order = "bysource"
-autodoc_typehints = "description"
-autodoc_typehints_description_target = "documented"
 autodoc_preserve_defaults = True
 autodoc_mock_imports = ["langchain_core", "smolagents", "wit_world"]  # the last exists only inside guests
 napoleon_use_ivar = True  # otherwise a documented attribute that is also a property is listed twice
@@ -99,6 +97,20 @@ def unlink_source_paths(app: Sphinx, doctree: nodes.document) -> None:
             link.replace_self(nodes.inline("", "", *link.children))
 
 
+def link_exact_names_only(_app: Sphinx, doctree: nodes.document) -> None:
+    """Turn off fuzzy matching of type names, which is ambiguous: there are several `Limits` and `Store`."""
+    for link in doctree.findall(pending_xref):
+        link.attributes.pop("refspecific", None)
+
+
+def qualify_command_titles(app: Sphinx, doctree: nodes.document) -> None:
+    """Title each command with its full name: `ww kv ls` instead of one of many `ls`."""
+    if app.env.docname == "docs/cli":
+        for section in doctree.findall(nodes.section):
+            if section["names"] and section["names"][0].startswith("ww "):
+                section[0][:] = [nodes.Text(section["names"][0])]
+
+
 def add_diagram_scripts(app: Sphinx, _name: str, _template: str, context: dict, _doctree: object) -> None:
     """Load Mermaid on the pages that have a diagram. Without it, they show the diagram's source."""
     if "highlight-mermaid" in context.get("body", "") and (DOWNLOADS / "mermaid.min.js").exists():
@@ -121,5 +133,7 @@ def setup(app: Sphinx) -> None:
     for part in ("description", "options", "epilog"):
         app.connect(f"sphinx-click-process-{part}", convert_inline_markup)
     app.connect("doctree-read", unlink_source_paths, priority=400)  # before Sphinx collects downloads
+    app.connect("doctree-read", qualify_command_titles, priority=400)  # before it collects titles
+    app.connect("doctree-read", link_exact_names_only)
     app.connect("html-page-context", add_diagram_scripts)
     app.connect("build-finished", write_front_page)
