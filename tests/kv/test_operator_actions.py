@@ -21,13 +21,14 @@ async def keys(host):
     return {item.key for item in (await host.store.page("", "", 1000))[0]}
 
 
-async def settle(world, seconds=30):
+async def settle(world, seconds=30, voters=3):
     def settled():
-        """Three running nodes are the voters, and no replica is in conflict."""
+        """The running replicas are the voters, and no replica is in conflict."""
         replicas = [host.store.own for host in world.hosts if host.up and host.store.own.guard]
         ids = {own.engine.node.id for own in replicas}
         views = [set(own.engine.node.status().voters) for own in replicas]
-        return len(ids) == 3 and all(v == ids for v in views) and not any(r.guard.conflicts for r in replicas)
+        agreed = len(ids) == voters and all(view == ids for view in views)
+        return agreed and not any(own.guard.conflicts for own in replicas)
 
     await asyncio.sleep(2)
     await world.until(settled, seconds)
@@ -132,22 +133,34 @@ def test_removal_keeps_the_quorum(monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_random_operator_actions_between_crashes_and_cuts(monkeypatch, seed):
+    simulate_operator(monkeypatch, seed, hosts=3, voters=3)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("seed", range(2, 22))
+@pytest.mark.parametrize(("hosts", "voters"), [(3, 3), (4, 3), (7, 5)])
+def test_random_operator_actions_with_spares_and_five_voters(monkeypatch, seed, hosts, voters):
+    simulate_operator(monkeypatch, seed, hosts, voters)
+
+
+def simulate_operator(monkeypatch, seed, hosts, voters):
     async def run(world):
         chance, written, backups = world.chance, {"first"}, {}
         await keys(chance.choice(world.hosts))
         await put(world.hosts[0], "first")
         for step in range(4):
-            await settle(world, 60)
+            await settle(world, 60, voters)
             host, other = chance.sample(world.hosts, 2)
             backups.setdefault(other, other.disk.backup())
-            await world.trouble(2)
+            if (lost := await world.trouble(2)) is not None:
+                await lost.start()
             await asyncio.sleep(6)
             with contextlib.suppress(WetwareError):
                 await put(other, str(step))
                 written.add(str(step))
             await restart(host, chance.choice([(None, {}), other.disk.backup(), backups.pop(host, None)]))
-        await settle(world, 60)
+        await settle(world, 60, voters)
         for host in world.hosts:
             assert written <= await keys(host)
 
-    simulated(monkeypatch, seed, 3, run)
+    simulated(monkeypatch, seed, hosts, run)

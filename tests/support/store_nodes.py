@@ -5,6 +5,7 @@ import contextlib
 
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.kv.core.group import ETCD
 
 
 class Nodes:
@@ -16,11 +17,12 @@ class Nodes:
         self.running = {}
         self._exits = {}
 
-    async def start(self, *names, data=True, ns="tests", etcd=""):
+    async def start(self, *names, data=True, ns="tests", etcd="", key=None, policy=None):
         for name in names:
             stack, folder = contextlib.AsyncExitStack(), self.folder / name
             node = await stack.enter_async_context(Node(data=folder if data else None, store=etcd))
-            cluster = await stack.enter_async_context(Cluster(node, ns=ns, runtime=self.runtime))
+            cluster = Cluster(node, ns=ns, runtime=self.runtime, key=key, policy=policy)
+            await stack.enter_async_context(cluster)
             self.running[name], self._exits[name] = (node, cluster), stack
         for _, cluster in self.running.values():
             await cluster.wait_for(len(self.running))
@@ -40,7 +42,9 @@ class Nodes:
                 await asyncio.sleep(0.02)
 
     async def voters(self, *names):
-        """Wait until these nodes, and no others, vote."""
+        """Wait until these nodes, and no others, vote. A store in etcd has no voters to wait for."""
+        if self.running[names[0]][0].guests.store.copy.store == ETCD:
+            return
 
         def agree():
             found = {name: self.status(name) for name in names}
