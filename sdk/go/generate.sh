@@ -8,12 +8,14 @@ std=$(go list -m -f '{{.Dir}}' capnproto.org/go/capnp/v3)/std
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 for file in blobs capstore channel cluster core http process store tcp; do
-    # Go's annotations stand in copies: the schemas themselves belong to no language
+    # The Go annotations go into copies, so that the schemas stay language-neutral.
     {
         sed -n 1p "../../src/wetware/schema/$file.capnp"
         echo 'using Go = import "/go.capnp"; $Go.package("api"); $Go.import("ww/api");'
-        # what nodes alone tell each other, at the end of a file, would need the schema of Raft
-        sed -e 1d -e '/^using Raft/d' -e '/^interface Member /,$d' "../../src/wetware/schema/$file.capnp"
+        # `Member` is used between nodes only, and would need the Raft schema
+        # All files share one Go package, in which `State` is the enum of process.capnp.
+        sed -e 1d -e 's/^\(struct\|interface\) State {/\1 State $Go.name("SavedState") {/' \
+            -e '/^using Raft/d' -e '/^interface Member /,/^}/d' "../../src/wetware/schema/$file.capnp"
     } > "$work/$file.capnp"
 done
 cd "$work"

@@ -48,7 +48,8 @@ type Committed struct {
 	Found   []Item
 }
 
-// Lease lasts until End, or until this process or its node has died. Leases that are granted later have larger numbers.
+// Lease lasts until End, or until this process or its node has died. Number is not a fencing token: use the version
+// of the write that took the lock.
 type Lease struct {
 	Number uint64
 	client api.Lease

@@ -158,13 +158,15 @@ def make_store(env, address):
     ww(env, "kv", "put", "gone", "x")
     ww(env, "kv", "put", "bytes", "-", stdin=bytes(range(256)))
     before = json.loads(ww(env, "kv", "recover", "--json"))["store"]  # begins with a snapshot of the old one
+    since = int(ww(env, "kv", "put", "gone", "y"))  # a watch cannot start before a recovery
     ww(env, "kv", "rm", "gone")
     ww(env, "kv", "put", "colour", "green")
     subprocess.run([sys.executable, PROGRAMS / "lease.py", address], env=env, check=True)
     items = json.loads(ww(env, "kv", "ls", "--json"))["items"]
     last = max(item["version"] for item in items)
-    events = ww(env, "kv", "watch", "--since", "0", "--count", "11", "--json").splitlines()
-    return {"store": before, "last": last, "items": items, "events": list(map(json.loads, events))}
+    events = ww(env, "kv", "watch", "--since", str(since), "--count", "6", "--json").splitlines()
+    changes = {"since": since, "events": list(map(json.loads, events))}
+    return {"store": before, "last": last, "items": items, **changes}
 
 
 def make_node(folder):

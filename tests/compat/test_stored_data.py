@@ -161,7 +161,7 @@ async def test_the_store_goes_on(stored, expected):
     for turn in range(2):  # the second one opens what today's code has written
         async with (
             Node(data=stored / "node") as node,
-            contextlib.aclosing(node.store.watch(since=0)) as watch,
+            contextlib.aclosing(node.store.watch(since=kept.get("since", 0))) as watch,
         ):
             assert [item[:3] async for item in node.store.items()] == items
             assert [await anext(watch) for _ in events] == events

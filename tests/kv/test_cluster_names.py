@@ -112,12 +112,12 @@ async def test_a_name_comes_back_after_a_cut(stores):
     anna, cleo = stores["anna"], stores["cleo"]
     await anna.set("cluster/stamp", Stamp(b"anna"))
     watch = cleo.watch("cluster/")
-    await told(watch, "live")
+    before = await told(watch, "live")
     store = stores["nodes"].running["cleo"][0].guests.store
     [record], _ = await store.get([cluster_names.RECORDS + "cluster/stamp"])
     await store.end([record.lease])
-    await told(watch, "lost")
-    await told(watch, "live")
+    # The state "lost" may never be seen: etcd batches events, and a watch reports only the last state.
+    assert (await told(watch, "live")).version > before.version
     assert await asked(cleo) == b"anna"
 
 

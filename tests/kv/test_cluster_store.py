@@ -9,9 +9,12 @@ from started_nodes import Started
 from store_nodes import Nodes
 
 from wetware import Node, RemoteNode, connect
+from wetware.cli.metrics import metrics_server
+from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv import Store, cluster_store, store_neighbours, store_of
+from wetware.kv.core.transaction import VERSION_GAP, CompactedError
 from wetware.raft.core import Role
 
 
@@ -111,7 +114,9 @@ async def test_what_is_left_goes_on_and_the_old_majority_gives_way(nodes):
     await nodes.stop("anna")
     await nodes.stop("bert")
     await stores[2].capability.recover()
-    await stores[2].put("b", "2")
+    assert await stores[2].put("b", "2") > VERSION_GAP  # above the tokens that the lost nodes have issued
+    with pytest.raises(CompactedError):
+        await stores[2].changes("", 2)
     await nodes.start("anna", "bert")  # which are a majority of the old store
     await nodes.until(lambda: all(map(nodes.status, nodes.running)))
     await nodes.voters("anna", "bert", "cleo")
@@ -240,3 +245,29 @@ async def _all_vote(node, client):
             await asyncio.sleep(3)
             return
         await asyncio.sleep(0.05)
+
+
+@pytest.mark.slow
+async def test_readyz_returns_503_until_a_restarted_replica_has_caught_up(nodes):
+    async def readyz():
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
+        with contextlib.closing(writer):
+            writer.write(b"GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+            return int((await reader.read()).split()[1])
+
+    stores = await nodes.start("anna", "bert", "cleo")
+    await stores[0].put("a", "1")
+    await nodes.voters("anna", "bert", "cleo")
+    await nodes.stop("cleo")
+    version = await stores[0].put("a", "2")
+    await nodes.stop("anna")
+    await nodes.stop("bert")
+    await nodes.start("cleo")
+    node, cluster = nodes.running["cleo"]
+    async with metrics_server(Address("127.0.0.1", 0), node, cluster, lambda: False) as server:
+        assert await readyz() == 503
+        await nodes.start("anna")
+        async with asyncio.timeout(60):
+            while await readyz() != 200:  # noqa: ASYNC110 - a probe polls
+                await asyncio.sleep(0.1)
+        assert node.guests.store.own.engine.keyspace.version("a") == version

@@ -8,6 +8,8 @@ from etcd_server import HAS_ETCD, etcd_server
 
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.kv import Store
+from wetware.kv.core.transaction import CompactedError
+from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.server import StoreService
 
 pytestmark = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
@@ -99,3 +101,22 @@ async def test_idle_engine_stops_probing_and_resumes_with_the_next_call(etcd, mo
         await asyncio.wait(connection._tasks)
     assert connection.current is None
     assert (await etcd.get(["a"]))[0] == []
+
+
+async def test_compaction_retains_recent_history_and_its_absence_is_reported(etcd, monkeypatch):
+    monkeypatch.setattr("wetware.kv.etcd.compaction.WARN_AT_REVISIONS", 5)
+    store, compactor = Store(StoreService(lambda: etcd).handle()), Compactor(etcd.keys, 3600)
+    assert not await etcd.compactor.problem()
+    old = [await store.put("a", "old") for _ in range(5)]
+    await compactor.compact(lambda: 0)
+    new = await store.put("a", "new")
+    await compactor.compact(lambda: 3599)
+    await etcd.compactor.compact(lambda: 9999)  # its address has no `compact=`
+    assert "--auto-compaction-retention" in await etcd.compactor.problem()
+
+    await compactor.compact(lambda: 3600)
+    with pytest.raises(CompactedError):
+        await store.changes("a", old[0])
+    assert (await store.changes("a", old[-1]))[0] == [("a", b"new", new)]
+    assert not await compactor.problem()
+    assert not await etcd.compactor.problem()

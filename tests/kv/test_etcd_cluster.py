@@ -3,14 +3,16 @@
 import asyncio
 import contextlib
 import os
+import random
 import signal
 import sys
+import time
 from pathlib import Path
 
 import pytest
 from etcd_server import HAS_ETCD, etcd_cluster
 
-from wetware.errors import OutcomeUnknownError
+from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.kv.etcd import EtcdEngine, EtcdPlace
 
@@ -20,8 +22,9 @@ pytestmark = [
 ]
 ROOT = Path(__file__).parents[2]
 SUITES = [
-    *(f"tests/kv/test_{name}.py" for name in ("engines", "store_usage")),
+    *(f"tests/kv/test_{name}.py" for name in ("engines", "store_usage", "locks", "cluster_names")),
     *(f"tests/work/test_{name}.py" for name in ("jobs", "functions", "services", "work_quota")),
+    *(f"tests/work/test_work_{name}.py" for name in ("secrets", "of_guests")),
 ]
 
 
@@ -57,6 +60,70 @@ async def test_reads_watches_and_leases_survive_each_frozen_member(tmp_path):
                 await thawed.get([])
 
 
+async def is_leader(engine, member):
+    rpc = engine.keys.rpc
+    status = await member.call(
+        lambda _: rpc.MaintenanceStub(member.channel).Status(rpc.StatusRequest(), metadata=member.metadata)
+    )
+    return status.leader == status.header.member_id
+
+
+async def fail_over(etcd, fault, *, leader):
+    """Fail the member in use, and return the seconds until a write succeeds."""
+    while True:
+        for endpoint in etcd.endpoints:  # each member must be healthy, and the right one in use
+            async with engine_at(etcd.address(endpoint)) as single:
+                while not await succeeds(single.get([])):  # noqa: ASYNC110 - it recovers by itself
+                    await asyncio.sleep(0.1)
+        async with engine_at(etcd.address(*random.sample(etcd.endpoints, 3))) as engine:
+            try:
+                since = await engine.put("colour", b"blue")
+                member = engine.keys.connection.current
+                if await is_leader(engine, member) != leader:
+                    continue
+            except BrokenError:  # an election, on a busy machine
+                continue
+            index = etcd.endpoints.index(member.endpoint)
+            watch = asyncio.ensure_future(engine.events("colour", since))
+            await asyncio.sleep(random.uniform(0.1, 0.6))  # any phase of the probe interval
+            started = time.monotonic()
+            if fault == "frozen":
+                etcd.processes[index].send_signal(signal.SIGSTOP)
+            else:
+                etcd.isolated.add(index)
+            while not await succeeds(engine.put("colour", b"green")):
+                pass
+            seconds = time.monotonic() - started
+            assert engine.keys.connection.current is not member
+            assert (await watch)[0][0][:2] == ("colour", b"green")
+            etcd.processes[index].send_signal(signal.SIGCONT)
+            etcd.isolated.clear()
+            return seconds
+
+
+async def succeeds(call):
+    try:
+        await call
+    except BrokenError:
+        return False
+    return True
+
+
+async def test_writes_and_watches_fail_over_from_a_partitioned_leader(tmp_path):
+    async with asyncio.timeout(120), etcd_cluster(tmp_path, proxied=True) as etcd:
+        await fail_over(etcd, "partitioned", leader=True)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("role", ["leader", "follower"])
+@pytest.mark.parametrize("fault", ["frozen", "partitioned"])
+async def test_failover_times(tmp_path, fault, role):
+    """Run with `-s` to see the times that `docs/store.md` quotes."""
+    async with asyncio.timeout(280), etcd_cluster(tmp_path, proxied=True) as etcd:
+        times = [await fail_over(etcd, fault, leader=role == "leader") for _ in range(6)]
+    print(fault, role, *(f"{seconds:.2f}" for seconds in sorted(times)))
+
+
 async def test_expired_tokens_and_a_watch_far_behind(tmp_path):
     async with (
         asyncio.timeout(120),
@@ -87,7 +154,7 @@ async def test_suites_of_the_store_and_of_work_pass_on_etcd(tmp_path):
         process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "pytest", "-q", "-x", "--tb=short", "-p", "no:cacheprovider"),
             *("-p", "etcd_plugin", f"--etcd={etcd.address()}", f"--basetemp={tmp_path / 't'}"),
-            *("-k", "not embedded and not large_values", *SUITES),
+            *("-k", "not embedded and not large_values and not without_a_store", *SUITES),
             cwd=ROOT,
             env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
             stdout=asyncio.subprocess.PIPE,

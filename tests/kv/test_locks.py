@@ -2,6 +2,10 @@
 
 import asyncio
 
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Node
 from wetware.errors import BrokenError
 
 
@@ -44,3 +48,26 @@ async def test_a_lock_released_during_an_outage_becomes_free(store, engine, monk
         pass
     async with asyncio.timeout(30), store.lock("leader"):
         assert not failures
+
+
+GUEST = """
+from wetware.guest import connect
+
+async with connect() as host, host.store.lock("leader") as lock:
+    assert await host.store.commit(expect={lock.key: lock.token}, put={"plan": "b"})
+lock.token
+"""
+
+
+class TestGuests:
+    pytestmark = PYTHON_GUESTS
+
+    @pytest.mark.slow
+    async def test_a_guest_takes_a_lock_after_the_host(self, tmp_path):
+        async with Node(data=tmp_path) as node:
+            async with node.store.lock("leader") as lock:
+                running = asyncio.ensure_future(node.run(GUEST, capabilities={"store": node.store}))
+            result = await running
+            assert result.ok, result.stderr
+            assert lock.token < result.value < (await node.store.get("plan")).version
+            assert await node.store.get("leader") is None

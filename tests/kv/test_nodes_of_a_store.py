@@ -13,7 +13,7 @@ from store_world import simulated
 from wetware.errors import BrokenError, LocalError
 from wetware.kv import named_blobs
 from wetware.kv.core import group
-from wetware.kv.core.transaction import Transaction
+from wetware.kv.core.transaction import VERSION_GAP, Transaction
 from wetware.raft.testing.linearizability import check_register
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -136,7 +136,7 @@ def test_a_node_that_is_cut_off_founds_no_second_store(monkeypatch):
                 await host.crash()
         await asyncio.sleep(5)
         await spare.store.recover()
-        await spare.store.commit(write("k", "anew"))
+        assert (await spare.store.commit(write("k", "new"))).revision > VERSION_GAP
 
     simulated(monkeypatch, 1, 4, run)
 

@@ -10,6 +10,7 @@ import pytest
 from store_world import Host, simulated
 
 from wetware.errors import LocalError, WetwareError
+from wetware.kv.core.history import encode
 from wetware.kv.core.transaction import Transaction
 
 
@@ -89,7 +90,9 @@ def test_a_write_lost_to_an_old_copy_is_kept_and_reported(monkeypatch, caplog):
         await c.crash()
         await restart(b)
         await asyncio.sleep(4)
-        await put(a, "lost")
+        for _ in range(20):
+            await put(a, "lost")
+        token = (await a.store.get(()))[1]
         await a.crash()
         await restart(b, old)
         await c.start()
@@ -98,12 +101,28 @@ def test_a_write_lost_to_an_old_copy_is_kept_and_reported(monkeypatch, caplog):
         await a.start()
         await settle(world)
         assert await keys(a) == {"first", "later"}
+        await world.until(a.store._advancing.done)
+        assert (await c.store.commit(Transaction(puts={"later": b""}))).revision > token
         [row] = [row for row in (await c.store.service.operations.status())["nodes"] if row["problems"]]
         assert row["peer"] == a.me
         assert "store.before.1" in row["problems"][0]
 
     simulated(monkeypatch, 1, 3, run)
     assert "may hold acknowledged writes" in caplog.text
+
+
+@pytest.mark.slow
+def test_a_clone_reached_through_a_stale_heartbeat_is_not_recorded(monkeypatch):
+    async def run(world):
+        a, b, c = world.hosts
+        await put(a, "first")
+        await settle(world)
+        guard, original, stale = c.store.own.guard, a.store.copy.member, b.store.copy.member
+        clone = guard.history | {original: guard.history[original].started("token", b.me, "")}
+        assert not await guard.receive(b.me, stale, encode(clone))
+        assert guard.history[original].peer == a.me
+
+    simulated(monkeypatch, 1, 3, run)
 
 
 @pytest.mark.slow

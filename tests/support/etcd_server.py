@@ -5,6 +5,7 @@ import contextlib
 import importlib.util
 import shutil
 import socket
+from functools import partial
 from typing import NamedTuple
 
 from certificates import make_certificate
@@ -54,6 +55,8 @@ class EtcdCluster(NamedTuple):
     processes: list
     endpoints: list
     files: str
+    isolated: set
+    """The indexes of the members that cannot reach the others; needs `etcd_cluster(proxied=True)`."""
 
     def address(self, *endpoints, user="ada"):
         """Return the address for `--store`; by default with all members."""
@@ -61,7 +64,7 @@ class EtcdCluster(NamedTuple):
 
 
 @contextlib.asynccontextmanager
-async def etcd_cluster(folder, *, token_ttl="1h"):
+async def etcd_cluster(folder, *, token_ttl="1h", proxied=False):
     """Run three members with TLS and JWT logins. The user `ada` has rights to `wetware/` only."""
     certificate, key, secret = folder / "cert.pem", folder / "key.pem", folder / "jwt.key"
     for path, content in zip((certificate, key), make_certificate("localhost"), strict=True):
@@ -71,14 +74,17 @@ async def etcd_cluster(folder, *, token_ttl="1h"):
     while len(ports) < 6:
         ports.add(free_port())
     peers = {name: f"http://127.0.0.1:{ports.pop()}" for name in "abc"}
-    cluster = EtcdCluster([], [f"localhost:{port}" for port in ports], f"?ca={certificate}")
+    cluster = EtcdCluster([], [f"localhost:{port}" for port in ports], f"?ca={certificate}", set())
+    listening, proxies = dict(peers), _PeerProxies(cluster.isolated)
     try:
+        for name, url in listening.items() if proxied else ():
+            peers[name] = await proxies.add(int(url.rpartition(":")[2]))
         for (name, peer), port in zip(peers.items(), ports, strict=True):
             mine = f"https://127.0.0.1:{port}"
             process = await asyncio.create_subprocess_exec(
                 *(ETCD, "--name", name, "--data-dir", folder / name, "--unsafe-no-fsync"),
                 *("--listen-client-urls", mine, "--advertise-client-urls", mine),
-                *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
+                *("--listen-peer-urls", listening[name], "--initial-advertise-peer-urls", peer),
                 *("--initial-cluster", ",".join(map("=".join, peers.items()))),
                 *("--cert-file", certificate, "--key-file", key, "--bcrypt-cost", "4"),
                 *("--auth-token", f"jwt,priv-key={secret},sign-method=HS256,ttl={token_ttl}"),
@@ -93,6 +99,48 @@ async def etcd_cluster(folder, *, token_ttl="1h"):
             if process.returncode is None:
                 process.kill()
             await process.wait()
+        await proxies.close()
+
+
+class _PeerProxies:
+    """TCP proxies in front of the members' peer ports. They hold back all traffic of isolated members."""
+
+    def __init__(self, isolated):
+        self._isolated, self._urls, self._servers, self._tasks = isolated, [], [], set()
+
+    async def add(self, port):
+        """Start the proxy of the next member, and return its URL."""
+        server = await asyncio.start_server(partial(self._accept, len(self._urls), port), "127.0.0.1", 0)
+        self._servers.append(server)
+        self._urls.append(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
+        return self._urls[-1]
+
+    def _accept(self, member, port, reader, writer):
+        task = asyncio.create_task(self._serve({member}, port, reader, writer))
+        task.add_done_callback(lambda _: writer.close())
+        self._tasks.add(task)
+
+    async def _serve(self, ends, port, reader, writer):
+        async def copy(source, target):
+            with contextlib.suppress(OSError), contextlib.closing(target):
+                while data := await source.read(1 << 16):
+                    # A member names its own URL in a header of each request.
+                    ends.update(n for n, url in enumerate(self._urls) if f"urls: {url}\r".encode() in data)
+                    while ends & self._isolated:  # noqa: ASYNC110 - the test changes the set
+                        await asyncio.sleep(0.1)
+                    target.write(data)
+
+        with contextlib.suppress(OSError):
+            responses, requests = await asyncio.open_connection("127.0.0.1", port)
+            with contextlib.closing(requests):
+                await asyncio.gather(copy(reader, requests), copy(responses, writer))
+
+    async def close(self):
+        for server in self._servers:
+            server.close()
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
 async def _enable_logins(endpoints, certificate):

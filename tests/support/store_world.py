@@ -44,7 +44,7 @@ class Disk:
 
     def __init__(self):
         self.saved, self.before, self.pins, self.store = None, [], {}, ""
-        self.lineages, self.reasons = {}, {}
+        self.lineages, self.reasons, self.inherited = {}, {}, {}
 
     # --- as `CopyDirectory`
     def identity(self):
@@ -60,7 +60,7 @@ class Disk:
         path = f"store.before.{len(self.before)}"
         if reason:
             self.reasons[path] = reason
-        self.saved, self.lineages = None, {}
+        self.saved, self.lineages, self.inherited = None, {}, {}
         return path
 
     def set_aside(self):
@@ -71,6 +71,12 @@ class Disk:
 
     def save_history(self, history):
         self.lineages = dict(history)
+
+    def inherited_voters(self):
+        return dict(self.inherited)
+
+    def save_inherited_voters(self, voters):
+        self.inherited = dict(voters)
 
     def backup(self):
         """A copy of `store/`, as an operator takes it."""
@@ -167,7 +173,7 @@ class Host:
             other.cut(self.me)
         engine = store.own.engine
         tasks = [store._looking, store.own._leading, engine and engine.node._main, store.blobs._following]
-        tasks.append(store._checking)
+        tasks += [store._checking, store._advancing]
         tasks = [task for task in tasks if task is not None]
         for task in tasks:
             task.cancel()

@@ -1,5 +1,6 @@
-"""Jobs after a backup and a restore."""
+"""Jobs, secrets and durable functions after a backup and a restore."""
 
+import asyncio
 import contextlib
 
 import pytest
@@ -8,6 +9,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Cluster, Node
 from wetware.capnp.client import hook_of
+from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.kv.backup.client import open_backup, restore_backup, take_backup
@@ -44,3 +46,44 @@ async def test_a_saved_cursor_continues_after_a_move_to_etcd(tmp_path):
         jobs = await node.jobs("q")
         await jobs.add({"c": "c"})
         assert [result.value async for result in jobs.results(after=results[0].version)] == ["aa", "cc"]
+
+
+@pytest.mark.slow
+async def test_secrets_and_suspended_functions_survive_a_restore(tmp_path):
+    path, key = tmp_path / "backup", ephemeral_key()
+    where = {"key": key, "runtime": False, "listen": "127.0.0.1:0", "multicast": False}
+
+    @contextlib.asynccontextmanager
+    async def started(name, cluster_key):
+        ring = KeyRing([ClusterKey(cluster_key * 32)])
+        async with (
+            asyncio.timeout(120),
+            Node(data=tmp_path / name) as node,
+            Cluster(node, ring=ring, **where),
+        ):
+            yield node, Backups(hook_of(node.guests.store.backups))
+
+    async def restore(backups):
+        warnings = []
+        with open_backup(path) as backup:
+            await restore_backup(backups, backup, warn=warnings.append)
+        return warnings
+
+    async with started("old", b"o") as (node, backups):
+        await node.secrets.set("mail", "password")
+        await node.functions.start("async def f(n): return n * await expect('factor')", 2, name="f")
+        while not [state async for state in node.functions.states() if state.asks]:  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+        await take_backup(backups, path)
+    async with started("other key", b"n") as (node, backups):
+        [warning] = await restore(backups)
+        assert "1 of the restored secrets cannot be decrypted" in warning
+    async with started("same key", b"o") as (node, backups):
+        assert await restore(backups) == []
+        jobs = await node.jobs("q")
+        await jobs.use("__import__('os').environ['TOKEN']", secrets={"TOKEN": "mail"})
+        await jobs.add(["a"])
+        assert [result.value async for result in jobs.results()] == ["password"]
+        [state] = [state async for state in node.functions.states()]
+        await node.functions.answer(*state.asks, 21)
+        assert (await node.functions.wait("f")).value == 42

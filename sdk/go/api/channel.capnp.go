@@ -3778,3 +3778,884 @@ func (f Channels_make_Results_Future) Struct() (Channels_make_Results, error) {
 func (p Channels_make_Results_Future) Channel() Chan {
 	return Chan(p.Future.Field(0, nil).Client())
 }
+
+type Receivable capnp.Client
+
+// Receivable_TypeID is the unique identifier for the type Receivable.
+const Receivable_TypeID = 0xbf6063131c1c626e
+
+func (c Receivable) Receiving(ctx context.Context, params func(Receivable_receiving_Params) error) (Receivable_receiving_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xbf6063131c1c626e,
+			MethodID:      0,
+			InterfaceName: "channel.capnp:Receivable",
+			MethodName:    "receiving",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Receivable_receiving_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Receivable_receiving_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c Receivable) WaitStreaming() error {
+	return capnp.Client(c).WaitStreaming()
+}
+
+// String returns a string that identifies this capability for debugging
+// purposes.  Its format should not be depended on: in particular, it
+// should not be used to compare clients.  Use IsSame to compare clients
+// for equality.
+func (c Receivable) String() string {
+	return "Receivable(" + capnp.Client(c).String() + ")"
+}
+
+// AddRef creates a new Client that refers to the same capability as c.
+// If c is nil or has resolved to null, then AddRef returns nil.
+func (c Receivable) AddRef() Receivable {
+	return Receivable(capnp.Client(c).AddRef())
+}
+
+// Release releases a capability reference.  If this is the last
+// reference to the capability, then the underlying resources associated
+// with the capability will be released.
+//
+// Release will panic if c has already been released, but not if c is
+// nil or resolved to null.
+func (c Receivable) Release() {
+	capnp.Client(c).Release()
+}
+
+// Resolve blocks until the capability is fully resolved or the Context
+// expires.
+func (c Receivable) Resolve(ctx context.Context) error {
+	return capnp.Client(c).Resolve(ctx)
+}
+
+func (c Receivable) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Client(c).EncodeAsPtr(seg)
+}
+
+func (Receivable) DecodeFromPtr(p capnp.Ptr) Receivable {
+	return Receivable(capnp.Client{}.DecodeFromPtr(p))
+}
+
+// IsValid reports whether c is a valid reference to a capability.
+// A reference is invalid if it is nil, has resolved to null, or has
+// been released.
+func (c Receivable) IsValid() bool {
+	return capnp.Client(c).IsValid()
+}
+
+// IsSame reports whether c and other refer to a capability created by the
+// same call to NewClient.  This can return false negatives if c or other
+// are not fully resolved: use Resolve if this is an issue.  If either
+// c or other are released, then IsSame panics.
+func (c Receivable) IsSame(other Receivable) bool {
+	return capnp.Client(c).IsSame(capnp.Client(other))
+}
+
+// Update the flowcontrol.FlowLimiter used to manage flow control for
+// this client. This affects all future calls, but not calls already
+// waiting to send. Passing nil sets the value to flowcontrol.NopLimiter,
+// which is also the default.
+func (c Receivable) SetFlowLimiter(lim fc.FlowLimiter) {
+	capnp.Client(c).SetFlowLimiter(lim)
+}
+
+// Get the current flowcontrol.FlowLimiter used to manage flow control
+// for this client.
+func (c Receivable) GetFlowLimiter() fc.FlowLimiter {
+	return capnp.Client(c).GetFlowLimiter()
+}
+
+// A Receivable_Server is a Receivable with a local implementation.
+type Receivable_Server interface {
+	Receiving(context.Context, Receivable_receiving) error
+}
+
+// Receivable_NewServer creates a new Server from an implementation of Receivable_Server.
+func Receivable_NewServer(s Receivable_Server) *server.Server {
+	c, _ := s.(server.Shutdowner)
+	return server.New(Receivable_Methods(nil, s), s, c)
+}
+
+// Receivable_ServerToClient creates a new Client from an implementation of Receivable_Server.
+// The caller is responsible for calling Release on the returned Client.
+func Receivable_ServerToClient(s Receivable_Server) Receivable {
+	return Receivable(capnp.NewClient(Receivable_NewServer(s)))
+}
+
+// Receivable_Methods appends Methods to a slice that invoke the methods on s.
+// This can be used to create a more complicated Server.
+func Receivable_Methods(methods []server.Method, s Receivable_Server) []server.Method {
+	if cap(methods) == 0 {
+		methods = make([]server.Method, 0, 1)
+	}
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xbf6063131c1c626e,
+			MethodID:      0,
+			InterfaceName: "channel.capnp:Receivable",
+			MethodName:    "receiving",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Receiving(ctx, Receivable_receiving{call})
+		},
+	})
+
+	return methods
+}
+
+// Receivable_receiving holds the state for a server call to Receivable.receiving.
+// See server.Call for documentation.
+type Receivable_receiving struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Receivable_receiving) Args() Receivable_receiving_Params {
+	return Receivable_receiving_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Receivable_receiving) AllocResults() (Receivable_receiving_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Receivable_receiving_Results(r), err
+}
+
+// Receivable_List is a list of Receivable.
+type Receivable_List = capnp.CapList[Receivable]
+
+// NewReceivable_List creates a new list of Receivable.
+func NewReceivable_List(s *capnp.Segment, sz int32) (Receivable_List, error) {
+	l, err := capnp.NewPointerList(s, sz)
+	return capnp.CapList[Receivable](l), err
+}
+
+type Receivable_receiving_Params capnp.Struct
+
+// Receivable_receiving_Params_TypeID is the unique identifier for the type Receivable_receiving_Params.
+const Receivable_receiving_Params_TypeID = 0xea247aabc9d069ce
+
+func NewReceivable_receiving_Params(s *capnp.Segment) (Receivable_receiving_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Receivable_receiving_Params(st), err
+}
+
+func NewRootReceivable_receiving_Params(s *capnp.Segment) (Receivable_receiving_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Receivable_receiving_Params(st), err
+}
+
+func ReadRootReceivable_receiving_Params(msg *capnp.Message) (Receivable_receiving_Params, error) {
+	root, err := msg.Root()
+	return Receivable_receiving_Params(root.Struct()), err
+}
+
+func (s Receivable_receiving_Params) String() string {
+	str, _ := text.Marshal(0xea247aabc9d069ce, capnp.Struct(s))
+	return str
+}
+
+func (s Receivable_receiving_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Receivable_receiving_Params) DecodeFromPtr(p capnp.Ptr) Receivable_receiving_Params {
+	return Receivable_receiving_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Receivable_receiving_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Receivable_receiving_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Receivable_receiving_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Receivable_receiving_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// Receivable_receiving_Params_List is a list of Receivable_receiving_Params.
+type Receivable_receiving_Params_List = capnp.StructList[Receivable_receiving_Params]
+
+// NewReceivable_receiving_Params creates a new list of Receivable_receiving_Params.
+func NewReceivable_receiving_Params_List(s *capnp.Segment, sz int32) (Receivable_receiving_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[Receivable_receiving_Params](l), err
+}
+
+// Receivable_receiving_Params_Future is a wrapper for a Receivable_receiving_Params promised by a client call.
+type Receivable_receiving_Params_Future struct{ *capnp.Future }
+
+func (f Receivable_receiving_Params_Future) Struct() (Receivable_receiving_Params, error) {
+	p, err := f.Future.Ptr()
+	return Receivable_receiving_Params(p.Struct()), err
+}
+
+type Receivable_receiving_Results capnp.Struct
+
+// Receivable_receiving_Results_TypeID is the unique identifier for the type Receivable_receiving_Results.
+const Receivable_receiving_Results_TypeID = 0x95b5f5da963d3e68
+
+func NewReceivable_receiving_Results(s *capnp.Segment) (Receivable_receiving_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Receivable_receiving_Results(st), err
+}
+
+func NewRootReceivable_receiving_Results(s *capnp.Segment) (Receivable_receiving_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Receivable_receiving_Results(st), err
+}
+
+func ReadRootReceivable_receiving_Results(msg *capnp.Message) (Receivable_receiving_Results, error) {
+	root, err := msg.Root()
+	return Receivable_receiving_Results(root.Struct()), err
+}
+
+func (s Receivable_receiving_Results) String() string {
+	str, _ := text.Marshal(0x95b5f5da963d3e68, capnp.Struct(s))
+	return str
+}
+
+func (s Receivable_receiving_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Receivable_receiving_Results) DecodeFromPtr(p capnp.Ptr) Receivable_receiving_Results {
+	return Receivable_receiving_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Receivable_receiving_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Receivable_receiving_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Receivable_receiving_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Receivable_receiving_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Receivable_receiving_Results) Receiving() Receiving {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return Receiving(p.Interface().Client())
+}
+
+func (s Receivable_receiving_Results) HasReceiving() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Receivable_receiving_Results) SetReceiving(v Receiving) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// Receivable_receiving_Results_List is a list of Receivable_receiving_Results.
+type Receivable_receiving_Results_List = capnp.StructList[Receivable_receiving_Results]
+
+// NewReceivable_receiving_Results creates a new list of Receivable_receiving_Results.
+func NewReceivable_receiving_Results_List(s *capnp.Segment, sz int32) (Receivable_receiving_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Receivable_receiving_Results](l), err
+}
+
+// Receivable_receiving_Results_Future is a wrapper for a Receivable_receiving_Results promised by a client call.
+type Receivable_receiving_Results_Future struct{ *capnp.Future }
+
+func (f Receivable_receiving_Results_Future) Struct() (Receivable_receiving_Results, error) {
+	p, err := f.Future.Ptr()
+	return Receivable_receiving_Results(p.Struct()), err
+}
+func (p Receivable_receiving_Results_Future) Receiving() Receiving {
+	return Receiving(p.Future.Field(0, nil).Client())
+}
+
+type Receiving capnp.Client
+
+// Receiving_TypeID is the unique identifier for the type Receiving.
+const Receiving_TypeID = 0xd6ad8d2f1a0fb471
+
+func (c Receiving) Next(ctx context.Context, params func(Receiving_next_Params) error) (Receiving_next_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xd6ad8d2f1a0fb471,
+			MethodID:      0,
+			InterfaceName: "channel.capnp:Receiving",
+			MethodName:    "next",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 1}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Receiving_next_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Receiving_next_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c Receiving) Settle(ctx context.Context, params func(Receiving_settle_Params) error) (Receiving_settle_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xd6ad8d2f1a0fb471,
+			MethodID:      1,
+			InterfaceName: "channel.capnp:Receiving",
+			MethodName:    "settle",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 2}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Receiving_settle_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Receiving_settle_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c Receiving) WaitStreaming() error {
+	return capnp.Client(c).WaitStreaming()
+}
+
+// String returns a string that identifies this capability for debugging
+// purposes.  Its format should not be depended on: in particular, it
+// should not be used to compare clients.  Use IsSame to compare clients
+// for equality.
+func (c Receiving) String() string {
+	return "Receiving(" + capnp.Client(c).String() + ")"
+}
+
+// AddRef creates a new Client that refers to the same capability as c.
+// If c is nil or has resolved to null, then AddRef returns nil.
+func (c Receiving) AddRef() Receiving {
+	return Receiving(capnp.Client(c).AddRef())
+}
+
+// Release releases a capability reference.  If this is the last
+// reference to the capability, then the underlying resources associated
+// with the capability will be released.
+//
+// Release will panic if c has already been released, but not if c is
+// nil or resolved to null.
+func (c Receiving) Release() {
+	capnp.Client(c).Release()
+}
+
+// Resolve blocks until the capability is fully resolved or the Context
+// expires.
+func (c Receiving) Resolve(ctx context.Context) error {
+	return capnp.Client(c).Resolve(ctx)
+}
+
+func (c Receiving) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Client(c).EncodeAsPtr(seg)
+}
+
+func (Receiving) DecodeFromPtr(p capnp.Ptr) Receiving {
+	return Receiving(capnp.Client{}.DecodeFromPtr(p))
+}
+
+// IsValid reports whether c is a valid reference to a capability.
+// A reference is invalid if it is nil, has resolved to null, or has
+// been released.
+func (c Receiving) IsValid() bool {
+	return capnp.Client(c).IsValid()
+}
+
+// IsSame reports whether c and other refer to a capability created by the
+// same call to NewClient.  This can return false negatives if c or other
+// are not fully resolved: use Resolve if this is an issue.  If either
+// c or other are released, then IsSame panics.
+func (c Receiving) IsSame(other Receiving) bool {
+	return capnp.Client(c).IsSame(capnp.Client(other))
+}
+
+// Update the flowcontrol.FlowLimiter used to manage flow control for
+// this client. This affects all future calls, but not calls already
+// waiting to send. Passing nil sets the value to flowcontrol.NopLimiter,
+// which is also the default.
+func (c Receiving) SetFlowLimiter(lim fc.FlowLimiter) {
+	capnp.Client(c).SetFlowLimiter(lim)
+}
+
+// Get the current flowcontrol.FlowLimiter used to manage flow control
+// for this client.
+func (c Receiving) GetFlowLimiter() fc.FlowLimiter {
+	return capnp.Client(c).GetFlowLimiter()
+}
+
+// A Receiving_Server is a Receiving with a local implementation.
+type Receiving_Server interface {
+	Next(context.Context, Receiving_next) error
+
+	Settle(context.Context, Receiving_settle) error
+}
+
+// Receiving_NewServer creates a new Server from an implementation of Receiving_Server.
+func Receiving_NewServer(s Receiving_Server) *server.Server {
+	c, _ := s.(server.Shutdowner)
+	return server.New(Receiving_Methods(nil, s), s, c)
+}
+
+// Receiving_ServerToClient creates a new Client from an implementation of Receiving_Server.
+// The caller is responsible for calling Release on the returned Client.
+func Receiving_ServerToClient(s Receiving_Server) Receiving {
+	return Receiving(capnp.NewClient(Receiving_NewServer(s)))
+}
+
+// Receiving_Methods appends Methods to a slice that invoke the methods on s.
+// This can be used to create a more complicated Server.
+func Receiving_Methods(methods []server.Method, s Receiving_Server) []server.Method {
+	if cap(methods) == 0 {
+		methods = make([]server.Method, 0, 2)
+	}
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xd6ad8d2f1a0fb471,
+			MethodID:      0,
+			InterfaceName: "channel.capnp:Receiving",
+			MethodName:    "next",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Next(ctx, Receiving_next{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xd6ad8d2f1a0fb471,
+			MethodID:      1,
+			InterfaceName: "channel.capnp:Receiving",
+			MethodName:    "settle",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Settle(ctx, Receiving_settle{call})
+		},
+	})
+
+	return methods
+}
+
+// Receiving_next holds the state for a server call to Receiving.next.
+// See server.Call for documentation.
+type Receiving_next struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Receiving_next) Args() Receiving_next_Params {
+	return Receiving_next_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Receiving_next) AllocResults() (Receiving_next_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Receiving_next_Results(r), err
+}
+
+// Receiving_settle holds the state for a server call to Receiving.settle.
+// See server.Call for documentation.
+type Receiving_settle struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Receiving_settle) Args() Receiving_settle_Params {
+	return Receiving_settle_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Receiving_settle) AllocResults() (Receiving_settle_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Receiving_settle_Results(r), err
+}
+
+// Receiving_List is a list of Receiving.
+type Receiving_List = capnp.CapList[Receiving]
+
+// NewReceiving_List creates a new list of Receiving.
+func NewReceiving_List(s *capnp.Segment, sz int32) (Receiving_List, error) {
+	l, err := capnp.NewPointerList(s, sz)
+	return capnp.CapList[Receiving](l), err
+}
+
+type Receiving_next_Params capnp.Struct
+
+// Receiving_next_Params_TypeID is the unique identifier for the type Receiving_next_Params.
+const Receiving_next_Params_TypeID = 0xf3a1fe42902fe964
+
+func NewReceiving_next_Params(s *capnp.Segment) (Receiving_next_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Receiving_next_Params(st), err
+}
+
+func NewRootReceiving_next_Params(s *capnp.Segment) (Receiving_next_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Receiving_next_Params(st), err
+}
+
+func ReadRootReceiving_next_Params(msg *capnp.Message) (Receiving_next_Params, error) {
+	root, err := msg.Root()
+	return Receiving_next_Params(root.Struct()), err
+}
+
+func (s Receiving_next_Params) String() string {
+	str, _ := text.Marshal(0xf3a1fe42902fe964, capnp.Struct(s))
+	return str
+}
+
+func (s Receiving_next_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Receiving_next_Params) DecodeFromPtr(p capnp.Ptr) Receiving_next_Params {
+	return Receiving_next_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Receiving_next_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Receiving_next_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Receiving_next_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Receiving_next_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Receiving_next_Params) Number() uint64 {
+	return capnp.Struct(s).Uint64(0)
+}
+
+func (s Receiving_next_Params) SetNumber(v uint64) {
+	capnp.Struct(s).SetUint64(0, v)
+}
+
+func (s Receiving_next_Params) Accepted() (capnp.UInt64List, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return capnp.UInt64List(p.List()), err
+}
+
+func (s Receiving_next_Params) HasAccepted() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Receiving_next_Params) SetAccepted(v capnp.UInt64List) error {
+	return capnp.Struct(s).SetPtr(0, v.ToPtr())
+}
+
+// NewAccepted sets the accepted field to a newly
+// allocated capnp.UInt64List, preferring placement in s's segment.
+func (s Receiving_next_Params) NewAccepted(n int32) (capnp.UInt64List, error) {
+	l, err := capnp.NewUInt64List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.UInt64List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, l.ToPtr())
+	return l, err
+}
+
+// Receiving_next_Params_List is a list of Receiving_next_Params.
+type Receiving_next_Params_List = capnp.StructList[Receiving_next_Params]
+
+// NewReceiving_next_Params creates a new list of Receiving_next_Params.
+func NewReceiving_next_Params_List(s *capnp.Segment, sz int32) (Receiving_next_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	return capnp.StructList[Receiving_next_Params](l), err
+}
+
+// Receiving_next_Params_Future is a wrapper for a Receiving_next_Params promised by a client call.
+type Receiving_next_Params_Future struct{ *capnp.Future }
+
+func (f Receiving_next_Params_Future) Struct() (Receiving_next_Params, error) {
+	p, err := f.Future.Ptr()
+	return Receiving_next_Params(p.Struct()), err
+}
+
+type Receiving_next_Results capnp.Struct
+
+// Receiving_next_Results_TypeID is the unique identifier for the type Receiving_next_Results.
+const Receiving_next_Results_TypeID = 0xb9f9a0ab799a5c14
+
+func NewReceiving_next_Results(s *capnp.Segment) (Receiving_next_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Receiving_next_Results(st), err
+}
+
+func NewRootReceiving_next_Results(s *capnp.Segment) (Receiving_next_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Receiving_next_Results(st), err
+}
+
+func ReadRootReceiving_next_Results(msg *capnp.Message) (Receiving_next_Results, error) {
+	root, err := msg.Root()
+	return Receiving_next_Results(root.Struct()), err
+}
+
+func (s Receiving_next_Results) String() string {
+	str, _ := text.Marshal(0xb9f9a0ab799a5c14, capnp.Struct(s))
+	return str
+}
+
+func (s Receiving_next_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Receiving_next_Results) DecodeFromPtr(p capnp.Ptr) Receiving_next_Results {
+	return Receiving_next_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Receiving_next_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Receiving_next_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Receiving_next_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Receiving_next_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Receiving_next_Results) Value() (capnp.Ptr, error) {
+	return capnp.Struct(s).Ptr(0)
+}
+
+func (s Receiving_next_Results) HasValue() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Receiving_next_Results) SetValue(v capnp.Ptr) error {
+	return capnp.Struct(s).SetPtr(0, v)
+}
+func (s Receiving_next_Results) Open() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Receiving_next_Results) SetOpen(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// Receiving_next_Results_List is a list of Receiving_next_Results.
+type Receiving_next_Results_List = capnp.StructList[Receiving_next_Results]
+
+// NewReceiving_next_Results creates a new list of Receiving_next_Results.
+func NewReceiving_next_Results_List(s *capnp.Segment, sz int32) (Receiving_next_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	return capnp.StructList[Receiving_next_Results](l), err
+}
+
+// Receiving_next_Results_Future is a wrapper for a Receiving_next_Results promised by a client call.
+type Receiving_next_Results_Future struct{ *capnp.Future }
+
+func (f Receiving_next_Results_Future) Struct() (Receiving_next_Results, error) {
+	p, err := f.Future.Ptr()
+	return Receiving_next_Results(p.Struct()), err
+}
+func (p Receiving_next_Results_Future) Value() *capnp.Future {
+	return p.Future.Field(0, nil)
+}
+
+type Receiving_settle_Params capnp.Struct
+
+// Receiving_settle_Params_TypeID is the unique identifier for the type Receiving_settle_Params.
+const Receiving_settle_Params_TypeID = 0xad29d176941a956b
+
+func NewReceiving_settle_Params(s *capnp.Segment) (Receiving_settle_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return Receiving_settle_Params(st), err
+}
+
+func NewRootReceiving_settle_Params(s *capnp.Segment) (Receiving_settle_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return Receiving_settle_Params(st), err
+}
+
+func ReadRootReceiving_settle_Params(msg *capnp.Message) (Receiving_settle_Params, error) {
+	root, err := msg.Root()
+	return Receiving_settle_Params(root.Struct()), err
+}
+
+func (s Receiving_settle_Params) String() string {
+	str, _ := text.Marshal(0xad29d176941a956b, capnp.Struct(s))
+	return str
+}
+
+func (s Receiving_settle_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Receiving_settle_Params) DecodeFromPtr(p capnp.Ptr) Receiving_settle_Params {
+	return Receiving_settle_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Receiving_settle_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Receiving_settle_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Receiving_settle_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Receiving_settle_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Receiving_settle_Params) Accepted() (capnp.UInt64List, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return capnp.UInt64List(p.List()), err
+}
+
+func (s Receiving_settle_Params) HasAccepted() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Receiving_settle_Params) SetAccepted(v capnp.UInt64List) error {
+	return capnp.Struct(s).SetPtr(0, v.ToPtr())
+}
+
+// NewAccepted sets the accepted field to a newly
+// allocated capnp.UInt64List, preferring placement in s's segment.
+func (s Receiving_settle_Params) NewAccepted(n int32) (capnp.UInt64List, error) {
+	l, err := capnp.NewUInt64List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.UInt64List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, l.ToPtr())
+	return l, err
+}
+func (s Receiving_settle_Params) Rejected() (capnp.UInt64List, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return capnp.UInt64List(p.List()), err
+}
+
+func (s Receiving_settle_Params) HasRejected() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Receiving_settle_Params) SetRejected(v capnp.UInt64List) error {
+	return capnp.Struct(s).SetPtr(1, v.ToPtr())
+}
+
+// NewRejected sets the rejected field to a newly
+// allocated capnp.UInt64List, preferring placement in s's segment.
+func (s Receiving_settle_Params) NewRejected(n int32) (capnp.UInt64List, error) {
+	l, err := capnp.NewUInt64List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.UInt64List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, l.ToPtr())
+	return l, err
+}
+
+// Receiving_settle_Params_List is a list of Receiving_settle_Params.
+type Receiving_settle_Params_List = capnp.StructList[Receiving_settle_Params]
+
+// NewReceiving_settle_Params creates a new list of Receiving_settle_Params.
+func NewReceiving_settle_Params_List(s *capnp.Segment, sz int32) (Receiving_settle_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2}, sz)
+	return capnp.StructList[Receiving_settle_Params](l), err
+}
+
+// Receiving_settle_Params_Future is a wrapper for a Receiving_settle_Params promised by a client call.
+type Receiving_settle_Params_Future struct{ *capnp.Future }
+
+func (f Receiving_settle_Params_Future) Struct() (Receiving_settle_Params, error) {
+	p, err := f.Future.Ptr()
+	return Receiving_settle_Params(p.Struct()), err
+}
+
+type Receiving_settle_Results capnp.Struct
+
+// Receiving_settle_Results_TypeID is the unique identifier for the type Receiving_settle_Results.
+const Receiving_settle_Results_TypeID = 0xdd936ebcc49f21aa
+
+func NewReceiving_settle_Results(s *capnp.Segment) (Receiving_settle_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Receiving_settle_Results(st), err
+}
+
+func NewRootReceiving_settle_Results(s *capnp.Segment) (Receiving_settle_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Receiving_settle_Results(st), err
+}
+
+func ReadRootReceiving_settle_Results(msg *capnp.Message) (Receiving_settle_Results, error) {
+	root, err := msg.Root()
+	return Receiving_settle_Results(root.Struct()), err
+}
+
+func (s Receiving_settle_Results) String() string {
+	str, _ := text.Marshal(0xdd936ebcc49f21aa, capnp.Struct(s))
+	return str
+}
+
+func (s Receiving_settle_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Receiving_settle_Results) DecodeFromPtr(p capnp.Ptr) Receiving_settle_Results {
+	return Receiving_settle_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Receiving_settle_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Receiving_settle_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Receiving_settle_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Receiving_settle_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// Receiving_settle_Results_List is a list of Receiving_settle_Results.
+type Receiving_settle_Results_List = capnp.StructList[Receiving_settle_Results]
+
+// NewReceiving_settle_Results creates a new list of Receiving_settle_Results.
+func NewReceiving_settle_Results_List(s *capnp.Segment, sz int32) (Receiving_settle_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[Receiving_settle_Results](l), err
+}
+
+// Receiving_settle_Results_Future is a wrapper for a Receiving_settle_Results promised by a client call.
+type Receiving_settle_Results_Future struct{ *capnp.Future }
+
+func (f Receiving_settle_Results_Future) Struct() (Receiving_settle_Results, error) {
+	p, err := f.Future.Ptr()
+	return Receiving_settle_Results(p.Struct()), err
+}

@@ -673,12 +673,12 @@ type Session_local Session
 const Session_TypeID = 0xc65521f186b6e059
 
 func NewSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 6})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 7})
 	return Session(st), err
 }
 
 func NewRootSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 6})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 7})
 	return Session(st), err
 }
 
@@ -771,6 +771,14 @@ func (s Session_local) SetHost(v string) error {
 	return capnp.Struct(s).SetText(1, v)
 }
 
+func (s Session_local) Revision() uint16 {
+	return capnp.Struct(s).Uint16(8)
+}
+
+func (s Session_local) SetRevision(v uint16) {
+	capnp.Struct(s).SetUint16(8, v)
+}
+
 func (s Session) View() View {
 	p, _ := capnp.Struct(s).Ptr(2)
 	return View(p.Interface().Client())
@@ -848,13 +856,30 @@ func (s Session) NewExtra(n int32) (Session_Extra_List, error) {
 	err = capnp.Struct(s).SetPtr(5, l.ToPtr())
 	return l, err
 }
+func (s Session) Accounts() capnp.Client {
+	p, _ := capnp.Struct(s).Ptr(6)
+	return p.Interface().Client()
+}
+
+func (s Session) HasAccounts() bool {
+	return capnp.Struct(s).HasPtr(6)
+}
+
+func (s Session) SetAccounts(c capnp.Client) error {
+	if !c.IsValid() {
+		return capnp.Struct(s).SetPtr(6, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(c))
+	return capnp.Struct(s).SetPtr(6, in.ToPtr())
+}
 
 // Session_List is a list of Session.
 type Session_List = capnp.StructList[Session]
 
 // NewSession creates a new list of Session.
 func NewSession_List(s *capnp.Segment, sz int32) (Session_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 6}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 7}, sz)
 	return capnp.StructList[Session](l), err
 }
 
@@ -884,6 +909,10 @@ func (p Session_Future) Exec() Executor {
 
 func (p Session_Future) CapStore() CapStore {
 	return CapStore(p.Future.Field(4, nil).Client())
+}
+
+func (p Session_Future) Accounts() capnp.Client {
+	return p.Future.Field(6, nil).Client()
 }
 
 type Session_Extra capnp.Struct
@@ -1214,6 +1243,46 @@ func (c Executor) Ended(ctx context.Context, params func(Executor_ended_Params) 
 
 }
 
+func (c Executor) Rest(ctx context.Context, params func(Executor_rest_Params) error) (Executor_rest_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0x804fe3440f678ff3,
+			MethodID:      11,
+			InterfaceName: "core.capnp:Executor",
+			MethodName:    "rest",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 1}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Executor_rest_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Executor_rest_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c Executor) Saved(ctx context.Context, params func(Executor_saved_Params) error) (Executor_saved_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0x804fe3440f678ff3,
+			MethodID:      12,
+			InterfaceName: "core.capnp:Executor",
+			MethodName:    "saved",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 1}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Executor_saved_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Executor_saved_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Executor) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -1308,6 +1377,10 @@ type Executor_Server interface {
 	Prepare(context.Context, Executor_prepare) error
 
 	Ended(context.Context, Executor_ended) error
+
+	Rest(context.Context, Executor_rest) error
+
+	Saved(context.Context, Executor_saved) error
 }
 
 // Executor_NewServer creates a new Server from an implementation of Executor_Server.
@@ -1326,7 +1399,7 @@ func Executor_ServerToClient(s Executor_Server) Executor {
 // This can be used to create a more complicated Server.
 func Executor_Methods(methods []server.Method, s Executor_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 11)
+		methods = make([]server.Method, 0, 13)
 	}
 
 	methods = append(methods, server.Method{
@@ -1461,6 +1534,30 @@ func Executor_Methods(methods []server.Method, s Executor_Server) []server.Metho
 		},
 	})
 
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0x804fe3440f678ff3,
+			MethodID:      11,
+			InterfaceName: "core.capnp:Executor",
+			MethodName:    "rest",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Rest(ctx, Executor_rest{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0x804fe3440f678ff3,
+			MethodID:      12,
+			InterfaceName: "core.capnp:Executor",
+			MethodName:    "saved",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Saved(ctx, Executor_saved{call})
+		},
+	})
+
 	return methods
 }
 
@@ -1562,7 +1659,7 @@ func (c Executor_spawn) Args() Executor_spawn_Params {
 
 // AllocResults allocates the results struct.
 func (c Executor_spawn) AllocResults() (Executor_spawn_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 2})
 	return Executor_spawn_Results(r), err
 }
 
@@ -1649,6 +1746,40 @@ func (c Executor_ended) Args() Executor_ended_Params {
 func (c Executor_ended) AllocResults() (Executor_ended_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return Executor_ended_Results(r), err
+}
+
+// Executor_rest holds the state for a server call to Executor.rest.
+// See server.Call for documentation.
+type Executor_rest struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Executor_rest) Args() Executor_rest_Params {
+	return Executor_rest_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Executor_rest) AllocResults() (Executor_rest_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_rest_Results(r), err
+}
+
+// Executor_saved holds the state for a server call to Executor.saved.
+// See server.Call for documentation.
+type Executor_saved struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Executor_saved) Args() Executor_saved_Params {
+	return Executor_saved_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Executor_saved) AllocResults() (Executor_saved_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_saved_Results(r), err
 }
 
 // Executor_List is a list of Executor.
@@ -2678,12 +2809,12 @@ type Executor_spawn_Results capnp.Struct
 const Executor_spawn_Results_TypeID = 0xe07113a66bea48db
 
 func NewExecutor_spawn_Results(s *capnp.Segment) (Executor_spawn_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
 	return Executor_spawn_Results(st), err
 }
 
 func NewRootExecutor_spawn_Results(s *capnp.Segment) (Executor_spawn_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
 	return Executor_spawn_Results(st), err
 }
 
@@ -2737,12 +2868,44 @@ func (s Executor_spawn_Results) SetProcess(v Process) error {
 	return capnp.Struct(s).SetPtr(0, in.ToPtr())
 }
 
+func (s Executor_spawn_Results) Isolated() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Executor_spawn_Results) SetIsolated(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+func (s Executor_spawn_Results) End() (End, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return End(p.Struct()), err
+}
+
+func (s Executor_spawn_Results) HasEnd() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Executor_spawn_Results) SetEnd(v End) error {
+	return capnp.Struct(s).SetPtr(1, capnp.Struct(v).ToPtr())
+}
+
+// NewEnd sets the end field to a newly
+// allocated End struct, preferring placement in s's segment.
+func (s Executor_spawn_Results) NewEnd() (End, error) {
+	ss, err := NewEnd(capnp.Struct(s).Segment())
+	if err != nil {
+		return End{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 // Executor_spawn_Results_List is a list of Executor_spawn_Results.
 type Executor_spawn_Results_List = capnp.StructList[Executor_spawn_Results]
 
 // NewExecutor_spawn_Results creates a new list of Executor_spawn_Results.
 func NewExecutor_spawn_Results_List(s *capnp.Segment, sz int32) (Executor_spawn_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
 	return capnp.StructList[Executor_spawn_Results](l), err
 }
 
@@ -2755,6 +2918,10 @@ func (f Executor_spawn_Results_Future) Struct() (Executor_spawn_Results, error) 
 }
 func (p Executor_spawn_Results_Future) Process() Process {
 	return Process(p.Future.Field(0, nil).Client())
+}
+
+func (p Executor_spawn_Results_Future) End() End_Future {
+	return End_Future{Future: p.Future.Field(1, nil)}
 }
 
 type Executor_find_Params capnp.Struct
@@ -3567,6 +3734,1052 @@ func (f Executor_ended_Results_Future) Struct() (Executor_ended_Results, error) 
 	return Executor_ended_Results(p.Struct()), err
 }
 
+type Executor_rest_Params capnp.Struct
+
+// Executor_rest_Params_TypeID is the unique identifier for the type Executor_rest_Params.
+const Executor_rest_Params_TypeID = 0xb7a3e964ca6b952f
+
+func NewExecutor_rest_Params(s *capnp.Segment) (Executor_rest_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_rest_Params(st), err
+}
+
+func NewRootExecutor_rest_Params(s *capnp.Segment) (Executor_rest_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_rest_Params(st), err
+}
+
+func ReadRootExecutor_rest_Params(msg *capnp.Message) (Executor_rest_Params, error) {
+	root, err := msg.Root()
+	return Executor_rest_Params(root.Struct()), err
+}
+
+func (s Executor_rest_Params) String() string {
+	str, _ := text.Marshal(0xb7a3e964ca6b952f, capnp.Struct(s))
+	return str
+}
+
+func (s Executor_rest_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Executor_rest_Params) DecodeFromPtr(p capnp.Ptr) Executor_rest_Params {
+	return Executor_rest_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Executor_rest_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Executor_rest_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Executor_rest_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Executor_rest_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Executor_rest_Params) Process() Process {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return Process(p.Interface().Client())
+}
+
+func (s Executor_rest_Params) HasProcess() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Executor_rest_Params) SetProcess(v Process) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// Executor_rest_Params_List is a list of Executor_rest_Params.
+type Executor_rest_Params_List = capnp.StructList[Executor_rest_Params]
+
+// NewExecutor_rest_Params creates a new list of Executor_rest_Params.
+func NewExecutor_rest_Params_List(s *capnp.Segment, sz int32) (Executor_rest_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Executor_rest_Params](l), err
+}
+
+// Executor_rest_Params_Future is a wrapper for a Executor_rest_Params promised by a client call.
+type Executor_rest_Params_Future struct{ *capnp.Future }
+
+func (f Executor_rest_Params_Future) Struct() (Executor_rest_Params, error) {
+	p, err := f.Future.Ptr()
+	return Executor_rest_Params(p.Struct()), err
+}
+func (p Executor_rest_Params_Future) Process() Process {
+	return Process(p.Future.Field(0, nil).Client())
+}
+
+type Executor_rest_Results capnp.Struct
+
+// Executor_rest_Results_TypeID is the unique identifier for the type Executor_rest_Results.
+const Executor_rest_Results_TypeID = 0x98573c9dd1f018a5
+
+func NewExecutor_rest_Results(s *capnp.Segment) (Executor_rest_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_rest_Results(st), err
+}
+
+func NewRootExecutor_rest_Results(s *capnp.Segment) (Executor_rest_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_rest_Results(st), err
+}
+
+func ReadRootExecutor_rest_Results(msg *capnp.Message) (Executor_rest_Results, error) {
+	root, err := msg.Root()
+	return Executor_rest_Results(root.Struct()), err
+}
+
+func (s Executor_rest_Results) String() string {
+	str, _ := text.Marshal(0x98573c9dd1f018a5, capnp.Struct(s))
+	return str
+}
+
+func (s Executor_rest_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Executor_rest_Results) DecodeFromPtr(p capnp.Ptr) Executor_rest_Results {
+	return Executor_rest_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Executor_rest_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Executor_rest_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Executor_rest_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Executor_rest_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Executor_rest_Results) State() SavedState {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return SavedState(p.Interface().Client())
+}
+
+func (s Executor_rest_Results) HasState() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Executor_rest_Results) SetState(v SavedState) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// Executor_rest_Results_List is a list of Executor_rest_Results.
+type Executor_rest_Results_List = capnp.StructList[Executor_rest_Results]
+
+// NewExecutor_rest_Results creates a new list of Executor_rest_Results.
+func NewExecutor_rest_Results_List(s *capnp.Segment, sz int32) (Executor_rest_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Executor_rest_Results](l), err
+}
+
+// Executor_rest_Results_Future is a wrapper for a Executor_rest_Results promised by a client call.
+type Executor_rest_Results_Future struct{ *capnp.Future }
+
+func (f Executor_rest_Results_Future) Struct() (Executor_rest_Results, error) {
+	p, err := f.Future.Ptr()
+	return Executor_rest_Results(p.Struct()), err
+}
+func (p Executor_rest_Results_Future) State() SavedState {
+	return SavedState(p.Future.Field(0, nil).Client())
+}
+
+type Executor_saved_Params capnp.Struct
+
+// Executor_saved_Params_TypeID is the unique identifier for the type Executor_saved_Params.
+const Executor_saved_Params_TypeID = 0xbab24a72097127b3
+
+func NewExecutor_saved_Params(s *capnp.Segment) (Executor_saved_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_saved_Params(st), err
+}
+
+func NewRootExecutor_saved_Params(s *capnp.Segment) (Executor_saved_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_saved_Params(st), err
+}
+
+func ReadRootExecutor_saved_Params(msg *capnp.Message) (Executor_saved_Params, error) {
+	root, err := msg.Root()
+	return Executor_saved_Params(root.Struct()), err
+}
+
+func (s Executor_saved_Params) String() string {
+	str, _ := text.Marshal(0xbab24a72097127b3, capnp.Struct(s))
+	return str
+}
+
+func (s Executor_saved_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Executor_saved_Params) DecodeFromPtr(p capnp.Ptr) Executor_saved_Params {
+	return Executor_saved_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Executor_saved_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Executor_saved_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Executor_saved_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Executor_saved_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Executor_saved_Params) Cid() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return []byte(p.Data()), err
+}
+
+func (s Executor_saved_Params) HasCid() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Executor_saved_Params) SetCid(v []byte) error {
+	return capnp.Struct(s).SetData(0, v)
+}
+
+// Executor_saved_Params_List is a list of Executor_saved_Params.
+type Executor_saved_Params_List = capnp.StructList[Executor_saved_Params]
+
+// NewExecutor_saved_Params creates a new list of Executor_saved_Params.
+func NewExecutor_saved_Params_List(s *capnp.Segment, sz int32) (Executor_saved_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Executor_saved_Params](l), err
+}
+
+// Executor_saved_Params_Future is a wrapper for a Executor_saved_Params promised by a client call.
+type Executor_saved_Params_Future struct{ *capnp.Future }
+
+func (f Executor_saved_Params_Future) Struct() (Executor_saved_Params, error) {
+	p, err := f.Future.Ptr()
+	return Executor_saved_Params(p.Struct()), err
+}
+
+type Executor_saved_Results capnp.Struct
+
+// Executor_saved_Results_TypeID is the unique identifier for the type Executor_saved_Results.
+const Executor_saved_Results_TypeID = 0x8f02d363025e7856
+
+func NewExecutor_saved_Results(s *capnp.Segment) (Executor_saved_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_saved_Results(st), err
+}
+
+func NewRootExecutor_saved_Results(s *capnp.Segment) (Executor_saved_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_saved_Results(st), err
+}
+
+func ReadRootExecutor_saved_Results(msg *capnp.Message) (Executor_saved_Results, error) {
+	root, err := msg.Root()
+	return Executor_saved_Results(root.Struct()), err
+}
+
+func (s Executor_saved_Results) String() string {
+	str, _ := text.Marshal(0x8f02d363025e7856, capnp.Struct(s))
+	return str
+}
+
+func (s Executor_saved_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Executor_saved_Results) DecodeFromPtr(p capnp.Ptr) Executor_saved_Results {
+	return Executor_saved_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Executor_saved_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Executor_saved_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Executor_saved_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Executor_saved_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Executor_saved_Results) State() SavedState {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return SavedState(p.Interface().Client())
+}
+
+func (s Executor_saved_Results) HasState() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Executor_saved_Results) SetState(v SavedState) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// Executor_saved_Results_List is a list of Executor_saved_Results.
+type Executor_saved_Results_List = capnp.StructList[Executor_saved_Results]
+
+// NewExecutor_saved_Results creates a new list of Executor_saved_Results.
+func NewExecutor_saved_Results_List(s *capnp.Segment, sz int32) (Executor_saved_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Executor_saved_Results](l), err
+}
+
+// Executor_saved_Results_Future is a wrapper for a Executor_saved_Results promised by a client call.
+type Executor_saved_Results_Future struct{ *capnp.Future }
+
+func (f Executor_saved_Results_Future) Struct() (Executor_saved_Results, error) {
+	p, err := f.Future.Ptr()
+	return Executor_saved_Results(p.Struct()), err
+}
+func (p Executor_saved_Results_Future) State() SavedState {
+	return SavedState(p.Future.Field(0, nil).Client())
+}
+
+type SavedState capnp.Client
+
+// SavedState_TypeID is the unique identifier for the type SavedState.
+const SavedState_TypeID = 0xcf772c368d7b2587
+
+func (c SavedState) Info(ctx context.Context, params func(SavedState_info_Params) error) (SavedState_info_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xcf772c368d7b2587,
+			MethodID:      0,
+			InterfaceName: "core.capnp:State",
+			MethodName:    "info",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(SavedState_info_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return SavedState_info_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c SavedState) Keep(ctx context.Context, params func(SavedState_keep_Params) error) (SavedState_keep_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xcf772c368d7b2587,
+			MethodID:      1,
+			InterfaceName: "core.capnp:State",
+			MethodName:    "keep",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 16, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(SavedState_keep_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return SavedState_keep_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c SavedState) Forget(ctx context.Context, params func(SavedState_forget_Params) error) (SavedState_forget_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xcf772c368d7b2587,
+			MethodID:      2,
+			InterfaceName: "core.capnp:State",
+			MethodName:    "forget",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(SavedState_forget_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return SavedState_forget_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c SavedState) WaitStreaming() error {
+	return capnp.Client(c).WaitStreaming()
+}
+
+// String returns a string that identifies this capability for debugging
+// purposes.  Its format should not be depended on: in particular, it
+// should not be used to compare clients.  Use IsSame to compare clients
+// for equality.
+func (c SavedState) String() string {
+	return "SavedState(" + capnp.Client(c).String() + ")"
+}
+
+// AddRef creates a new Client that refers to the same capability as c.
+// If c is nil or has resolved to null, then AddRef returns nil.
+func (c SavedState) AddRef() SavedState {
+	return SavedState(capnp.Client(c).AddRef())
+}
+
+// Release releases a capability reference.  If this is the last
+// reference to the capability, then the underlying resources associated
+// with the capability will be released.
+//
+// Release will panic if c has already been released, but not if c is
+// nil or resolved to null.
+func (c SavedState) Release() {
+	capnp.Client(c).Release()
+}
+
+// Resolve blocks until the capability is fully resolved or the Context
+// expires.
+func (c SavedState) Resolve(ctx context.Context) error {
+	return capnp.Client(c).Resolve(ctx)
+}
+
+func (c SavedState) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Client(c).EncodeAsPtr(seg)
+}
+
+func (SavedState) DecodeFromPtr(p capnp.Ptr) SavedState {
+	return SavedState(capnp.Client{}.DecodeFromPtr(p))
+}
+
+// IsValid reports whether c is a valid reference to a capability.
+// A reference is invalid if it is nil, has resolved to null, or has
+// been released.
+func (c SavedState) IsValid() bool {
+	return capnp.Client(c).IsValid()
+}
+
+// IsSame reports whether c and other refer to a capability created by the
+// same call to NewClient.  This can return false negatives if c or other
+// are not fully resolved: use Resolve if this is an issue.  If either
+// c or other are released, then IsSame panics.
+func (c SavedState) IsSame(other SavedState) bool {
+	return capnp.Client(c).IsSame(capnp.Client(other))
+}
+
+// Update the flowcontrol.FlowLimiter used to manage flow control for
+// this client. This affects all future calls, but not calls already
+// waiting to send. Passing nil sets the value to flowcontrol.NopLimiter,
+// which is also the default.
+func (c SavedState) SetFlowLimiter(lim fc.FlowLimiter) {
+	capnp.Client(c).SetFlowLimiter(lim)
+}
+
+// Get the current flowcontrol.FlowLimiter used to manage flow control
+// for this client.
+func (c SavedState) GetFlowLimiter() fc.FlowLimiter {
+	return capnp.Client(c).GetFlowLimiter()
+}
+
+// A SavedState_Server is a SavedState with a local implementation.
+type SavedState_Server interface {
+	Info(context.Context, SavedState_info) error
+
+	Keep(context.Context, SavedState_keep) error
+
+	Forget(context.Context, SavedState_forget) error
+}
+
+// SavedState_NewServer creates a new Server from an implementation of SavedState_Server.
+func SavedState_NewServer(s SavedState_Server) *server.Server {
+	c, _ := s.(server.Shutdowner)
+	return server.New(SavedState_Methods(nil, s), s, c)
+}
+
+// SavedState_ServerToClient creates a new Client from an implementation of SavedState_Server.
+// The caller is responsible for calling Release on the returned Client.
+func SavedState_ServerToClient(s SavedState_Server) SavedState {
+	return SavedState(capnp.NewClient(SavedState_NewServer(s)))
+}
+
+// SavedState_Methods appends Methods to a slice that invoke the methods on s.
+// This can be used to create a more complicated Server.
+func SavedState_Methods(methods []server.Method, s SavedState_Server) []server.Method {
+	if cap(methods) == 0 {
+		methods = make([]server.Method, 0, 3)
+	}
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xcf772c368d7b2587,
+			MethodID:      0,
+			InterfaceName: "core.capnp:State",
+			MethodName:    "info",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Info(ctx, SavedState_info{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xcf772c368d7b2587,
+			MethodID:      1,
+			InterfaceName: "core.capnp:State",
+			MethodName:    "keep",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Keep(ctx, SavedState_keep{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xcf772c368d7b2587,
+			MethodID:      2,
+			InterfaceName: "core.capnp:State",
+			MethodName:    "forget",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Forget(ctx, SavedState_forget{call})
+		},
+	})
+
+	return methods
+}
+
+// SavedState_info holds the state for a server call to SavedState.info.
+// See server.Call for documentation.
+type SavedState_info struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c SavedState_info) Args() SavedState_info_Params {
+	return SavedState_info_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c SavedState_info) AllocResults() (SavedState_info_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return SavedState_info_Results(r), err
+}
+
+// SavedState_keep holds the state for a server call to SavedState.keep.
+// See server.Call for documentation.
+type SavedState_keep struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c SavedState_keep) Args() SavedState_keep_Params {
+	return SavedState_keep_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c SavedState_keep) AllocResults() (SavedState_keep_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return SavedState_keep_Results(r), err
+}
+
+// SavedState_forget holds the state for a server call to SavedState.forget.
+// See server.Call for documentation.
+type SavedState_forget struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c SavedState_forget) Args() SavedState_forget_Params {
+	return SavedState_forget_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c SavedState_forget) AllocResults() (SavedState_forget_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_forget_Results(r), err
+}
+
+// SavedState_List is a list of SavedState.
+type SavedState_List = capnp.CapList[SavedState]
+
+// NewSavedState_List creates a new list of SavedState.
+func NewSavedState_List(s *capnp.Segment, sz int32) (SavedState_List, error) {
+	l, err := capnp.NewPointerList(s, sz)
+	return capnp.CapList[SavedState](l), err
+}
+
+type SavedState_info_Params capnp.Struct
+
+// SavedState_info_Params_TypeID is the unique identifier for the type SavedState_info_Params.
+const SavedState_info_Params_TypeID = 0xc1e979d720acc36e
+
+func NewSavedState_info_Params(s *capnp.Segment) (SavedState_info_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_info_Params(st), err
+}
+
+func NewRootSavedState_info_Params(s *capnp.Segment) (SavedState_info_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_info_Params(st), err
+}
+
+func ReadRootSavedState_info_Params(msg *capnp.Message) (SavedState_info_Params, error) {
+	root, err := msg.Root()
+	return SavedState_info_Params(root.Struct()), err
+}
+
+func (s SavedState_info_Params) String() string {
+	str, _ := text.Marshal(0xc1e979d720acc36e, capnp.Struct(s))
+	return str
+}
+
+func (s SavedState_info_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (SavedState_info_Params) DecodeFromPtr(p capnp.Ptr) SavedState_info_Params {
+	return SavedState_info_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s SavedState_info_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s SavedState_info_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s SavedState_info_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s SavedState_info_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// SavedState_info_Params_List is a list of SavedState_info_Params.
+type SavedState_info_Params_List = capnp.StructList[SavedState_info_Params]
+
+// NewSavedState_info_Params creates a new list of SavedState_info_Params.
+func NewSavedState_info_Params_List(s *capnp.Segment, sz int32) (SavedState_info_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[SavedState_info_Params](l), err
+}
+
+// SavedState_info_Params_Future is a wrapper for a SavedState_info_Params promised by a client call.
+type SavedState_info_Params_Future struct{ *capnp.Future }
+
+func (f SavedState_info_Params_Future) Struct() (SavedState_info_Params, error) {
+	p, err := f.Future.Ptr()
+	return SavedState_info_Params(p.Struct()), err
+}
+
+type SavedState_info_Results capnp.Struct
+
+// SavedState_info_Results_TypeID is the unique identifier for the type SavedState_info_Results.
+const SavedState_info_Results_TypeID = 0xfc6ee86f71c38b37
+
+func NewSavedState_info_Results(s *capnp.Segment) (SavedState_info_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return SavedState_info_Results(st), err
+}
+
+func NewRootSavedState_info_Results(s *capnp.Segment) (SavedState_info_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return SavedState_info_Results(st), err
+}
+
+func ReadRootSavedState_info_Results(msg *capnp.Message) (SavedState_info_Results, error) {
+	root, err := msg.Root()
+	return SavedState_info_Results(root.Struct()), err
+}
+
+func (s SavedState_info_Results) String() string {
+	str, _ := text.Marshal(0xfc6ee86f71c38b37, capnp.Struct(s))
+	return str
+}
+
+func (s SavedState_info_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (SavedState_info_Results) DecodeFromPtr(p capnp.Ptr) SavedState_info_Results {
+	return SavedState_info_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s SavedState_info_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s SavedState_info_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s SavedState_info_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s SavedState_info_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s SavedState_info_Results) Memory() uint64 {
+	return capnp.Struct(s).Uint64(0)
+}
+
+func (s SavedState_info_Results) SetMemory(v uint64) {
+	capnp.Struct(s).SetUint64(0, v)
+}
+
+func (s SavedState_info_Results) Limits() (Limits, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return Limits(p.Struct()), err
+}
+
+func (s SavedState_info_Results) HasLimits() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s SavedState_info_Results) SetLimits(v Limits) error {
+	return capnp.Struct(s).SetPtr(0, capnp.Struct(v).ToPtr())
+}
+
+// NewLimits sets the limits field to a newly
+// allocated Limits struct, preferring placement in s's segment.
+func (s SavedState_info_Results) NewLimits() (Limits, error) {
+	ss, err := NewLimits(capnp.Struct(s).Segment())
+	if err != nil {
+		return Limits{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
+// SavedState_info_Results_List is a list of SavedState_info_Results.
+type SavedState_info_Results_List = capnp.StructList[SavedState_info_Results]
+
+// NewSavedState_info_Results creates a new list of SavedState_info_Results.
+func NewSavedState_info_Results_List(s *capnp.Segment, sz int32) (SavedState_info_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	return capnp.StructList[SavedState_info_Results](l), err
+}
+
+// SavedState_info_Results_Future is a wrapper for a SavedState_info_Results promised by a client call.
+type SavedState_info_Results_Future struct{ *capnp.Future }
+
+func (f SavedState_info_Results_Future) Struct() (SavedState_info_Results, error) {
+	p, err := f.Future.Ptr()
+	return SavedState_info_Results(p.Struct()), err
+}
+func (p SavedState_info_Results_Future) Limits() Limits_Future {
+	return Limits_Future{Future: p.Future.Field(0, nil)}
+}
+
+type SavedState_keep_Params capnp.Struct
+
+// SavedState_keep_Params_TypeID is the unique identifier for the type SavedState_keep_Params.
+const SavedState_keep_Params_TypeID = 0xbb1089116f9113ff
+
+func NewSavedState_keep_Params(s *capnp.Segment) (SavedState_keep_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	return SavedState_keep_Params(st), err
+}
+
+func NewRootSavedState_keep_Params(s *capnp.Segment) (SavedState_keep_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0})
+	return SavedState_keep_Params(st), err
+}
+
+func ReadRootSavedState_keep_Params(msg *capnp.Message) (SavedState_keep_Params, error) {
+	root, err := msg.Root()
+	return SavedState_keep_Params(root.Struct()), err
+}
+
+func (s SavedState_keep_Params) String() string {
+	str, _ := text.Marshal(0xbb1089116f9113ff, capnp.Struct(s))
+	return str
+}
+
+func (s SavedState_keep_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (SavedState_keep_Params) DecodeFromPtr(p capnp.Ptr) SavedState_keep_Params {
+	return SavedState_keep_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s SavedState_keep_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s SavedState_keep_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s SavedState_keep_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s SavedState_keep_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s SavedState_keep_Params) Copies() uint32 {
+	return capnp.Struct(s).Uint32(0)
+}
+
+func (s SavedState_keep_Params) SetCopies(v uint32) {
+	capnp.Struct(s).SetUint32(0, v)
+}
+
+func (s SavedState_keep_Params) Until() int64 {
+	return int64(capnp.Struct(s).Uint64(8))
+}
+
+func (s SavedState_keep_Params) SetUntil(v int64) {
+	capnp.Struct(s).SetUint64(8, uint64(v))
+}
+
+// SavedState_keep_Params_List is a list of SavedState_keep_Params.
+type SavedState_keep_Params_List = capnp.StructList[SavedState_keep_Params]
+
+// NewSavedState_keep_Params creates a new list of SavedState_keep_Params.
+func NewSavedState_keep_Params_List(s *capnp.Segment, sz int32) (SavedState_keep_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 0}, sz)
+	return capnp.StructList[SavedState_keep_Params](l), err
+}
+
+// SavedState_keep_Params_Future is a wrapper for a SavedState_keep_Params promised by a client call.
+type SavedState_keep_Params_Future struct{ *capnp.Future }
+
+func (f SavedState_keep_Params_Future) Struct() (SavedState_keep_Params, error) {
+	p, err := f.Future.Ptr()
+	return SavedState_keep_Params(p.Struct()), err
+}
+
+type SavedState_keep_Results capnp.Struct
+
+// SavedState_keep_Results_TypeID is the unique identifier for the type SavedState_keep_Results.
+const SavedState_keep_Results_TypeID = 0x95c9806cf9b15adb
+
+func NewSavedState_keep_Results(s *capnp.Segment) (SavedState_keep_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return SavedState_keep_Results(st), err
+}
+
+func NewRootSavedState_keep_Results(s *capnp.Segment) (SavedState_keep_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return SavedState_keep_Results(st), err
+}
+
+func ReadRootSavedState_keep_Results(msg *capnp.Message) (SavedState_keep_Results, error) {
+	root, err := msg.Root()
+	return SavedState_keep_Results(root.Struct()), err
+}
+
+func (s SavedState_keep_Results) String() string {
+	str, _ := text.Marshal(0x95c9806cf9b15adb, capnp.Struct(s))
+	return str
+}
+
+func (s SavedState_keep_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (SavedState_keep_Results) DecodeFromPtr(p capnp.Ptr) SavedState_keep_Results {
+	return SavedState_keep_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s SavedState_keep_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s SavedState_keep_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s SavedState_keep_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s SavedState_keep_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s SavedState_keep_Results) Cid() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return []byte(p.Data()), err
+}
+
+func (s SavedState_keep_Results) HasCid() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s SavedState_keep_Results) SetCid(v []byte) error {
+	return capnp.Struct(s).SetData(0, v)
+}
+
+// SavedState_keep_Results_List is a list of SavedState_keep_Results.
+type SavedState_keep_Results_List = capnp.StructList[SavedState_keep_Results]
+
+// NewSavedState_keep_Results creates a new list of SavedState_keep_Results.
+func NewSavedState_keep_Results_List(s *capnp.Segment, sz int32) (SavedState_keep_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[SavedState_keep_Results](l), err
+}
+
+// SavedState_keep_Results_Future is a wrapper for a SavedState_keep_Results promised by a client call.
+type SavedState_keep_Results_Future struct{ *capnp.Future }
+
+func (f SavedState_keep_Results_Future) Struct() (SavedState_keep_Results, error) {
+	p, err := f.Future.Ptr()
+	return SavedState_keep_Results(p.Struct()), err
+}
+
+type SavedState_forget_Params capnp.Struct
+
+// SavedState_forget_Params_TypeID is the unique identifier for the type SavedState_forget_Params.
+const SavedState_forget_Params_TypeID = 0xde1fb373d033715a
+
+func NewSavedState_forget_Params(s *capnp.Segment) (SavedState_forget_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_forget_Params(st), err
+}
+
+func NewRootSavedState_forget_Params(s *capnp.Segment) (SavedState_forget_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_forget_Params(st), err
+}
+
+func ReadRootSavedState_forget_Params(msg *capnp.Message) (SavedState_forget_Params, error) {
+	root, err := msg.Root()
+	return SavedState_forget_Params(root.Struct()), err
+}
+
+func (s SavedState_forget_Params) String() string {
+	str, _ := text.Marshal(0xde1fb373d033715a, capnp.Struct(s))
+	return str
+}
+
+func (s SavedState_forget_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (SavedState_forget_Params) DecodeFromPtr(p capnp.Ptr) SavedState_forget_Params {
+	return SavedState_forget_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s SavedState_forget_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s SavedState_forget_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s SavedState_forget_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s SavedState_forget_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// SavedState_forget_Params_List is a list of SavedState_forget_Params.
+type SavedState_forget_Params_List = capnp.StructList[SavedState_forget_Params]
+
+// NewSavedState_forget_Params creates a new list of SavedState_forget_Params.
+func NewSavedState_forget_Params_List(s *capnp.Segment, sz int32) (SavedState_forget_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[SavedState_forget_Params](l), err
+}
+
+// SavedState_forget_Params_Future is a wrapper for a SavedState_forget_Params promised by a client call.
+type SavedState_forget_Params_Future struct{ *capnp.Future }
+
+func (f SavedState_forget_Params_Future) Struct() (SavedState_forget_Params, error) {
+	p, err := f.Future.Ptr()
+	return SavedState_forget_Params(p.Struct()), err
+}
+
+type SavedState_forget_Results capnp.Struct
+
+// SavedState_forget_Results_TypeID is the unique identifier for the type SavedState_forget_Results.
+const SavedState_forget_Results_TypeID = 0xdf45ab4a05ffe777
+
+func NewSavedState_forget_Results(s *capnp.Segment) (SavedState_forget_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_forget_Results(st), err
+}
+
+func NewRootSavedState_forget_Results(s *capnp.Segment) (SavedState_forget_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return SavedState_forget_Results(st), err
+}
+
+func ReadRootSavedState_forget_Results(msg *capnp.Message) (SavedState_forget_Results, error) {
+	root, err := msg.Root()
+	return SavedState_forget_Results(root.Struct()), err
+}
+
+func (s SavedState_forget_Results) String() string {
+	str, _ := text.Marshal(0xdf45ab4a05ffe777, capnp.Struct(s))
+	return str
+}
+
+func (s SavedState_forget_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (SavedState_forget_Results) DecodeFromPtr(p capnp.Ptr) SavedState_forget_Results {
+	return SavedState_forget_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s SavedState_forget_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s SavedState_forget_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s SavedState_forget_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s SavedState_forget_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// SavedState_forget_Results_List is a list of SavedState_forget_Results.
+type SavedState_forget_Results_List = capnp.StructList[SavedState_forget_Results]
+
+// NewSavedState_forget_Results creates a new list of SavedState_forget_Results.
+func NewSavedState_forget_Results_List(s *capnp.Segment, sz int32) (SavedState_forget_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[SavedState_forget_Results](l), err
+}
+
+// SavedState_forget_Results_Future is a wrapper for a SavedState_forget_Results promised by a client call.
+type SavedState_forget_Results_Future struct{ *capnp.Future }
+
+func (f SavedState_forget_Results_Future) Struct() (SavedState_forget_Results, error) {
+	p, err := f.Future.Ptr()
+	return SavedState_forget_Results(p.Struct()), err
+}
+
 type SpawnRequest capnp.Struct
 type SpawnRequest_program SpawnRequest
 type SpawnRequest_program_Which uint16
@@ -3592,12 +4805,12 @@ func (w SpawnRequest_program_Which) String() string {
 const SpawnRequest_TypeID = 0xf69d33cffa6b4459
 
 func NewSpawnRequest(s *capnp.Segment) (SpawnRequest, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 11})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 12})
 	return SpawnRequest(st), err
 }
 
 func NewRootSpawnRequest(s *capnp.Segment) (SpawnRequest, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 11})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 16, PointerCount: 12})
 	return SpawnRequest(st), err
 }
 
@@ -3947,12 +5160,46 @@ func (s SpawnRequest) SetNumbered(v bool) {
 	capnp.Struct(s).SetBit(66, v)
 }
 
+func (s SpawnRequest) Isolated() bool {
+	return capnp.Struct(s).Bit(67)
+}
+
+func (s SpawnRequest) SetIsolated(v bool) {
+	capnp.Struct(s).SetBit(67, v)
+}
+
+func (s SpawnRequest) Soon() bool {
+	return capnp.Struct(s).Bit(68)
+}
+
+func (s SpawnRequest) SetSoon(v bool) {
+	capnp.Struct(s).SetBit(68, v)
+}
+
+func (s SpawnRequest) State() SavedState {
+	p, _ := capnp.Struct(s).Ptr(11)
+	return SavedState(p.Interface().Client())
+}
+
+func (s SpawnRequest) HasState() bool {
+	return capnp.Struct(s).HasPtr(11)
+}
+
+func (s SpawnRequest) SetState(v SavedState) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(11, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(11, in.ToPtr())
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 
 // NewSpawnRequest creates a new list of SpawnRequest.
 func NewSpawnRequest_List(s *capnp.Segment, sz int32) (SpawnRequest_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 11}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 16, PointerCount: 12}, sz)
 	return capnp.StructList[SpawnRequest](l), err
 }
 
@@ -3990,6 +5237,10 @@ func (p SpawnRequest_Future) Parent() Process {
 
 func (p SpawnRequest_Future) Source() BytecodeCache {
 	return BytecodeCache(p.Future.Field(9, nil).Client())
+}
+
+func (p SpawnRequest_Future) State() SavedState {
+	return SavedState(p.Future.Field(11, nil).Client())
 }
 
 type SpawnRequest_Directory capnp.Struct
@@ -4350,6 +5601,123 @@ type SpawnRequest_Channel_List = capnp.EnumList[SpawnRequest_Channel]
 
 func NewSpawnRequest_Channel_List(s *capnp.Segment, sz int32) (SpawnRequest_Channel_List, error) {
 	return capnp.NewEnumList[SpawnRequest_Channel](s, sz)
+}
+
+type End capnp.Struct
+
+// End_TypeID is the unique identifier for the type End.
+const End_TypeID = 0xfb569d6c3afde867
+
+func NewEnd(s *capnp.Segment) (End, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3})
+	return End(st), err
+}
+
+func NewRootEnd(s *capnp.Segment) (End, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3})
+	return End(st), err
+}
+
+func ReadRootEnd(msg *capnp.Message) (End, error) {
+	root, err := msg.Root()
+	return End(root.Struct()), err
+}
+
+func (s End) String() string {
+	str, _ := text.Marshal(0xfb569d6c3afde867, capnp.Struct(s))
+	return str
+}
+
+func (s End) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (End) DecodeFromPtr(p capnp.Ptr) End {
+	return End(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s End) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s End) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s End) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s End) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s End) Info() (Info, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return Info(p.Struct()), err
+}
+
+func (s End) HasInfo() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s End) SetInfo(v Info) error {
+	return capnp.Struct(s).SetPtr(0, capnp.Struct(v).ToPtr())
+}
+
+// NewInfo sets the info field to a newly
+// allocated Info struct, preferring placement in s's segment.
+func (s End) NewInfo() (Info, error) {
+	ss, err := NewInfo(capnp.Struct(s).Segment())
+	if err != nil {
+		return Info{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
+func (s End) Stdout() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return []byte(p.Data()), err
+}
+
+func (s End) HasStdout() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s End) SetStdout(v []byte) error {
+	return capnp.Struct(s).SetData(1, v)
+}
+
+func (s End) Stderr() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return []byte(p.Data()), err
+}
+
+func (s End) HasStderr() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s End) SetStderr(v []byte) error {
+	return capnp.Struct(s).SetData(2, v)
+}
+
+// End_List is a list of End.
+type End_List = capnp.StructList[End]
+
+// NewEnd creates a new list of End.
+func NewEnd_List(s *capnp.Segment, sz int32) (End_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3}, sz)
+	return capnp.StructList[End](l), err
+}
+
+// End_Future is a wrapper for a End promised by a client call.
+type End_Future struct{ *capnp.Future }
+
+func (f End_Future) Struct() (End, error) {
+	p, err := f.Future.Ptr()
+	return End(p.Struct()), err
+}
+func (p End_Future) Info() Info_Future {
+	return Info_Future{Future: p.Future.Field(0, nil)}
 }
 
 type Volume capnp.Client

@@ -331,12 +331,12 @@ type Requester_Header capnp.Struct
 const Requester_Header_TypeID = 0xaa607977b7d3ba04
 
 func NewRequester_Header(s *capnp.Segment) (Requester_Header, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3})
 	return Requester_Header(st), err
 }
 
 func NewRootRequester_Header(s *capnp.Segment) (Requester_Header, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3})
 	return Requester_Header(st), err
 }
 
@@ -408,12 +408,25 @@ func (s Requester_Header) SetValue(v string) error {
 	return capnp.Struct(s).SetText(1, v)
 }
 
+func (s Requester_Header) Raw() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return []byte(p.Data()), err
+}
+
+func (s Requester_Header) HasRaw() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s Requester_Header) SetRaw(v []byte) error {
+	return capnp.Struct(s).SetData(2, v)
+}
+
 // Requester_Header_List is a list of Requester_Header.
 type Requester_Header_List = capnp.StructList[Requester_Header]
 
 // NewRequester_Header creates a new list of Requester_Header.
 func NewRequester_Header_List(s *capnp.Segment, sz int32) (Requester_Header_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3}, sz)
 	return capnp.StructList[Requester_Header](l), err
 }
 
@@ -741,6 +754,14 @@ func (s Requester_Request) Seconds() float64 {
 
 func (s Requester_Request) SetSeconds(v float64) {
 	capnp.Struct(s).SetUint64(8, math.Float64bits(v))
+}
+
+func (s Requester_Request) Reports() bool {
+	return capnp.Struct(s).Bit(16)
+}
+
+func (s Requester_Request) SetReports(v bool) {
+	capnp.Struct(s).SetBit(16, v)
 }
 
 // Requester_Request_List is a list of Requester_Request.

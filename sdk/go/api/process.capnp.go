@@ -4946,12 +4946,12 @@ type Info capnp.Struct
 const Info_TypeID = 0xc3153fa5a13d8a26
 
 func NewInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 5})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 6})
 	return Info(st), err
 }
 
 func NewRootInfo(s *capnp.Segment) (Info, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 5})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 6})
 	return Info(st), err
 }
 
@@ -5139,12 +5139,36 @@ func (s Info) SetNode(v string) error {
 	return capnp.Struct(s).SetText(4, v)
 }
 
+func (s Info) Usage() (Usage, error) {
+	p, err := capnp.Struct(s).Ptr(5)
+	return Usage(p.Struct()), err
+}
+
+func (s Info) HasUsage() bool {
+	return capnp.Struct(s).HasPtr(5)
+}
+
+func (s Info) SetUsage(v Usage) error {
+	return capnp.Struct(s).SetPtr(5, capnp.Struct(v).ToPtr())
+}
+
+// NewUsage sets the usage field to a newly
+// allocated Usage struct, preferring placement in s's segment.
+func (s Info) NewUsage() (Usage, error) {
+	ss, err := NewUsage(capnp.Struct(s).Segment())
+	if err != nil {
+		return Usage{}, err
+	}
+	err = capnp.Struct(s).SetPtr(5, capnp.Struct(ss).ToPtr())
+	return ss, err
+}
+
 // Info_List is a list of Info.
 type Info_List = capnp.StructList[Info]
 
 // NewInfo creates a new list of Info.
 func NewInfo_List(s *capnp.Segment, sz int32) (Info_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 5}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 6}, sz)
 	return capnp.StructList[Info](l), err
 }
 
@@ -5157,6 +5181,113 @@ func (f Info_Future) Struct() (Info, error) {
 }
 func (p Info_Future) Reason() ExitReason_Future {
 	return ExitReason_Future{Future: p.Future.Field(3, nil)}
+}
+func (p Info_Future) Usage() Usage_Future {
+	return Usage_Future{Future: p.Future.Field(5, nil)}
+}
+
+type Usage capnp.Struct
+
+// Usage_TypeID is the unique identifier for the type Usage.
+const Usage_TypeID = 0xcf89bbaec3905986
+
+func NewUsage(s *capnp.Segment) (Usage, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 40, PointerCount: 0})
+	return Usage(st), err
+}
+
+func NewRootUsage(s *capnp.Segment) (Usage, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 40, PointerCount: 0})
+	return Usage(st), err
+}
+
+func ReadRootUsage(msg *capnp.Message) (Usage, error) {
+	root, err := msg.Root()
+	return Usage(root.Struct()), err
+}
+
+func (s Usage) String() string {
+	str, _ := text.Marshal(0xcf89bbaec3905986, capnp.Struct(s))
+	return str
+}
+
+func (s Usage) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Usage) DecodeFromPtr(p capnp.Ptr) Usage {
+	return Usage(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Usage) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Usage) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Usage) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Usage) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Usage) Cpu() float64 {
+	return math.Float64frombits(capnp.Struct(s).Uint64(0))
+}
+
+func (s Usage) SetCpu(v float64) {
+	capnp.Struct(s).SetUint64(0, math.Float64bits(v))
+}
+
+func (s Usage) Memory() uint64 {
+	return capnp.Struct(s).Uint64(8)
+}
+
+func (s Usage) SetMemory(v uint64) {
+	capnp.Struct(s).SetUint64(8, v)
+}
+
+func (s Usage) Calls() uint64 {
+	return capnp.Struct(s).Uint64(16)
+}
+
+func (s Usage) SetCalls(v uint64) {
+	capnp.Struct(s).SetUint64(16, v)
+}
+
+func (s Usage) Requests() uint64 {
+	return capnp.Struct(s).Uint64(24)
+}
+
+func (s Usage) SetRequests(v uint64) {
+	capnp.Struct(s).SetUint64(24, v)
+}
+
+func (s Usage) Bytes() uint64 {
+	return capnp.Struct(s).Uint64(32)
+}
+
+func (s Usage) SetBytes(v uint64) {
+	capnp.Struct(s).SetUint64(32, v)
+}
+
+// Usage_List is a list of Usage.
+type Usage_List = capnp.StructList[Usage]
+
+// NewUsage creates a new list of Usage.
+func NewUsage_List(s *capnp.Segment, sz int32) (Usage_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 40, PointerCount: 0}, sz)
+	return capnp.StructList[Usage](l), err
+}
+
+// Usage_Future is a wrapper for a Usage promised by a client call.
+type Usage_Future struct{ *capnp.Future }
+
+func (f Usage_Future) Struct() (Usage, error) {
+	p, err := f.Future.Ptr()
+	return Usage(p.Struct()), err
 }
 
 type State uint16

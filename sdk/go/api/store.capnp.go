@@ -157,6 +157,46 @@ func (c Store) Recover(ctx context.Context, params func(Store_recover_Params) er
 
 }
 
+func (c Store) Status(ctx context.Context, params func(Store_status_Params) error) (Store_status_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      7,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "status",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_status_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Store_status_Results_Future{Future: ans.Future()}, release
+
+}
+
+func (c Store) RemoveMember(ctx context.Context, params func(Store_removeMember_Params) error) (Store_removeMember_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      8,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "removeMember",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_removeMember_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Store_removeMember_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Store) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -243,6 +283,10 @@ type Store_Server interface {
 	Narrow(context.Context, Store_narrow) error
 
 	Recover(context.Context, Store_recover) error
+
+	Status(context.Context, Store_status) error
+
+	RemoveMember(context.Context, Store_removeMember) error
 }
 
 // Store_NewServer creates a new Server from an implementation of Store_Server.
@@ -261,7 +305,7 @@ func Store_ServerToClient(s Store_Server) Store {
 // This can be used to create a more complicated Server.
 func Store_Methods(methods []server.Method, s Store_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 7)
+		methods = make([]server.Method, 0, 9)
 	}
 
 	methods = append(methods, server.Method{
@@ -345,6 +389,30 @@ func Store_Methods(methods []server.Method, s Store_Server) []server.Method {
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.Recover(ctx, Store_recover{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      7,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "status",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Status(ctx, Store_status{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      8,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "removeMember",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.RemoveMember(ctx, Store_removeMember{call})
 		},
 	})
 
@@ -468,6 +536,40 @@ func (c Store_recover) Args() Store_recover_Params {
 func (c Store_recover) AllocResults() (Store_recover_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return Store_recover_Results(r), err
+}
+
+// Store_status holds the state for a server call to Store.status.
+// See server.Call for documentation.
+type Store_status struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Store_status) Args() Store_status_Params {
+	return Store_status_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Store_status) AllocResults() (Store_status_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 3})
+	return Store_status_Results(r), err
+}
+
+// Store_removeMember holds the state for a server call to Store.removeMember.
+// See server.Call for documentation.
+type Store_removeMember struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Store_removeMember) Args() Store_removeMember_Params {
+	return Store_removeMember_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Store_removeMember) AllocResults() (Store_removeMember_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Store_removeMember_Results(r), err
 }
 
 // Store_List is a list of Store.
@@ -1748,6 +1850,337 @@ func (f Store_recover_Results_Future) Struct() (Store_recover_Results, error) {
 	return Store_recover_Results(p.Struct()), err
 }
 
+type Store_status_Params capnp.Struct
+
+// Store_status_Params_TypeID is the unique identifier for the type Store_status_Params.
+const Store_status_Params_TypeID = 0xb6c8a42648e32227
+
+func NewStore_status_Params(s *capnp.Segment) (Store_status_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Store_status_Params(st), err
+}
+
+func NewRootStore_status_Params(s *capnp.Segment) (Store_status_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Store_status_Params(st), err
+}
+
+func ReadRootStore_status_Params(msg *capnp.Message) (Store_status_Params, error) {
+	root, err := msg.Root()
+	return Store_status_Params(root.Struct()), err
+}
+
+func (s Store_status_Params) String() string {
+	str, _ := text.Marshal(0xb6c8a42648e32227, capnp.Struct(s))
+	return str
+}
+
+func (s Store_status_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_status_Params) DecodeFromPtr(p capnp.Ptr) Store_status_Params {
+	return Store_status_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_status_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_status_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_status_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_status_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// Store_status_Params_List is a list of Store_status_Params.
+type Store_status_Params_List = capnp.StructList[Store_status_Params]
+
+// NewStore_status_Params creates a new list of Store_status_Params.
+func NewStore_status_Params_List(s *capnp.Segment, sz int32) (Store_status_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[Store_status_Params](l), err
+}
+
+// Store_status_Params_Future is a wrapper for a Store_status_Params promised by a client call.
+type Store_status_Params_Future struct{ *capnp.Future }
+
+func (f Store_status_Params_Future) Struct() (Store_status_Params, error) {
+	p, err := f.Future.Ptr()
+	return Store_status_Params(p.Struct()), err
+}
+
+type Store_status_Results capnp.Struct
+
+// Store_status_Results_TypeID is the unique identifier for the type Store_status_Results.
+const Store_status_Results_TypeID = 0xeaec9b4b5984002a
+
+func NewStore_status_Results(s *capnp.Segment) (Store_status_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3})
+	return Store_status_Results(st), err
+}
+
+func NewRootStore_status_Results(s *capnp.Segment) (Store_status_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3})
+	return Store_status_Results(st), err
+}
+
+func ReadRootStore_status_Results(msg *capnp.Message) (Store_status_Results, error) {
+	root, err := msg.Root()
+	return Store_status_Results(root.Struct()), err
+}
+
+func (s Store_status_Results) String() string {
+	str, _ := text.Marshal(0xeaec9b4b5984002a, capnp.Struct(s))
+	return str
+}
+
+func (s Store_status_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_status_Results) DecodeFromPtr(p capnp.Ptr) Store_status_Results {
+	return Store_status_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_status_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_status_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_status_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_status_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_status_Results) Store() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Store_status_Results) HasStore() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Store_status_Results) StoreBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Store_status_Results) SetStore(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s Store_status_Results) Nodes() (Replica_List, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return Replica_List(p.List()), err
+}
+
+func (s Store_status_Results) HasNodes() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Store_status_Results) SetNodes(v Replica_List) error {
+	return capnp.Struct(s).SetPtr(1, v.ToPtr())
+}
+
+// NewNodes sets the nodes field to a newly
+// allocated Replica_List, preferring placement in s's segment.
+func (s Store_status_Results) NewNodes(n int32) (Replica_List, error) {
+	l, err := NewReplica_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return Replica_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, l.ToPtr())
+	return l, err
+}
+func (s Store_status_Results) Problems() (capnp.TextList, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return capnp.TextList(p.List()), err
+}
+
+func (s Store_status_Results) HasProblems() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s Store_status_Results) SetProblems(v capnp.TextList) error {
+	return capnp.Struct(s).SetPtr(2, v.ToPtr())
+}
+
+// NewProblems sets the problems field to a newly
+// allocated capnp.TextList, preferring placement in s's segment.
+func (s Store_status_Results) NewProblems(n int32) (capnp.TextList, error) {
+	l, err := capnp.NewTextList(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.TextList{}, err
+	}
+	err = capnp.Struct(s).SetPtr(2, l.ToPtr())
+	return l, err
+}
+
+// Store_status_Results_List is a list of Store_status_Results.
+type Store_status_Results_List = capnp.StructList[Store_status_Results]
+
+// NewStore_status_Results creates a new list of Store_status_Results.
+func NewStore_status_Results_List(s *capnp.Segment, sz int32) (Store_status_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 3}, sz)
+	return capnp.StructList[Store_status_Results](l), err
+}
+
+// Store_status_Results_Future is a wrapper for a Store_status_Results promised by a client call.
+type Store_status_Results_Future struct{ *capnp.Future }
+
+func (f Store_status_Results_Future) Struct() (Store_status_Results, error) {
+	p, err := f.Future.Ptr()
+	return Store_status_Results(p.Struct()), err
+}
+
+type Store_removeMember_Params capnp.Struct
+
+// Store_removeMember_Params_TypeID is the unique identifier for the type Store_removeMember_Params.
+const Store_removeMember_Params_TypeID = 0xa12260ae53311221
+
+func NewStore_removeMember_Params(s *capnp.Segment) (Store_removeMember_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
+	return Store_removeMember_Params(st), err
+}
+
+func NewRootStore_removeMember_Params(s *capnp.Segment) (Store_removeMember_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
+	return Store_removeMember_Params(st), err
+}
+
+func ReadRootStore_removeMember_Params(msg *capnp.Message) (Store_removeMember_Params, error) {
+	root, err := msg.Root()
+	return Store_removeMember_Params(root.Struct()), err
+}
+
+func (s Store_removeMember_Params) String() string {
+	str, _ := text.Marshal(0xa12260ae53311221, capnp.Struct(s))
+	return str
+}
+
+func (s Store_removeMember_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_removeMember_Params) DecodeFromPtr(p capnp.Ptr) Store_removeMember_Params {
+	return Store_removeMember_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_removeMember_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_removeMember_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_removeMember_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_removeMember_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_removeMember_Params) Member() uint64 {
+	return capnp.Struct(s).Uint64(0)
+}
+
+func (s Store_removeMember_Params) SetMember(v uint64) {
+	capnp.Struct(s).SetUint64(0, v)
+}
+
+// Store_removeMember_Params_List is a list of Store_removeMember_Params.
+type Store_removeMember_Params_List = capnp.StructList[Store_removeMember_Params]
+
+// NewStore_removeMember_Params creates a new list of Store_removeMember_Params.
+func NewStore_removeMember_Params_List(s *capnp.Segment, sz int32) (Store_removeMember_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0}, sz)
+	return capnp.StructList[Store_removeMember_Params](l), err
+}
+
+// Store_removeMember_Params_Future is a wrapper for a Store_removeMember_Params promised by a client call.
+type Store_removeMember_Params_Future struct{ *capnp.Future }
+
+func (f Store_removeMember_Params_Future) Struct() (Store_removeMember_Params, error) {
+	p, err := f.Future.Ptr()
+	return Store_removeMember_Params(p.Struct()), err
+}
+
+type Store_removeMember_Results capnp.Struct
+
+// Store_removeMember_Results_TypeID is the unique identifier for the type Store_removeMember_Results.
+const Store_removeMember_Results_TypeID = 0xa5af39ad216a944b
+
+func NewStore_removeMember_Results(s *capnp.Segment) (Store_removeMember_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Store_removeMember_Results(st), err
+}
+
+func NewRootStore_removeMember_Results(s *capnp.Segment) (Store_removeMember_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Store_removeMember_Results(st), err
+}
+
+func ReadRootStore_removeMember_Results(msg *capnp.Message) (Store_removeMember_Results, error) {
+	root, err := msg.Root()
+	return Store_removeMember_Results(root.Struct()), err
+}
+
+func (s Store_removeMember_Results) String() string {
+	str, _ := text.Marshal(0xa5af39ad216a944b, capnp.Struct(s))
+	return str
+}
+
+func (s Store_removeMember_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_removeMember_Results) DecodeFromPtr(p capnp.Ptr) Store_removeMember_Results {
+	return Store_removeMember_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_removeMember_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_removeMember_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_removeMember_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_removeMember_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// Store_removeMember_Results_List is a list of Store_removeMember_Results.
+type Store_removeMember_Results_List = capnp.StructList[Store_removeMember_Results]
+
+// NewStore_removeMember_Results creates a new list of Store_removeMember_Results.
+func NewStore_removeMember_Results_List(s *capnp.Segment, sz int32) (Store_removeMember_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[Store_removeMember_Results](l), err
+}
+
+// Store_removeMember_Results_Future is a wrapper for a Store_removeMember_Results promised by a client call.
+type Store_removeMember_Results_Future struct{ *capnp.Future }
+
+func (f Store_removeMember_Results_Future) Struct() (Store_removeMember_Results, error) {
+	p, err := f.Future.Ptr()
+	return Store_removeMember_Results(p.Struct()), err
+}
+
 type Lease capnp.Client
 
 // Lease_TypeID is the unique identifier for the type Lease.
@@ -2643,4 +3076,194 @@ type Transaction_Put_Future struct{ *capnp.Future }
 func (f Transaction_Put_Future) Struct() (Transaction_Put, error) {
 	p, err := f.Future.Ptr()
 	return Transaction_Put(p.Struct()), err
+}
+
+type Replica capnp.Struct
+
+// Replica_TypeID is the unique identifier for the type Replica.
+const Replica_TypeID = 0xccf93b1e42959ea8
+
+func NewReplica(s *capnp.Segment) (Replica, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 4})
+	return Replica(st), err
+}
+
+func NewRootReplica(s *capnp.Segment) (Replica, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 48, PointerCount: 4})
+	return Replica(st), err
+}
+
+func ReadRootReplica(msg *capnp.Message) (Replica, error) {
+	root, err := msg.Root()
+	return Replica(root.Struct()), err
+}
+
+func (s Replica) String() string {
+	str, _ := text.Marshal(0xccf93b1e42959ea8, capnp.Struct(s))
+	return str
+}
+
+func (s Replica) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Replica) DecodeFromPtr(p capnp.Ptr) Replica {
+	return Replica(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Replica) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Replica) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Replica) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Replica) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Replica) Peer() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Replica) HasPeer() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Replica) PeerBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Replica) SetPeer(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s Replica) Name() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s Replica) HasName() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Replica) NameBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s Replica) SetName(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+func (s Replica) Member() uint64 {
+	return capnp.Struct(s).Uint64(0)
+}
+
+func (s Replica) SetMember(v uint64) {
+	capnp.Struct(s).SetUint64(0, v)
+}
+
+func (s Replica) Role() (string, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return p.Text(), err
+}
+
+func (s Replica) HasRole() bool {
+	return capnp.Struct(s).HasPtr(2)
+}
+
+func (s Replica) RoleBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(2)
+	return p.TextBytes(), err
+}
+
+func (s Replica) SetRole(v string) error {
+	return capnp.Struct(s).SetText(2, v)
+}
+
+func (s Replica) Reachable() bool {
+	return capnp.Struct(s).Bit(64)
+}
+
+func (s Replica) SetReachable(v bool) {
+	capnp.Struct(s).SetBit(64, v)
+}
+
+func (s Replica) Lag() uint64 {
+	return capnp.Struct(s).Uint64(16)
+}
+
+func (s Replica) SetLag(v uint64) {
+	capnp.Struct(s).SetUint64(16, v)
+}
+
+func (s Replica) Revision() uint64 {
+	return capnp.Struct(s).Uint64(24)
+}
+
+func (s Replica) SetRevision(v uint64) {
+	capnp.Struct(s).SetUint64(24, v)
+}
+
+func (s Replica) Keys() uint64 {
+	return capnp.Struct(s).Uint64(32)
+}
+
+func (s Replica) SetKeys(v uint64) {
+	capnp.Struct(s).SetUint64(32, v)
+}
+
+func (s Replica) Bytes() uint64 {
+	return capnp.Struct(s).Uint64(40)
+}
+
+func (s Replica) SetBytes(v uint64) {
+	capnp.Struct(s).SetUint64(40, v)
+}
+
+func (s Replica) Problems() (capnp.TextList, error) {
+	p, err := capnp.Struct(s).Ptr(3)
+	return capnp.TextList(p.List()), err
+}
+
+func (s Replica) HasProblems() bool {
+	return capnp.Struct(s).HasPtr(3)
+}
+
+func (s Replica) SetProblems(v capnp.TextList) error {
+	return capnp.Struct(s).SetPtr(3, v.ToPtr())
+}
+
+// NewProblems sets the problems field to a newly
+// allocated capnp.TextList, preferring placement in s's segment.
+func (s Replica) NewProblems(n int32) (capnp.TextList, error) {
+	l, err := capnp.NewTextList(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return capnp.TextList{}, err
+	}
+	err = capnp.Struct(s).SetPtr(3, l.ToPtr())
+	return l, err
+}
+
+// Replica_List is a list of Replica.
+type Replica_List = capnp.StructList[Replica]
+
+// NewReplica creates a new list of Replica.
+func NewReplica_List(s *capnp.Segment, sz int32) (Replica_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 48, PointerCount: 4}, sz)
+	return capnp.StructList[Replica](l), err
+}
+
+// Replica_Future is a wrapper for a Replica promised by a client call.
+type Replica_Future struct{ *capnp.Future }
+
+func (f Replica_Future) Struct() (Replica, error) {
+	p, err := f.Future.Ptr()
+	return Replica(p.Struct()), err
 }

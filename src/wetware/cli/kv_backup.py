@@ -32,6 +32,7 @@ class Transferred:
     file: Path
     summary: Summary
     version: int
+    warnings: Sequence[str] = ()
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -46,11 +47,13 @@ class Transferred:
         return [
             Text(f"{self.action} {self.file}: {content}; store version {self.version}"),
             *(Text(f"missing blob: {cid}") for cid in summary.missing_blobs),
+            *(Text(f"warning: {warning}") for warning in self.warnings),
         ]
 
     def to_json(self) -> dict[str, object]:
         """Return the file's name and summary, and the store's version."""
-        return {"file": str(self.file), **asdict(self.summary), "version": self.version}
+        outcome = {"version": self.version, "warnings": list(self.warnings)}
+        return {"file": str(self.file), **asdict(self.summary), **outcome}
 
 
 @contextlib.contextmanager
@@ -105,10 +108,13 @@ def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transfe
     """
     from wetware.kv.backup.client import VERSION_GAP, backups_of, open_backup, restore_backup
 
+    warnings: list[str] = []
+
     async def run() -> int:
         async with connected(**options) as client:
             gap = skip_versions or VERSION_GAP
-            return await restore_backup(backups_of(client.session), reader, gap=gap, report=report)
+            backups = backups_of(client.session)
+            return await restore_backup(backups, reader, gap=gap, report=report, warn=warnings.append)
 
     with _progress("restoring") as report, open_backup(file, report) as reader:
-        return Transferred("restored", file, reader.summary, asyncio.run(run()))
+        return Transferred("restored", file, reader.summary, asyncio.run(run()), warnings)

@@ -41,8 +41,9 @@ class Status:
 
     def blocks(self) -> Sequence[Block]:
         """Return the table and the problems."""
+        warnings = [Text(f"warning: {problem}") for problem in self.problems]
         if self.store == "etcd":
-            return [Text("the store is in etcd: see `etcdctl endpoint status`")]
+            return [Text("the store is in etcd: see `etcdctl endpoint status`"), *warnings]
         rows = [
             (
                 *(
@@ -57,7 +58,7 @@ class Status:
         ]
         columns = ("node", "member", "role", "reachable", "lag", "version", "keys", "size")
         table = Table(f"store {self.store}" if self.store else "no store yet", columns, rows)
-        return [table, *(Text(f"warning: {problem}") for problem in self.problems)]
+        return [table, *warnings]
 
     def to_json(self) -> dict[str, object]:
         """Return all fields."""

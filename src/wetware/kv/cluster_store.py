@@ -27,9 +27,11 @@ from wetware.errors import (
 )
 from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD, Copy, where
-from wetware.kv.core.history import encode
+from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdEngine, EtcdPlace
+from wetware.kv.fencing import advance_past
+from wetware.kv.member_server import MemberServer
 from wetware.kv.named_blobs import NamedBlobs
 from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
@@ -37,8 +39,6 @@ from wetware.kv.server import StoreService
 from wetware.kv.store_copy import StoreCopy
 from wetware.kv.store_neighbours import StoreNeighbours
 from wetware.schema.store_capnp import Member_Server
-from wetware.services.blobs.core.access import Hold
-from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -105,6 +105,7 @@ class ClusterStore:
         self._remote: tuple[tuple[str, ...], RemoteEngine] | None = None
         self._looking: asyncio.Task[None] | None = None
         self._checking: asyncio.Task[None] | None = None
+        self._advancing: asyncio.Task[None] | None = None
         self._closing = asyncio.Event()
         self._found: tuple[Engine, float] | None = None  # by `_reach`; and until when it is taken for right
         self._leases: set[int] = set()
@@ -144,7 +145,7 @@ class ClusterStore:
         if self.sessions is not None:
             self.sessions.neighbours = self._neighbours
         self._looking = asyncio.create_task(self._look_around(), name="other stores of the cluster")
-        self._checking = asyncio.create_task(self._check_replica(), name="checks of the replica")
+        self._checking = asyncio.create_task(self._check_replica(self._neighbours), name="replica checks")
 
     async def leave(self) -> None:
         """Leave the cluster's store: end the leases that were granted here, and stop this node's member."""
@@ -155,7 +156,7 @@ class ClusterStore:
         self._closing.set()
         await self.blobs.close()
         self.service.operations = None
-        for task in (self._looking, self._checking):
+        for task in (self._looking, self._checking, self._advancing):
             if task is not None:
                 task.cancel()
                 await asyncio.wait([task])
@@ -203,20 +204,26 @@ class ClusterStore:
         """See `Operations.not_ready`."""
         return "" if self.service.operations is None else await self.service.operations.not_ready()
 
-    async def _check_replica(self) -> None:
+    async def _check_replica(self, neighbours: StoreNeighbours) -> None:
         while True:
             await asyncio.sleep(_LOOK)
             try:
                 await self.own.check()
             except (WetwareError, OSError) as error:
                 log.warning("cannot check this node's replica of the store: %s", error)
+            if self.own.abandoned_revision:
+                revision, self.own.abandoned_revision = self.own.abandoned_revision, 0
+                if self._advancing is not None:
+                    self._advancing.cancel()
+                self._advancing = asyncio.create_task(advance_past(self, revision), name="skipping versions")
+            if neighbours.uptime > RECORD_FROM_SECONDS + _LOOK:  # inherited voters are recorded by then
+                neighbours.log_policy_problems()
 
     async def _look_around(self) -> None:
         """Periodically note new nodes, fail calls that wait without a quorum, and reopen a failed replica."""
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
             self._neighbours.acquainted()  # which notes who is new
-            self._neighbours.ignored()
             await asyncio.sleep(_LOOK)
             self._give_up_waiting()
             if self.own.failure:
@@ -464,7 +471,7 @@ class ClusterStore:
 
     def member(self) -> Member_Server:
         """The capability through which another node uses this node's part in the store."""
-        return _MemberServer(self)
+        return MemberServer(self)
 
     async def stays(self, start: int) -> None:
         """Wait until the node leaves, if `start` is its present start; an earlier start has ended already."""
@@ -474,65 +481,3 @@ class ClusterStore:
 
 def _not_named(number: int) -> Client:
     raise RemoteError(f"this node keeps nothing under a name of the whole cluster with the number {number}")
-
-
-class _MemberServer(Member_Server):
-    """This node's part in the store, as a capability for other nodes."""
-
-    __slots__ = ("_store",)
-
-    def __init__(self, store: ClusterStore) -> None:
-        self._store = store
-
-    async def copy(self, *, context: Any) -> Any:
-        copy = self._store.copy or Copy()
-        return {**copy._asdict(), "replaced": self._store.own.replaced}
-
-    async def store(self, *, context: Any) -> Any:
-        return {"store": self._store.service.whole()}
-
-    async def backups(self, *, context: Any) -> Any:
-        return {"backups": self._store.backups}
-
-    async def raft(self, *, store: str, member: int, context: Any) -> Any:
-        return {"raft": self._store.own.raft(store, member)}
-
-    async def join(self, *, store: str, context: Any) -> Any:
-        return {"member": await self._store.own.take_part(store)}
-
-    async def compare(self, *, store: str, member: int, peer: str, history: Any, context: Any) -> Any:
-        guard, copy = self._store.own.guard, self._store.copy
-        if guard is None or copy is None or copy.store != store:
-            raise BrokenError(f"this node has no replica of the store {store[:8]}")
-        accepted = await guard.receive(peer, member, bytes(history))
-        return {"history": encode(guard.history), "accepted": accepted}
-
-    async def report(self, *, context: Any) -> Any:
-        return None if (operations := self._store.service.operations) is None else operations.report()
-
-    async def remove(self, *, member: int, context: Any) -> None:
-        if (engine := self._store.own.engine) is None:
-            raise BrokenError("this node has no replica of the store")
-        await engine.node.remove(member)
-
-    async def alive(self, *, start: int, context: Any) -> None:
-        await self._store.stays(start)
-
-    async def named(self, *, number: int, context: Any) -> Any:
-        return {"capability": self._store.named(number)}
-
-    async def keep(
-        self, *, cid: Any, owner: str, session: bool, until: int, shared: bool, limited: bool, context: Any
-    ) -> None:
-        name = BlobCid(bytes(cid))
-        if session:
-            if self._store.sessions is None:
-                raise RemoteError("this node does not keep saved sessions")
-            await self._store.sessions.keep(name, owner, until)
-        else:
-            await self._store.blobs.keep(name, Hold(owner, "named", private=not shared), limited=limited)
-
-    async def forget(self, *, cid: Any, owner: str, context: Any) -> None:
-        if self._store.sessions is not None:
-            await self._store.sessions.forget(BlobCid(bytes(cid)), owner)
-        await self._store.blobs.forget(BlobCid(bytes(cid)), owner)

@@ -4,6 +4,7 @@
         identity        the identities of the store, of the member, and of the stores that it has replaced
         log/            the member's durable log, with its snapshots
         history         the starts of all members (`core/history.py`)
+        inherited       voters that predate the check of the policy (`core/inherited_voters.py`)
     store.before/       a replica that was set aside; further ones are store.before.2 and so on
         REASON          present if it may hold data that the store lacks; it is then never deleted
     store.known         the identity of the store with content that the node has used last
@@ -30,6 +31,7 @@ from wetware.raft.log import DurableLog
 from wetware.raft.log.errors import CorruptLogError
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from pathlib import Path
 
 __all__ = ["CopyDirectory", "Identity", "new_member", "new_store", "new_token"]
@@ -156,6 +158,18 @@ class CopyDirectory:
                 os.close(descriptor)
         except OSError as error:
             raise LocalError(f"cannot sync {self._path}: {error.strerror}") from error
+
+    def inherited_voters(self) -> dict[int, str]:
+        """Read the peer ids of the inherited voters, by member id. Damaged lines are skipped."""
+        path = self._path / "inherited"
+        lines = read_private(path).decode("ascii", errors="replace").splitlines() if path.exists() else []
+        pairs = (line.partition(" ") for line in lines)
+        return {int(member): peer for member, _, peer in pairs if member.isdigit()}
+
+    def save_inherited_voters(self, voters: Mapping[int, str]) -> None:
+        """Write the inherited voters. Raises `LocalError` on failure."""
+        lines = (f"{member} {peer}\n" for member, peer in voters.items())
+        write_private(self._path / "inherited", "".join(lines).encode(), replace=True)
 
     def known(self) -> str:
         """The identity of the store that the node has used last; empty for none."""

@@ -6,8 +6,9 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.core.group import ETCD, LOST, next_change, where
+from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
@@ -32,7 +33,7 @@ class Operations:
         own = self._store.own
         space = None if own.engine is None else own.engine.keyspace
         sizes = {} if space is None else {"revision": space.revision, "keys": len(space), "bytes": space.size}
-        return {**sizes, "problems": own.problems()}
+        return {**sizes, "problems": [*own.problems(), *self._neighbours.policy_problems()]}
 
     async def _ask(self, peer: str) -> tuple[dict[str, Any], Any]:
         """Return a node's row of the status, and its Raft status if it has one."""
@@ -40,7 +41,16 @@ class Operations:
         row = {"peer": peer, "name": self._neighbours.name(peer), "role": "spare", "reachable": False}
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(REPORT_TIMEOUT_SECONDS):
-                member = await self._neighbours.member(peer)
+                try:
+                    member = await self._neighbours.member(peer)
+                except RemoteError as error:
+                    me = self._neighbours.me
+                    problem = (
+                        f"it rejects node {me} ({error}), so requests through that node fail: add "
+                        f'[accounts."{me}"] with grant = "all" to the policy of every node'
+                    )
+                    row["problems"] = [problem]
+                    raise
                 row["reachable"] = True
                 if copy is not None and copy.store:
                     row["member"] = copy.member
@@ -55,16 +65,19 @@ class Operations:
         """Return the result of `Store.status`. It needs no quorum, and founds no store."""
         neighbours, copy = self._neighbours, self._store.copy
         if copy is not None and copy.store == ETCD:
-            return {"store": ETCD}
+            return {"store": ETCD, "problems": [*await self._etcd_problems(), *neighbours.policy_problems()]}
         copies, problems = neighbours.copies(), []
         if copies:
             try:
                 where(neighbours.me, copies)
             except WetwareError as error:
                 problems.append(str(error))
-        answers = await asyncio.gather(*map(self._ask, sorted(copies)))
+        # Nodes without a replica are listed only if they have a problem.
+        everyone = await asyncio.gather(*map(self._ask, sorted({*copies, *neighbours.granted()})))
+        answers = [(row, raft) for row, raft in everyone if row["peer"] in copies or row.get("problems")]
         rows = [row for row, _ in answers]
-        rows += [{"peer": peer, "role": "not admitted"} for peer in sorted(neighbours.ignored())]
+        ignored = sorted(neighbours.ignored())
+        rows += [{"peer": peer, "name": neighbours.name(peer), "role": "not admitted"} for peer in ignored]
         known = [(row, raft) for row, raft in answers if raft is not None]
         if not known:
             return {"nodes": rows, "problems": problems}
@@ -85,6 +98,14 @@ class Operations:
             names = {} if lineage is None else {"peer": lineage.peer, "name": lineage.name}
             rows.append({**names, "member": member, "role": role, "reachable": False})
         return {"store": copies[first["peer"]].store, "nodes": rows, "problems": problems}
+
+    async def _etcd_problems(self) -> list[str]:
+        try:
+            engine = await self._store.engine()
+            assert isinstance(engine, EtcdEngine), "the store is in etcd"
+            return [problem] if (problem := await engine.compactor.problem()) else []
+        except WetwareError as error:
+            return [str(error)]
 
     async def remove(self, member: int) -> None:
         """Remove a member from the group. Raises `LocalError` if that would cost the store its quorum."""

@@ -108,11 +108,23 @@ class ReplicaGuard:
             known = self.history.get(member, Lineage()).peer or peer
             if known != peer and self._neighbours.has(known, self._identity.store, member):
                 return False  # a clone: recording its start would make the original look like an old copy
+            # `member` may come from a stale heartbeat, so a clone can also respond under another member id.
+            cloned = {each for each, lineage in theirs.items() if self._is_clone(each, lineage)}
+            if any(theirs[each].peer == peer for each in cloned):
+                return False
+            theirs = {each: theirs[each] for each in theirs.keys() - (cloned - {self._identity.member})}
             status = self._engine.node.status()
             history = merged(self.history, theirs, {status.id, member, *status.voters, *status.learners})
             if history != self.history:
                 await self._save(history)
             return True
+
+    def _is_clone(self, member: int, lineage: Lineage) -> bool:
+        """Return whether a lineage continues a member on another node while the original still runs."""
+        known = self.history.get(member)
+        if known is None or known.peer == lineage.peer or not lineage.extends(known):
+            return False
+        return self._neighbours.has(known.peer, self._identity.store, member)
 
     def describe(self, peer: str) -> str:
         """Explain a conflict to the operator."""

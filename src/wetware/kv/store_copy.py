@@ -21,7 +21,10 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_directory import CopyDirectory, Identity, new_member, new_store
 from wetware.kv.core.group import Copy, gives_way
-from wetware.kv.embedded import EmbeddedEngine
+from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS, RECORD_UNTIL_SECONDS, inherit
+from wetware.kv.core.keyspace import State
+from wetware.kv.core.transaction import VERSION_GAP
+from wetware.kv.embedded import EmbeddedEngine, founding_content
 from wetware.kv.leader import Leader
 from wetware.kv.replica_guard import ReplicaGuard, Verdict
 
@@ -50,12 +53,17 @@ class StoreCopy:
         engine: the member of the group that keeps the store; None while there is no copy.
         guard: its history and conflicts; None without a copy, or outside a cluster.
         divergences: how often a replica whose history may differ from the store's was set aside.
+        abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
     """
 
     def __init__(self, data: Path | None) -> None:
         self.engine: EmbeddedEngine | None = None
         self.guard: ReplicaGuard | None = None
         self.divergences = 0
+        self.abandoned_revision = 0
+        self._upgraded = False
+        self._once_granted: set[int] = set()
+        self._inherited: dict[int, str] = {}
         self._closed_state = Copy()
         self._directory = None if data is None else CopyDirectory(data)
         self._identity: Identity | None = None
@@ -69,6 +77,7 @@ class StoreCopy:
     async def open(self) -> None:
         """Open the copy, if there is one."""
         if self._directory is not None and self._directory.identity() is not None:
+            self._upgraded = not self._directory.history()  # earlier versions wrote no history
             await self.opened()
 
     def join(self, neighbours: StoreNeighbours) -> None:
@@ -195,6 +204,7 @@ class StoreCopy:
         )
         await engine.start()
         self._identity, self.engine = identity, engine
+        self._inherited = self._directory.inherited_voters()
         self._opened = asyncio.get_running_loop().time()
         self._lead()
 
@@ -205,7 +215,29 @@ class StoreCopy:
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
             leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
             self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
+            self._admit_inherited()
             self._neighbours.told()
+
+    def _admit_inherited(self) -> None:
+        """Admit the inherited voters for as long as they vote (`core/inherited_voters.py`)."""
+        if self._neighbours is not None and self.engine is not None and self._identity is not None:
+            store, voters = self._identity.store, self.engine.node.status().voters
+            self._neighbours.inherited = {
+                peer: (store, member) for member, peer in self._inherited.items() if member in voters
+            }
+
+    def _record_inherited(self, store: str, neighbours: StoreNeighbours) -> None:
+        recording = self._upgraded and RECORD_FROM_SECONDS <= neighbours.uptime <= RECORD_UNTIL_SECONDS
+        if self._directory is None or self.engine is None or not (recording or self._inherited):
+            return
+        previous, claims, granted = self._inherited, neighbours.claims(store), neighbours.granted()
+        # Otherwise a voter whose grant is revoked within the recording period would be inherited.
+        self._once_granted |= {member for peer, member in claims.items() if peer in granted}
+        voters = {*self.engine.node.status().voters} - self._once_granted if recording else ()
+        self._inherited = inherit(previous, voters, claims, granted)
+        self._admit_inherited()
+        if self._inherited != previous:
+            self._directory.save_inherited_voters(self._inherited)
 
     async def recover(self, content: bytes = b"") -> str:
         """Begin a new store with the content of this node's copy; returns the new store's identity.
@@ -219,8 +251,11 @@ class StoreCopy:
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self._known):
                 raise LocalError("this node has no copy of the store: name one that has, with --peer")
-            content = content or (b"" if engine is None else await engine.content())
             await self.close()
+            if not content and engine is not None:
+                engine.keyspace.skip(VERSION_GAP)  # only now: the old group must never see these revisions
+                content = await engine.content()
+            content = content or founding_content(State(VERSION_GAP, 0, {}, {}, (VERSION_GAP, [])))
             replaced = (self._known,) if old is None else (*old.replaced, old.store)
             identity = Identity(new_store(), new_member(), founder=True, replaced=replaced)
             self._directory.begin(identity)
@@ -256,6 +291,7 @@ class StoreCopy:
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return
+        self._record_inherited(mine.store, neighbours)
         if guard.has_revoked_link:
             await self._close_for(guard, None)
             return
@@ -289,9 +325,11 @@ class StoreCopy:
                 reason = f"{verdict.reason} (version {space.revision}, {len(space)} keys)"
                 log.warning("%s", _set_aside(self._directory.put_aside(reason), reason))
                 self.divergences += 1
+                status = engine.node.status()  # each entry that it has not applied may be one more revision
+                self.abandoned_revision = space.revision + max(status.last_index - status.applied, 0)
             else:
                 self._directory.put_aside()
-            self._identity = None
+            self._identity, self._neighbours.inherited = None, {}
             self._neighbours.told()
 
 

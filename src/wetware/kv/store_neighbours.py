@@ -32,6 +32,7 @@ ACQUAINTED: Final = 2.0
 """Seconds after joining a cluster in which its nodes count as known in any case."""
 HEARTBEATS: Final = 15.0
 """Seconds after which a node's heartbeats tell of a change of its copy."""
+MAX_POLICY_PROBLEMS: Final = 20
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -72,7 +73,9 @@ class StoreNeighbours:
         self._peers = peers
         self._all_records = records
         self._admits = admits
-        self._ignored: set[str] = set()
+        self._logged: set[str] = set()
+        self.inherited: Mapping[str, tuple[str, int]] = {}
+        """The store and member id with which a node is admitted without `peering`, by peer id."""
         self.me = peers.me.text
         self.start = start
         self.ns = ns
@@ -85,17 +88,61 @@ class StoreNeighbours:
 
     def _records(self) -> list[Record]:
         """Return the records of admitted nodes: any holder of the cluster key can send heartbeats."""
-        me = self._peers.me
-        return [each for each in self._all_records() if each.beat.peer == me or self._admits(each.beat.peer)]
+        return [each for each in self._all_records() if self._is_granted(each) or self._is_inherited(each)]
+
+    def _is_granted(self, record: Record) -> bool:
+        return record.beat.peer == self._peers.me or self._admits(record.beat.peer)
+
+    def _is_inherited(self, record: Record) -> bool:
+        expected = self.inherited.get(record.beat.peer.text)
+        return expected is not None and (Copy.of(record.beat.meta) or Copy())[:2] == expected
+
+    def granted(self) -> set[str]:
+        """Return this node, and the live nodes that the policy grants `peering`."""
+        return {each.beat.peer.text for each in self._all_records() if self._is_granted(each)}
+
+    def claims(self, store: str) -> dict[str, int]:
+        """Return the member id that each live node claims in a store, whether or not it is admitted."""
+        copies = {each.beat.peer.text: Copy.of(each.beat.meta) for each in self._all_records()}
+        return {peer: copy.member for peer, copy in copies.items() if copy and copy.store == store}
+
+    @property
+    def uptime(self) -> float:
+        """The seconds since this node joined the cluster."""
+        return asyncio.get_running_loop().time() - self._joined
 
     def ignored(self) -> set[str]:
-        """Return the nodes that offer a replica but are not admitted, and log each new one."""
+        """Return the nodes that offer a replica but are not admitted."""
         offers = {each.beat.peer.text for each in self._all_records() if Copy.of(each.beat.meta) is not None}
-        ignored = offers - {each.beat.peer.text for each in self._records()}
-        for peer in ignored - self._ignored:
-            log.warning("node %s takes no part in the store: the policy does not grant it 'peering'", peer)
-        self._ignored = ignored
-        return ignored
+        return offers - {each.beat.peer.text for each in self._records()}
+
+    def policy_problems(self) -> list[str]:
+        """Describe each live node that this node's policy does not grant `peering`, with the remedy."""
+        missing = [each for each in self._all_records() if not self._is_granted(each)]
+        problems = []
+        for record in sorted(missing, key=lambda each: not self._is_inherited(each))[:MAX_POLICY_PROBLEMS]:
+            peer = record.beat.peer.text
+            name = self.name(peer)
+            node = f"node {peer} ({name!r})" if name else f"node {peer}"
+            remedy = f'add [accounts."{peer}"] with grant = "all" to the policy of every node'
+            if self._is_inherited(record):
+                problems.append(
+                    f"{node} lacks 'peering' in this node's policy, and stays a voter only because it was "
+                    f"one before the upgrade: {remedy}, or run `ww kv remove {peer}`"
+                )
+            else:
+                problems.append(
+                    f"{node} takes no part in the store, and requests through it fail, because this node's "
+                    f"policy does not grant it 'peering': {remedy}, or stop that node"
+                )
+        return problems
+
+    def log_policy_problems(self) -> None:
+        """Log the policy problems that are new since the last call."""
+        problems = set(self.policy_problems())
+        for problem in sorted(problems - self._logged):
+            log.warning("%s", problem)
+        self._logged = problems
 
     def acquainted(self) -> bool:
         """Whether the nodes of the cluster are known, so that this node may found a store with them."""
@@ -174,7 +221,8 @@ class StoreNeighbours:
 
     def name(self, peer: str) -> str:
         """Return a node's `name` metadata; empty if it has none."""
-        meta = (entry for each in self._records() if each.beat.peer.text == peer for entry in each.beat.meta)
+        records = (each for each in self._all_records() if each.beat.peer.text == peer)
+        meta = (entry for each in records for entry in each.beat.meta)
         return next((entry.removeprefix("name=") for entry in meta if entry.startswith("name=")), "")
 
     def has(self, peer: str, store: str, member: int) -> bool:

@@ -35,6 +35,6 @@ interface Restore {
   addBlob @1 (cid :Data, source :Blobs.BlobSource) -> ();
   # After the last chunk: fetch and replicate a blob. No effect if no item names it.
 
-  commit @2 () -> (revision :UInt64);
-  # Start serving the restored store.
+  commit @2 () -> (revision :UInt64, warnings :List(Text));
+  # Start serving the restored store. `warnings` describe restored data that this cluster cannot use.
 }

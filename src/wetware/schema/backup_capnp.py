@@ -190,14 +190,17 @@ class Restore_AddBlobParams(_rt.StructReader, size=(0, 2), id=0xe596c05cf2a3d7f7
         return _rt.new_message(Restore_AddBlobParams_Builder, fields)
 class Restore_AddBlobParams_Builder(Restore_AddBlobParams, _rt.StructBuilder): __slots__ = ()
 
-class Restore_CommitResults(_rt.StructReader, size=(1, 0), id=0x85ad16885ebd962c):
+class Restore_CommitResults(_rt.StructReader, size=(1, 1), id=0x85ad16885ebd962c):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Restore_CommitResults_Builder"
     revision: _rt.UInt64 = _rt.at(0)
+    warnings: _rt.TextList = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[Restore_CommitResults_Fields]) -> Restore_CommitResults_Builder:
         return _rt.new_message(Restore_CommitResults_Builder, fields)
-class Restore_CommitResults_Builder(Restore_CommitResults, _rt.StructBuilder): __slots__ = ()
+class Restore_CommitResults_Builder(Restore_CommitResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_warnings: _rt.InitList[str] = _rt.init("warnings")
 class Restore_CommitResults_Promise(_rt.PendingCall[Restore_CommitResults]): __slots__ = ()
 
 class Restore(_rt.Client, id=0xba43119d4fdf25b8):
@@ -218,7 +221,7 @@ class Restore(_rt.Client, id=0xba43119d4fdf25b8):
         ...
     @_rt.method(2)
     def commit(self) -> Restore_CommitResults_Promise:
-        """Start serving the restored store."""
+        """Start serving the restored store. `warnings` describe restored data that this cluster cannot use."""
         ...
 class Restore_Server(_rt.Server, client=Restore):
     __slots__ = ()
@@ -270,5 +273,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "cid": "_rt.Bytes | None", "source": "blobs_capnp.BlobSource | blobs_capnp.BlobSource_Server | None",
     }, total=False)
     Restore_CommitResults_Fields = _rt.TypedDict("Restore_CommitResults_Fields", {
-        "revision": "int",
+        "revision": "int", "warnings": "_rt.Iterable[str]",
     }, total=False)

@@ -68,6 +68,7 @@ class WorkExtension(Extension):
 
         self._cluster = cluster
         self._accounts = WorkAccounts(cluster.policy, cluster.sessions, self._kv.store.service, self.secrets)
+        self._kv.store.backups.after_restore["secrets"] = self.secrets.check_restored
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         makers: dict[str, Callable[[PeerId], Server]] = {

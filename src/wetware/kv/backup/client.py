@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime as dt
+import logging
 import os
 import tempfile
 from pathlib import Path
@@ -24,6 +25,7 @@ from wetware.capnp.client import hook_of, release
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
 from wetware.kv.backup.file import CONTENT, ITEMS, MANIFEST, BackupReader, BackupWriter, Summary
+from wetware.kv.core.transaction import VERSION_GAP
 from wetware.schema.backup_capnp import Backups
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
@@ -42,9 +44,9 @@ if TYPE_CHECKING:
 
 __all__ = ["VERSION_GAP", "backups_of", "open_backup", "restore_backup", "take_backup"]
 
-VERSION_GAP: Final = 1_000_000_000
-"""Versions that a restore skips: the old store issued cursors and fencing tokens after the backup, too."""
 MAX_SNAPSHOTS: Final = 10
+
+_log: Final = logging.getLogger("wetware.store")
 
 
 def _silent(unit: str, done: int, total: int) -> None:
@@ -192,9 +194,16 @@ def open_backup(path: Path, report: Report = _silent) -> Iterator[BackupReader]:
 
 
 async def restore_backup(
-    backups: Backups, backup: BackupReader, *, gap: int = VERSION_GAP, report: Report = _silent
+    backups: Backups,
+    backup: BackupReader,
+    *,
+    gap: int = VERSION_GAP,
+    report: Report = _silent,
+    warn: Callable[[str], object] = _log.warning,
 ) -> int:
     """Restore a backup into an empty store, and return the store's new version.
+
+    `warn` is called for each problem with the restored data, such as secrets that cannot be decrypted.
 
     Raises:
         RemoteError: the store is not empty.
@@ -211,7 +220,10 @@ async def restore_backup(
         for done, cid in enumerate(backup.blobs, 1):
             await restore.add_blob(cid=cid.binary, source=source)
             report("blobs", done, len(backup.blobs))
-        return (await restore.commit()).revision
+        committed = await restore.commit()
+        for warning in committed.warnings:
+            warn(warning)
+        return committed.revision
     finally:
         release(restore)
 

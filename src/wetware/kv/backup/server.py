@@ -37,7 +37,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.source_server import SourceServer
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterator, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 
     from wetware.kv.backup.targets import RestoreTarget
     from wetware.kv.cluster_store import ClusterStore
@@ -59,14 +59,19 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class BackupServer(Backups_Server):
-    """Backups of the store, as one node serves them."""
+    """Backups of the store, as one node serves them.
 
-    __slots__ = ("_blobs", "_store", "_transfers")
+    Attributes:
+        after_restore: hooks of other features, run once a restore is committed. Each returns warnings.
+    """
+
+    __slots__ = ("_blobs", "_store", "_transfers", "after_restore")
 
     def __init__(self, store: ClusterStore, blobs: NodeBlobs[Any]) -> None:
         self._store = store
         self._blobs = blobs
         self._transfers: weakref.WeakSet[_Transfer] = weakref.WeakSet()
+        self.after_restore: dict[str, Callable[[], Awaitable[list[str]]]] = {}
 
     def _check_capacity(self) -> None:
         if sum(transfer.active for transfer in self._transfers) >= MAX_TRANSFERS:
@@ -267,6 +272,15 @@ class _RestoreServer(Restore_Server):
             self.transfer.active = False
         for _ in range(SWITCH_ATTEMPTS):  # other replicas of the empty store take a moment to give way
             with contextlib.suppress(TwoStoresError):
-                return {"revision": (await self._store.get(()))[1]}
+                return {"revision": (await self._store.get(()))[1], "warnings": await self._warnings()}
             await asyncio.sleep(SWITCH_INTERVAL_SECONDS)
         raise RemoteError("the backup is restored, but some nodes still have another store: see `ww doctor`")
+
+    async def _warnings(self) -> list[str]:
+        warnings = []
+        for name, hook in self._store.backups.after_restore.items():
+            try:
+                warnings += await hook()
+            except WetwareError as error:  # the restore is committed, and must not be reported as failed
+                warnings.append(f"cannot check the restored {name}: {error}")
+        return warnings

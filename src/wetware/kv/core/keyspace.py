@@ -269,6 +269,11 @@ class Keyspace:
         events = self._forgotten, self._events.copy()
         return State(self.revision, self.size, self.leases.copy(), self._rows.copy(), events)
 
+    def skip(self, revisions: int) -> None:
+        """Skip revisions. Watches that started earlier fail: they may have seen changes that are lost."""
+        self.revision = self._forgotten = self.revision + revisions
+        self._events, self._event_bytes = [], 0
+
     def restore(self, state: State) -> None:
         """Replace the whole state by a saved one, which is used up."""
         self.revision, self.size, self.leases, self._rows, (self._forgotten, self._events) = state

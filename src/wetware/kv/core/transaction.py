@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from wetware.errors import LimitError, LocalError, RemoteError
 
-__all__ = ["MAX_KEY", "MAX_KEYS", "MAX_TRANSACTION", "PAGE"]
+__all__ = ["MAX_KEY", "MAX_KEYS", "MAX_TRANSACTION", "PAGE", "VERSION_GAP"]
 __all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Transaction", "key_size"]
 
 MAX_KEY: Final = 1024
@@ -18,6 +18,8 @@ MAX_TRANSACTION: Final = 1 << 20
 """The most bytes of all keys and values of a transaction; etcd takes 1.5 MiB with its own overhead."""
 PAGE: Final = 1000
 """The most items, or events, of one answer; `MAX_TRANSACTION` bounds their bytes."""
+VERSION_GAP: Final = 1_000_000_000
+"""Versions that a restore or a recovery skips: the old store may have issued them as fencing tokens."""
 
 
 class CompactedError(RemoteError):

@@ -1,7 +1,7 @@
 """The engine that keeps a store in an existing etcd cluster.
 
 `address` parses `etcd://…`; `connection` handles logins and failover; `engine` implements the store on it,
-with `watches` and `restore`; `numbering` maps etcd's revisions to the store's versions.
+with `watches`, `restore` and `compaction`; `numbering` maps etcd's revisions to the store's versions.
 """
 
 from wetware.kv.etcd.address import EtcdPlace

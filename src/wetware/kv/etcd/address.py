@@ -1,16 +1,19 @@
-"""The address of an etcd cluster: `etcd://[NAME:PASSWORD@]HOST[:PORT][,…][?ca=FILE&cert=FILE&key=FILE]`."""
+"""The address of an etcd cluster: `etcd://[NAME:PASSWORD@]HOST[:PORT][,…][?OPTION=VALUE&…]`."""
 
 from __future__ import annotations
 
+import contextlib
 from typing import Final, NamedTuple, Self
 from urllib.parse import parse_qs, unquote
 
+from wetware.base.units import parse_duration
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import LocalError
 
 __all__ = ["EtcdPlace"]
 
 DEFAULT_PORT: Final = 2379
+MIN_RETENTION_SECONDS: Final = 60.0
 _FILES: Final = ("ca", "cert", "key")
 
 
@@ -21,11 +24,13 @@ class EtcdPlace(NamedTuple):
         endpoints: the addresses of the members, `HOST:PORT` each.
         user: the name and password; None without a login.
         tls: the files of the certificate authority, the client certificate and its key; None without TLS.
+        retention: the seconds of history that compaction retains; None if nodes do not compact.
     """
 
     endpoints: tuple[str, ...]
     user: tuple[str, str] | None = None
     tls: tuple[str, str, str] | None = None
+    retention: float | None = None
 
     @classmethod
     def parse(cls, text: str) -> Self:
@@ -42,11 +47,11 @@ class EtcdPlace(NamedTuple):
             ]
         except LocalError:
             addresses = []
-        if scheme.lower() != "etcd" or not addresses or options.keys() - {*_FILES}:
+        if scheme.lower() != "etcd" or not addresses or options.keys() - {*_FILES, "compact"}:
             shown = f"…@{text.rpartition('@')[2]}" if "@" in text else text
             raise LocalError(
                 f"invalid etcd address {shown!r}: use etcd://[NAME:PASSWORD@]HOST:2379[,HOST:2379…]"
-                "[?ca=FILE&cert=FILE&key=FILE], and percent-encode '?' and '%' in the password"
+                "[?ca=FILE&cert=FILE&key=FILE&compact=1h], and percent-encode '?' and '%' in the password"
             )
         ca, certificate, key = (options.get(name, [""])[0] for name in _FILES)
         if bool(certificate) != bool(key):
@@ -55,5 +60,13 @@ class EtcdPlace(NamedTuple):
         return cls(
             tuple(dict.fromkeys(map(str, addresses))),
             (unquote(name), unquote(password)) if at else None,
-            (ca, certificate, key) if options else None,
+            (ca, certificate, key) if options.keys() & {*_FILES} else None,
+            _retention(options["compact"][0]) if "compact" in options else None,
         )
+
+
+def _retention(text: str) -> float:
+    with contextlib.suppress(ValueError):
+        if (seconds := parse_duration(text)) >= MIN_RETENTION_SECONDS:
+            return seconds
+    raise LocalError("invalid etcd address: compact= needs a duration of at least a minute, such as 1h")

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError, RemoteError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS, PAGE, Committed
+from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
 from wetware.kv.etcd.numbering import HIDDEN, LEASE_COUNTER
@@ -52,16 +53,19 @@ class EtcdEngine:
 
     Attributes:
         keys: the namespace's keys in etcd.
+        compactor: limits etcd's history.
     """
 
     def __init__(self, place: EtcdPlace, ns: str) -> None:
         self.keys = EtcdKeyspace(place, ns)
         self._watches = Watches(self.keys)
         self._held: dict[int, asyncio.Task[None]] = {}
+        self.compactor = Compactor(self.keys, place.retention)
+        self._compacting = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
     async def close(self) -> None:
         """Close the connection; the leases of this node's holders expire after their seconds."""
-        for task in self._held.values():
+        for task in (self._compacting, *self._held.values()):
             task.cancel()
         self._watches.close()
         await self.keys.connection.close()

@@ -183,6 +183,19 @@ class KeptSecrets:
                 count += Envelope.read(item.value).sealer in keys
         return count
 
+    async def check_restored(self) -> list[str]:
+        """Return a warning if restored secrets need a missing cluster key. Re-encrypt the other secrets."""
+        self._rotated.set()
+        usable, missing = {b"", *(key.id for key in (self._ring.keys if self._ring else ()))}, 0
+        async for item in Store(self._service.own(RECORDS)).items():
+            with contextlib.suppress(LocalError):  # no key opens a damaged record
+                missing += Envelope.read(item.value).sealer not in usable
+        warning = (
+            f"{missing} of the restored secrets cannot be decrypted without the old cluster's key: restart "
+            "the nodes with its cluster.key, or set the secrets again with `ww secret set`"
+        )
+        return [warning] if missing else []
+
     # --- the cluster's keys
     def use_ring(self, ring: KeyRing | None) -> None:
         """Seal with the first of these keys from now on; None: the cluster has no key."""

@@ -1,0 +1,57 @@
+"""Keeps fencing tokens growing after a diverged history was abandoned.
+
+A token is a revision. If the abandoned history was ahead, the surviving one would issue its tokens again, and
+services that have seen the higher tokens would reject the new holders.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import WetwareError
+from wetware.kv.core.transaction import Lease
+
+if TYPE_CHECKING:
+    from wetware.kv.cluster_store import ClusterStore
+
+__all__ = ["advance_past"]
+
+BATCH_SIZE: Final = 256
+RETRY_INTERVAL_SECONDS: Final = 0.5
+MAX_SKIPPED_REVISIONS: Final = 10_000_000
+
+log: Final = logging.getLogger("wetware.store")
+
+
+async def advance_past(store: ClusterStore, revision: int) -> None:
+    """Advance the store's revision to at least `revision`, retrying until that succeeds.
+
+    Each step grants and ends a batch of leases. That changes no key and emits no event, and, unlike a new
+    kind of log entry, does not stop members that run an earlier version.
+    """
+    granted: list[int] = []
+    while True:
+        try:
+            if granted:
+                await store.end(granted)
+            missing = revision - (await store.get(()))[1]
+            if missing <= 0:
+                return
+            if missing > MAX_SKIPPED_REVISIONS:
+                log.warning(
+                    "fencing tokens up to %d may be issued again: back up the store, and restore it with "
+                    "--skip-versions %d",
+                    revision,
+                    missing,
+                )
+                return
+            grants = [store.grant(Lease(1.0, store.service.home)) for _ in range(min(missing, BATCH_SIZE))]
+            results = await asyncio.gather(*grants, return_exceptions=True)
+            granted = [each for each in results if isinstance(each, int)]
+            if granted:
+                continue
+        except WetwareError as error:
+            log.debug("cannot advance the store's version yet: %s", error)
+        await asyncio.sleep(RETRY_INTERVAL_SECONDS)

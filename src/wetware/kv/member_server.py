@@ -1,0 +1,79 @@
+"""The capability through which other nodes use this node's part in the store: `store.capnp:Member`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from wetware.errors import BrokenError, RemoteError
+from wetware.kv.core.group import Copy
+from wetware.kv.core.history import encode
+from wetware.schema.store_capnp import Member_Server
+from wetware.services.blobs.core.access import Hold
+from wetware.services.blobs.core.blob_cid import BlobCid
+
+if TYPE_CHECKING:
+    from wetware.kv.cluster_store import ClusterStore
+
+__all__ = ["MemberServer"]
+
+
+class MemberServer(Member_Server):
+    """This node's part in the store, as a capability for other nodes."""
+
+    __slots__ = ("_store",)
+
+    def __init__(self, store: ClusterStore) -> None:
+        self._store = store
+
+    async def copy(self, *, context: Any) -> Any:
+        copy = self._store.copy or Copy()
+        return {**copy._asdict(), "replaced": self._store.own.replaced}
+
+    async def store(self, *, context: Any) -> Any:
+        return {"store": self._store.service.whole()}
+
+    async def backups(self, *, context: Any) -> Any:
+        return {"backups": self._store.backups}
+
+    async def raft(self, *, store: str, member: int, context: Any) -> Any:
+        return {"raft": self._store.own.raft(store, member)}
+
+    async def join(self, *, store: str, context: Any) -> Any:
+        return {"member": await self._store.own.take_part(store)}
+
+    async def compare(self, *, store: str, member: int, peer: str, history: Any, context: Any) -> Any:
+        guard, copy = self._store.own.guard, self._store.copy
+        if guard is None or copy is None or copy.store != store:
+            raise BrokenError(f"this node has no replica of the store {store[:8]}")
+        accepted = await guard.receive(peer, member, bytes(history))
+        return {"history": encode(guard.history), "accepted": accepted}
+
+    async def report(self, *, context: Any) -> Any:
+        return None if (operations := self._store.service.operations) is None else operations.report()
+
+    async def remove(self, *, member: int, context: Any) -> None:
+        if (engine := self._store.own.engine) is None:
+            raise BrokenError("this node has no replica of the store")
+        await engine.node.remove(member)
+
+    async def alive(self, *, start: int, context: Any) -> None:
+        await self._store.stays(start)
+
+    async def named(self, *, number: int, context: Any) -> Any:
+        return {"capability": self._store.named(number)}
+
+    async def keep(
+        self, *, cid: Any, owner: str, session: bool, until: int, shared: bool, limited: bool, context: Any
+    ) -> None:
+        name = BlobCid(bytes(cid))
+        if session:
+            if self._store.sessions is None:
+                raise RemoteError("this node does not keep saved sessions")
+            await self._store.sessions.keep(name, owner, until)
+        else:
+            await self._store.blobs.keep(name, Hold(owner, "named", private=not shared), limited=limited)
+
+    async def forget(self, *, cid: Any, owner: str, context: Any) -> None:
+        if self._store.sessions is not None:
+            await self._store.sessions.forget(BlobCid(bytes(cid)), owner)
+        await self._store.blobs.forget(BlobCid(bytes(cid)), owner)
