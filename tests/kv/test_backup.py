@@ -3,6 +3,9 @@
 import asyncio
 import contextlib
 import os
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
@@ -197,3 +200,19 @@ async def test_move_to_etcd_and_back(saved, tmp_path):
         await restore(node, tmp_path / "again")
         assert await items(node) == moved
         assert await node.blobs.read(saved[2]) == CONTENT
+
+
+@pytest.mark.slow
+@needs_etcd
+async def test_the_runbook_for_moving_to_etcd_works(tmp_path):
+    page = (Path(__file__).parents[2] / "docs/nodes.md").read_text(encoding="utf-8")
+    runbook = page.partition("### Move to etcd")[2].split("```")[1].removeprefix("sh")
+    before = "trap 'ww stop --all' EXIT; ww start --detach --data anna; ww kv put colour blue"
+    after = "ww kv status | grep etcd; ww kv get colour | grep -x blue"
+    async with etcd_server(tmp_path / "etcd") as port:
+        env = {**os.environ, "ETCD": f"etcd://127.0.0.1:{port}"}
+        env |= {"WW_RUNTIME": str(tmp_path / "run"), "WW_DATA": str(tmp_path / "home")}
+        env["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), env["PATH"]])
+        command = ["bash", "-ec", f"{before}\n{runbook}\n{after}"]
+        done = await asyncio.to_thread(subprocess.run, command, cwd=tmp_path, env=env, capture_output=True)
+    assert done.returncode == 0, done.stderr.decode()

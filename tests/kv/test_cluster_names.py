@@ -8,6 +8,7 @@ from store_nodes import Nodes
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.kv import cluster_names, store_neighbours
+from wetware.kv.core.transaction import Transaction
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.cluster_capnp import Signer
 from wetware.services.capstore import Store
@@ -74,6 +75,24 @@ async def test_a_name_leads_to_its_node(stores):
     await anna.set("own", Stamp(b"anna"))
     with pytest.raises(RemoteError, match="not found"):
         await bert.get("own")
+
+
+async def test_a_deletion_read_before_its_events_is_not_taken_for_a_loss(tmp_path, monkeypatch):
+    async def never(_self):
+        """Receive no events."""
+
+    monkeypatch.setattr(cluster_names.ClusterNames, "_follow", never)
+    nodes, key = Nodes(tmp_path), cluster_names.RECORDS + "cluster/stamp"
+    await nodes.start("anna")
+    try:
+        node = nodes.running["anna"][0]
+        await node.cap_store.set("cluster/stamp", Stamp(b"anna"))
+        for step in (Transaction(puts={key: b"deleted"}), Transaction(deletes=(key,))):
+            await node.guests.store.commit(step)  # as another node deletes the name
+        with pytest.raises(RemoteError, match="not found"):
+            await node.cap_store.get("cluster/stamp")
+    finally:
+        await nodes.stop("anna")
 
 
 async def test_one_of_many_claims_a_name(stores):

@@ -49,6 +49,7 @@ _LEASE: Final = 10.0
 """Seconds for which the names of a node last that cannot be reached."""
 _PAUSE: Final = 1.0
 """Seconds before the store is asked again after a failure."""
+_REPLAY_TIMEOUT_SECONDS: Final = 10.0
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -84,6 +85,7 @@ class ClusterNames:
         self._records: dict[str, _Record] = {}
         self._ahead: dict[str, int] = {}
         """The versions of names that were read ahead of the events."""
+        self._followed = 0  # the revision up to which all events were applied
         self._lease = 0
         self._granting = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -194,9 +196,29 @@ class ClusterNames:
                 self._take(name, item.value, item.version)
                 self._ahead[name] = item.version
         for name in [name for name in self._records if name.startswith(prefix) and name not in found]:
-            if self._records[name].version <= revision:
+            await self._replay(name, revision)
+            if name in self._records and self._records[name].version <= revision:
                 self._take(name, None, revision)
                 self._ahead[name] = revision
+
+    async def _replay(self, name: str, revision: int) -> None:
+        """Apply the events of a record that is missing at `revision`, up to its removal.
+
+        Only the events show whether the name was deleted or lost. Without them, a deleted name would be
+        reported as lost, and the node of its provider would set it again.
+        """
+        if name not in self._records:
+            return
+        since = max(self._records[name].version, self._followed)
+        with contextlib.suppress(CompactedError, TimeoutError):
+            async with asyncio.timeout(_REPLAY_TIMEOUT_SECONDS):
+                while name in self._records and since < revision:
+                    events, since = await self._store.events(RECORDS + name, since)
+                    for key, value, version in events:
+                        seen = max(self._ahead.get(name, 0), self._followed)
+                        if key == RECORDS + name and version > seen:
+                            self._take(name, value, version)
+                            self._ahead[name] = version
 
     async def fetch(self, place: Elsewhere) -> Client:
         """See `SharedNames.fetch`."""
@@ -222,6 +244,7 @@ class ClusterNames:
                 if version > self._ahead.get(name, 0):
                     self._take(name, value, version)
             self._ahead = {name: version for name, version in self._ahead.items() if version > since}
+            self._followed = since
 
     def _take(self, name: str, value: bytes | None, version: int) -> None:
         """Bring an entry of this node's table in line with its record."""
