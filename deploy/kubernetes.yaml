@@ -1,4 +1,4 @@
-# Three nodes of wetware, which find each other by the name of the headless service.
+# Three wetware nodes that discover each other through the DNS name of a headless service.
 # docs/nodes.md explains how to get the image to the cluster.
 apiVersion: v1
 kind: Service
@@ -7,7 +7,7 @@ metadata:
   labels: {app: wetware}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # nodes meet before they are ready
+  publishNotReadyAddresses: true # nodes must discover each other to become ready
   selector: {app: wetware}
   ports:
     - {name: node, port: 7000, protocol: TCP}
@@ -18,7 +18,7 @@ kind: PodDisruptionBudget
 metadata:
   name: wetware
 spec:
-  maxUnavailable: 1 # the store needs two of three
+  maxUnavailable: 1 # the store's quorum is two of three
   selector:
     matchLabels: {app: wetware}
 ---
@@ -37,7 +37,7 @@ spec:
       labels: {app: wetware}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
     spec:
-      automountServiceAccountToken: false # nothing here speaks to Kubernetes
+      automountServiceAccountToken: false # wetware does not use the Kubernetes API
       terminationGracePeriodSeconds: 15
       securityContext:
         runAsNonRoot: true
@@ -47,7 +47,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch # do not walk all blobs at each start
         seccompProfile: {type: RuntimeDefault}
       initContainers:
-        - name: key # a secret's files belong to root, and keys are taken from files of the node's own user alone
+        - name: key # copies the key: a secret's files belong to root, and a node only reads key files that it owns
           image: localhost/wetware:0.1.0
           imagePullPolicy: IfNotPresent
           command: ["sh", "-c", "ww cluster key import --replace < /key/cluster.key"]
