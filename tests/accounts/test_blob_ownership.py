@@ -53,7 +53,7 @@ async def test_content_stays_until_both_accounts_release_it(tmp_path):
         assert (await cluster.blob_store()).cids() == []
 
 
-async def test_a_tenant_reaches_its_blobs_from_every_node_and_shared_ones_if_granted(tmp_path):
+async def test_tenant_reads_own_blobs_on_any_node_and_shared_blobs_if_granted(tmp_path):
     reader = 'grant = ["tenant", "blobs:read"]'
     async with tenant_cluster(tmp_path, 2, ada=TENANT, bob=reader, root='grant = "all"') as cluster:
         ada, bob, root = [await cluster.login(name) for name in cluster.keys]
@@ -108,7 +108,7 @@ def test_shared_content_counts_once_and_an_account_over_its_limit_keeps_its_blob
         store.hold(cids[2], Hold("ada", "pin"), 1002)
 
 
-async def test_a_pin_of_an_earlier_version_gets_its_owner(tmp_path, monkeypatch):
+async def test_pin_from_an_earlier_version_is_assigned_an_owner(tmp_path, monkeypatch):
     monkeypatch.setattr(named_blobs, "LOOK", 0.05)
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()
@@ -119,7 +119,7 @@ async def test_a_pin_of_an_earlier_version_gets_its_owner(tmp_path, monkeypatch)
         await until(lambda: store.holds.of(cid.hex) == [Hold(ada.id, "named", private=True)])
 
 
-async def test_a_forged_record_does_not_make_the_node_name_another_accounts_blob(tmp_path):
+async def test_forged_record_cannot_reference_another_accounts_blob(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         ada, bob = [await cluster.login(name) for name in cluster.keys]
         cid, key = await ada.blobs.put(b"of ada"), f"\0work/{bob.id}/q/done/a"

@@ -1,6 +1,6 @@
-"""Random operations of three tenants: each must see what a model of that tenant alone predicts.
+"""Random operations by three tenants, each compared with a model of that tenant alone.
 
-They use the same keys, names and contents, so that anything shared by mistake shows.
+The tenants use the same keys, names and contents, so any accidental sharing is detected.
 """
 
 import random
@@ -115,7 +115,7 @@ OPERATIONS = [method for name, method in vars(Tenant).items() if name[0] != "_" 
 
 
 @pytest.mark.parametrize(("seed", "steps"), [(0, 60), pytest.param(1, 600, marks=pytest.mark.slow)])
-async def test_each_tenant_sees_what_it_would_see_alone(tmp_path, seed, steps):
+async def test_tenant_results_match_a_single_tenant_model(tmp_path, seed, steps):
     chance = random.Random(seed)
     async with tenant_cluster(tmp_path, ada=ENTRY, bob=ENTRY, cleo=ENTRY) as cluster:
         tenants = [Tenant(await cluster.login(name)) for name in cluster.keys]

@@ -1,4 +1,4 @@
-"""What the programs of a tenant reach, and how their saved states count."""
+"""What a tenant's programs can access, and how their saved states count against its limits."""
 
 import pytest
 from cluster_of_nodes import until
@@ -25,7 +25,7 @@ asyncio.run(main())
 WAITER = "async def f():\n    await sleep(3)\n    await sleep(3)\n    return 'done'"
 
 
-async def test_a_guest_hands_on_its_subtree_or_its_tenants_processes(tmp_path):
+async def test_guest_delegates_its_subtree_or_all_processes_of_its_tenant(tmp_path):
     (tmp_path / "family.py").write_text(FAMILY)
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         ada, bob = [await cluster.login(name) for name in cluster.keys]

@@ -1,4 +1,4 @@
-"""Agents of LangChain with a scripted model, whose tool runs Python in a sandbox."""
+"""LangChain agents with a scripted model and a tool that runs Python in a sandbox."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -24,7 +24,7 @@ def scripted(*sources):
 
 
 @pytest.mark.parametrize("asynchronous", [False, True])
-async def test_an_agent_and_its_tool(asynchronous):
+async def test_agent_runs_python_through_the_tool_and_sees_output_and_errors(asynchronous):
     from langchain.agents import create_agent
 
     from wetware.agents.langchain import python_tool
@@ -39,7 +39,7 @@ async def test_an_agent_and_its_tool(asynchronous):
     assert third.endswith("ZeroDivisionError: division by zero")
 
 
-def test_a_langchain_tool_can_be_handed_over():
+def test_langchain_tool_is_callable_from_the_sandbox():
     from langchain_core.tools import tool
 
     from wetware.agents.langchain import python_tool

@@ -1,4 +1,4 @@
-"""An agent of smolagents with a scripted model, whose code runs in a sandbox."""
+"""A smolagents agent with a scripted model, whose code runs in a sandbox."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -32,7 +32,7 @@ def price(item: str) -> float:
     return {"tea": 2.5}[item]
 
 
-def test_an_agent_and_its_tools():
+def test_agent_code_calls_its_tools_and_sees_output_and_errors():
     from wetware.agents.smolagents import SandboxExecutor
 
     model = Scripted(

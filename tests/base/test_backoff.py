@@ -1,4 +1,4 @@
-"""Waits before attempts."""
+"""Backoff delays between retries."""
 
 import itertools
 import random
@@ -6,7 +6,7 @@ import random
 from wetware.base.backoff import ExponentialBackoff, exponential
 
 
-def test_backoff():
+def test_backoff_delays_stay_within_jitter_bounds():
     backoff = ExponentialBackoff(1.0, 8.0, random.Random(1))
     now, times = 0.0, []
     while now < 60:
@@ -21,12 +21,12 @@ def test_backoff():
     assert backoff.next <= now + 100 + 1.2
 
 
-def test_waits_double_up_to_the_longest():
+def test_exponential_delay_doubles_up_to_the_maximum():
     assert [exponential(attempt, 0.5, 3) for attempt in range(5)] == [0.5, 1, 2, 3, 3]
     assert exponential(10_000, 0.5, 3) == 3
 
 
-def test_a_success_begins_anew():
+def test_reset_restores_the_initial_delay():
     backoff = ExponentialBackoff(1, 8)
     assert [backoff.wait() for _ in range(3)] == [1, 2, 4]
     backoff.reset()

@@ -1,10 +1,10 @@
-"""Limits of time that some time does not count towards."""
+"""Deadlines that exclude some of the elapsed time."""
 
 from wetware.base.deadline import STEP, Deadline
 from wetware.base.stopwatch import Stopwatch
 
 
-def test_what_does_not_count():
+def test_excluded_time_does_not_count_toward_the_deadline():
     now = [100.0]
     watch = Stopwatch(lambda: now[0])
     watch.start()

@@ -1,4 +1,4 @@
-"""Lines of streams that come in pieces."""
+"""Splitting chunked streams into lines."""
 
 import io
 
@@ -19,12 +19,12 @@ async def collected(pieces):
 
 
 @given(st.lists(st.text("a\r\n\x0b", min_size=1).map(str.encode)))
-def test_lines_are_those_of_a_binary_file(pieces):
+def test_lines_match_those_of_a_binary_file(pieces):
     import asyncio
 
     assert asyncio.run(collected(pieces)) == list(io.BytesIO(b"".join(pieces)))
 
 
 @pytest.mark.parametrize("count", [1, 100_000])
-async def test_a_line_of_many_pieces(count):
+async def test_line_spanning_many_chunks_is_joined(count):
     assert await collected([b"x"] * count + [b"\ny"]) == [b"x" * count + b"\n", b"y"]

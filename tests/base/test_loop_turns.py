@@ -1,4 +1,4 @@
-"""Callbacks within a turn of the loop: `tests/node/test_loop_thread.py` has most of it."""
+"""Callbacks within one event loop iteration. See also `tests/node/test_loop_thread.py`."""
 
 import asyncio
 from collections import deque
@@ -6,7 +6,7 @@ from collections import deque
 from wetware.base.loop_turns import TurnCallbacks
 
 
-async def test_another_thread_gives_the_loop_something_to_do_while_that_is_counted():
+async def test_counting_ready_callbacks_tolerates_additions_from_another_thread():
     turn = TurnCallbacks(asyncio.get_running_loop(), "")
     turn.ready = ready = deque()
 

@@ -60,7 +60,7 @@ class Standard(Base):
     y: int = 5
 
 
-def test_making_comparing_and_showing():
+def test_construction_equality_hash_and_repr_match_dataclasses():
     assert Point(1) == Point(1, 5) == Point(y=5, x=1) != Point(1, 6)
     assert Point(1) != Standard(1)
     assert repr(Point(1)) == "Point(x=1, y=5)"
@@ -77,14 +77,14 @@ def test_making_comparing_and_showing():
     assert Named(first=1).second == 2
 
 
-def test_frozen_ones_are_not_changed():
+def test_frozen_record_rejects_assignment_and_deletion():
     for change in (lambda: setattr(Point(1), "x", 2), lambda: delattr(Point(1), "x")):
         with pytest.raises(dataclasses.FrozenInstanceError):
             change()
     assert not hasattr(Point(1), "__dict__")
 
 
-def test_open_ones_are():
+def test_mutable_record_accepts_assignment_and_is_unhashable():
     one, other = Open(), Open()
     one.names.append("a")
     assert (one.names, other.names, one.size) == (["a"], [], 1)
@@ -94,7 +94,7 @@ def test_open_ones_are():
         hash(one)
 
 
-def test_what_is_done_with_dataclasses():
+def test_dataclasses_functions_accept_records():
     assert dataclasses.is_dataclass(Point)
     assert [f.name for f in dataclasses.fields(Place(1))] == ["x", "y", "name"]
     assert dataclasses.replace(Place(1), y=2) == Place(1, 2)
@@ -110,7 +110,7 @@ def test_what_is_done_with_dataclasses():
 
 
 @pytest.mark.parametrize("value", [Point(1), Place(1, 2, "x"), Open(["a"], 3), Named(first=3), Nothing()])
-def test_copies(value):
+def test_copy_deepcopy_and_pickle_preserve_the_value(value):
     assert copy.copy(value) == value
     assert copy.deepcopy(value) == value
     assert pickle.loads(pickle.dumps(value)) == value

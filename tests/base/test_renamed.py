@@ -39,7 +39,7 @@ def test_giving_both_names_is_an_error():
         plain("a", tries=2, max_attempts=2)
 
 
-def test_call_number_is_idempotency_key():
+def test_call_number_is_an_alias_of_idempotency_key():
     assert wetware.call_number is wetware.idempotency_key
 
 

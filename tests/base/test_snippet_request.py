@@ -1,4 +1,4 @@
-"""The request that most snippets are: what reads it quickly, and what reads any request, agree."""
+"""The fast decoder for common snippet requests agrees with the general decoder."""
 
 import pytest
 
@@ -11,7 +11,7 @@ USUAL = snippet_request.usual()
 @pytest.mark.parametrize(
     "source", ["", "1", 'print("é")\n', "\ud800\0\\", '","name":"<snippet>"', str(USUAL)]
 )
-def test_it_is_plain_data(source):
+def test_fast_encoding_decodes_as_plain_data(source):
     content = snippet_request.encode(TOKEN, source)
     assert plain_data.decode(content) == {"token": TOKEN, "source": source, **USUAL}
     assert snippet_request.decode(content.decode()) == plain_data.decode(content)
@@ -27,5 +27,5 @@ def test_it_is_plain_data(source):
         {"interrupt": True},
     ],
 )
-def test_another_request(other):
+def test_fast_decoder_returns_none_for_other_requests(other):
     assert snippet_request.decode(plain_data.encode(other).decode()) is None

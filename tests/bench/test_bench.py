@@ -1,4 +1,4 @@
-"""`ww bench`: what it measures with, what it makes of the figures; and the guard's counts are held here."""
+"""`ww bench`: measurement helpers, reports, and the regression guard with its committed baseline."""
 
 import asyncio
 import json
@@ -25,7 +25,7 @@ from wetware.node import Node
 # --- measuring
 
 
-async def test_ways_take_turns_and_each_second_round_runs_backwards():
+async def test_variants_alternate_and_every_second_round_is_reversed():
     order = []
 
     def way(name):
@@ -44,13 +44,13 @@ async def test_ways_take_turns_and_each_second_round_runs_backwards():
     assert await by_turns({"a": coroutine}, 2) == {"a": [1, 1]}
 
 
-def test_a_ratio_is_that_of_the_rounds():
+def test_ratio_is_the_median_of_per_round_ratios():
     # a busy second round slows both: the ratio of the medians would be 1.5
     assert ratio([2.0, 30.0, 3.0], [1.0, 15.0, 2.0]) == 2.0
     assert percentile(range(100), 0.99) == 99
 
 
-def test_processors_are_given_back():
+def test_cpu_affinity_is_restored():
     before = processors()
     with on_processors(1):
         assert len(processors()) == 1
@@ -60,7 +60,7 @@ def test_processors_are_given_back():
 # --- the measured programs
 
 
-def test_the_packages_guests_are_made_of_their_sources():
+def test_packaged_guests_match_their_sources():
     assert guests_are_current(), "python -m wetware.bench.languages makes them anew"
 
 
@@ -68,7 +68,7 @@ SMALL = {"counting": 1000, "sieve": 1000, "matrix": 12, "nbody": 50, "json": 1, 
 
 
 @pytest.mark.parametrize("guest", ["c.wasm", "rust.wasm"])
-async def test_guests_do_what_the_python_program_does(guest):
+async def test_guests_produce_the_same_output_as_the_python_program(guest):
     assert SMALL.keys() == KERNELS.keys()
     async with Node() as node:
         program = await node.load(PROGRAMS / guest)
@@ -80,7 +80,7 @@ async def test_guests_do_what_the_python_program_does(guest):
             assert (await process.stdout.read(), await process.wait()) == (expected, 0), kernel
 
 
-def test_every_language_says_what_it_lacks(monkeypatch, tmp_path):
+def test_each_language_reports_its_missing_toolchain(monkeypatch, tmp_path):
     for name in ("find_go", "find_zig"):
         monkeypatch.setattr(f"wetware.bench.languages.{name}", lambda: None)
     monkeypatch.setattr("wetware.bench.languages.shutil.which", lambda *_: None)
@@ -107,7 +107,7 @@ def section():
     )
 
 
-def test_numbers_have_the_digits_that_count():
+def test_numbers_are_rounded_to_significant_digits():
     assert [shown(cell) for cell in (None, "x", 1234.5, 0.12345, 3.0, 45.678)] == [
         "-",
         "x",
@@ -118,7 +118,7 @@ def test_numbers_have_the_digits_that_count():
     ]
 
 
-def test_the_page_needs_no_other_file():
+def test_html_report_is_self_contained():
     pytest.importorskip("matplotlib")
     text = page({"python": "3.11", "load": 0.1, "processors": 2}, [section()])
     assert text.count('src="data:image/svg+xml;base64,') == 2
@@ -127,7 +127,7 @@ def test_the_page_needs_no_other_file():
     assert "http://" not in text
 
 
-def test_without_matplotlib_the_page_has_tables_and_says_what_to_install(monkeypatch):
+def test_report_without_matplotlib_has_tables_and_an_install_hint(monkeypatch):
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     text = page({"load": 3.0, "processors": 2}, [section()])
     assert "<img" not in text
@@ -152,7 +152,7 @@ input()
 """
 
 
-def test_threads_that_wait_for_the_interpreter_are_told_from_those_that_wait_for_a_lock():
+def test_gil_waits_are_distinguished_from_lock_waits():
     with subprocess.Popen(
         [sys.executable, "-c", BUSY], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as program:
@@ -169,7 +169,7 @@ def test_threads_that_wait_for_the_interpreter_are_told_from_those_that_wait_for
         assert times.shares(1e9, threads.looks).keys() == set(STATES)
 
 
-def test_an_observer_names_threads_and_places(tmp_path):
+def test_observer_reports_thread_names_and_locations(tmp_path):
     observer = Observer(tmp_path / "seen.json")
     looking = threading.Thread(target=observer._look)
     looking.start()
@@ -180,7 +180,7 @@ def test_an_observer_names_threads_and_places(tmp_path):
     assert str(threading.main_thread().native_id) in seen["threads"]
 
 
-def test_an_observer_notes_the_turns_of_the_loop(tmp_path, monkeypatch):
+def test_observer_records_event_loop_callbacks(tmp_path, monkeypatch):
     monkeypatch.setattr(asyncio.Handle, "_run", asyncio.Handle._run)  # it is put back
     observer = Observer(tmp_path / "seen.json")
     observer._watch_turns()
@@ -195,14 +195,14 @@ def test_an_observer_notes_the_turns_of_the_loop(tmp_path, monkeypatch):
         for name, noted in json.loads((tmp_path / "seen.json").read_text())["turns"].items()
         if name.endswith("work")
     ]
-    assert (name, count) == ("test_an_observer_notes_the_turns_of_the_loop.<locals>.work", 2)
+    assert (name, count) == ("test_observer_records_event_loop_callbacks.<locals>.work", 2)
     assert total >= longest > 0
 
 
 # --- the guard
 
 
-async def test_nothing_takes_more_than_was_committed():
+async def test_no_count_exceeds_the_committed_baseline():
     committed = json.loads(guard.COMMITTED.read_text()).get(guard.interpreter())
     if committed is None:
         pytest.skip(f"no counts were committed for Python {guard.interpreter()}")
@@ -211,7 +211,7 @@ async def test_nothing_takes_more_than_was_committed():
     assert not guard.worse(found, committed), "if it is worth it: python -m wetware.bench.guard"
 
 
-def test_ten_per_cent_more_fail():
+def test_guard_fails_above_ten_percent_regression():
     committed = {"call": {"bytes": 100.0, "steps": 1000.0}}
     assert not guard.worse({"call": {"bytes": 110.0, "steps": 10.0, "new": 5.0}}, committed)
     assert guard.worse({"call": {"bytes": 111.0}}, committed) == [
@@ -222,7 +222,7 @@ def test_ten_per_cent_more_fail():
 # --- the command
 
 
-def test_the_command_writes_page_and_figures(tmp_path):
+def test_command_writes_html_and_json_reports(tmp_path):
     done = subprocess.run(
         [
             sys.executable,
@@ -248,7 +248,7 @@ def test_the_command_writes_page_and_figures(tmp_path):
 @pytest.mark.parametrize(
     ("out", "why"), [("x.json", "the report is an HTML file"), ("no/x.html", "cannot be written")]
 )
-def test_a_page_that_cannot_be_written_is_refused_at_once(out, why, tmp_path, capsys):
+def test_unwritable_report_path_fails_before_measuring(out, why, tmp_path, capsys):
     assert run_command_line(["bench", "--out", str(tmp_path / out), "guard"]) == 1
     assert why in capsys.readouterr().err
 
@@ -256,7 +256,7 @@ def test_a_page_that_cannot_be_written_is_refused_at_once(out, why, tmp_path, ca
 # --- the documented figures
 
 
-def test_each_table_of_the_document_is_measured():
+def test_every_documented_table_is_measured():
     root = Path(__file__).parents[2]
     asked = re.findall(r"<!-- figures: (\w+) -->", (root / "docs" / "performance.md").read_text())
     code = "import figures; print(*figures.RUNS)"

@@ -1,4 +1,4 @@
-"""Messages in files."""
+"""Reading and writing messages in files."""
 
 import gzip
 import subprocess
@@ -16,7 +16,7 @@ PEOPLE = [e.Person.new(id=number, name="x" * size) for number, size in enumerate
 
 
 @pytest.mark.parametrize("packed", [False, True])
-def test_one_and_many_messages(tmp_path, packed):
+def test_zero_one_and_many_messages_round_trip(tmp_path, packed):
     path = tmp_path / "people.bin"
     write_file(path, PEOPLE[0], packed=packed)
     assert list(read_file(path, e.Person, packed=packed)) == PEOPLE[:1]
@@ -28,7 +28,7 @@ def test_one_and_many_messages(tmp_path, packed):
 
 
 @pytest.mark.parametrize("packed", [False, True])
-def test_a_file_that_ends_inside_a_message_gives_those_before(tmp_path, packed):
+def test_truncated_file_yields_complete_messages_then_raises(tmp_path, packed):
     path = tmp_path / "people.bin"
     write_file(path, *PEOPLE[:3], packed=packed)
     whole = path.read_bytes()
@@ -40,7 +40,7 @@ def test_a_file_that_ends_inside_a_message_gives_those_before(tmp_path, packed):
             next(people)
 
 
-def test_open_files_of_any_kind(tmp_path):
+def test_file_objects_are_accepted(tmp_path):
     path = tmp_path / "people.gz"
     with gzip.open(path, "wb") as file:
         write_file(file, *PEOPLE)
@@ -48,7 +48,7 @@ def test_open_files_of_any_kind(tmp_path):
         assert list(read_file(file, e.Person)) == PEOPLE
 
 
-def test_what_cannot_be_opened_or_written(tmp_path):
+def test_open_encode_and_limit_errors_are_raised(tmp_path):
     with pytest.raises(FileNotFoundError):
         read_file(tmp_path / "missing", e.Person)
     path = tmp_path / "kept"
@@ -60,7 +60,7 @@ def test_what_cannot_be_opened_or_written(tmp_path):
         list(read_file(path, e.Person, limits=Limits(message_bytes=8)))
 
 
-def test_the_standards_tool_reads_packed_files(tmp_path):
+def test_capnp_tool_reads_packed_files(tmp_path):
     path = tmp_path / "people.packed"
     write_file(path, *PEOPLE[:2], packed=True)
     schema = Path(__file__).parent / "everything.capnp"

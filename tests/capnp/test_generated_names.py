@@ -1,4 +1,4 @@
-"""Generated modules can be imported and mean the right types, whatever the schema's names and folders are."""
+"""Generated modules import and resolve the right types for any schema names and folder layout."""
 
 import importlib.util
 import sys
@@ -55,7 +55,7 @@ def again(struct):
     return type(struct).__bases__[0].read(frame(struct))
 
 
-def test_types_named_as_pythons_constants(schemas):
+def test_types_named_none_or_true_get_a_trailing_underscore(schemas):
     m = schemas.module(
         "struct Value { union { none @0 :None; some @1 :Text; } struct None { a @0 :Int8; } struct True {} }"
         "struct None { x @0 :Int8; }"
@@ -66,7 +66,7 @@ def test_types_named_as_pythons_constants(schemas):
     assert m.Value.True_ is m.Value_True
 
 
-def test_a_constant_beside_a_struct_of_the_same_name(schemas):
+def test_constant_does_not_shadow_a_struct_of_the_same_name(schemas):
     m = schemas.module(
         'struct URL { host @0 :Text; } const url :Text = "http://example.org"; struct Page { link @0 :URL; }'
         "struct Box { const size :Int8 = 3; struct SIZE { a @0 :Int8; } one @0 :SIZE; }"
@@ -77,7 +77,7 @@ def test_a_constant_beside_a_struct_of_the_same_name(schemas):
     assert m.Box_SIZE_ == 3
 
 
-def test_the_parts_of_bound_generics(schemas):
+def test_nested_types_of_bound_generics_resolve(schemas):
     m = schemas.module(
         "struct Map(K) { all @0 :List(Entry); struct Entry { k @0 :K; }"
         " enum Kind { a @0; b @1; } kind @1 :Kind; }"
@@ -88,7 +88,7 @@ def test_the_parts_of_bound_generics(schemas):
     assert type(use.m).Entry is type(use.e)
 
 
-def test_generic_interfaces_that_extend_each_others_parts(schemas):
+def test_generic_interfaces_can_extend_nested_interfaces(schemas):
     m = schemas.module(
         "interface Node(T) { leaves @0 () -> (all :List(Leaf(T))); value @1 () -> (value :T); }"
         "interface Leaf(T) extends(Node(T)) { last @0 () -> (); }"
@@ -101,7 +101,7 @@ def test_generic_interfaces_that_extend_each_others_parts(schemas):
     assert len(m.Outer.Inner.METHODS) == 2
 
 
-def test_nested_types_named_as_what_classes_have(schemas):
+def test_nested_types_do_not_shadow_class_attributes(schemas):
     m = schemas.module(
         "struct K { address :group { x @0 :Int8; } struct Address { y @0 :Int8; } a @1 :Address;"
         " fields @2 :Int8;"
@@ -133,7 +133,7 @@ def test_nested_types_named_as_what_classes_have(schemas):
     assert len(m.I.METHODS) == 2
 
 
-async def test_methods_keep_their_names(schemas):
+async def test_methods_keep_their_names_when_parameters_collide(schemas):
     m = schemas.module(
         "interface File { read @0 (n :Int64, message :Text) -> (n :Int64, message :Text); new @1 () -> ();"
         " which @2 () -> (); from @3 () -> (); message @4 () -> (); }"
@@ -173,7 +173,7 @@ async def test_methods_keep_their_names(schemas):
     assert m.Mail.new().released_ == 7
 
 
-def test_what_belongs_to_a_field_has_its_second_name_too(schemas):
+def test_field_accessors_also_exist_under_the_alias(schemas):
     m = schemas.module(
         "struct Mail { message @0 :List(Text); } struct Envelope { message @0 :Mail; union { read @1 :Mail;"
         " new @2 :List(Text); context :group { a @3 :Text; } } }"
@@ -207,12 +207,12 @@ def use(app):
     assert (read.o.t.x, read.o.u.x, read.a.x, read.b.x) == (1, 2, 3, "4")
 
 
-def test_modules_in_plain_folders(schemas):
+def test_modules_import_from_folders_without_init_files(schemas):
     schemas.generate(MANY)
     use(importlib.import_module("app_capnp"))
 
 
-def test_a_module_that_is_loaded_from_its_file(schemas, monkeypatch):
+def test_module_loads_from_its_file_path(schemas, monkeypatch):
     schemas.generate(MANY)
     monkeypatch.setattr(sys, "path", [path for path in sys.path if path != str(schemas.root)])
     spec = importlib.util.spec_from_file_location("any_name", schemas.root / "app_capnp.py")
@@ -221,7 +221,7 @@ def test_a_module_that_is_loaded_from_its_file(schemas, monkeypatch):
     use(module)
 
 
-def test_modules_in_packages_made_before_or_after(schemas):
+def test_modules_import_from_packages_created_before_or_after_generation(schemas):
     for folder in ("lib", "a"):
         (schemas.root / "in" / "deep" / folder).mkdir(parents=True)
         (schemas.root / "in" / "deep" / folder / "__init__.py").touch()
@@ -233,7 +233,7 @@ def test_modules_in_packages_made_before_or_after(schemas):
     use(importlib.import_module("in.deep.app_capnp"))
 
 
-def test_modules_imported_from_inside_their_package(schemas, monkeypatch):
+def test_modules_import_from_inside_their_package(schemas, monkeypatch):
     (schemas.root / "lib").mkdir()
     (schemas.root / "lib" / "__init__.py").touch()
     schemas.generate(MANY)
@@ -243,7 +243,7 @@ def test_modules_imported_from_inside_their_package(schemas, monkeypatch):
     assert one.One.new(t={"x": 1}, u={"x": 2}).u.x == 2
 
 
-def test_modules_in_one_output_folder(schemas, monkeypatch):
+def test_modules_import_from_a_flat_output_folder(schemas, monkeypatch):
     schemas.generate(MANY, "-o", str(schemas.root / "made" / "here"))
     monkeypatch.syspath_prepend(str(schemas.root / "made" / "here"))
     use(importlib.import_module("app_capnp"))
@@ -258,7 +258,7 @@ def test_modules_in_one_output_folder(schemas, monkeypatch):
     assert importlib.import_module("flat.one_capnp").One.new(u={"x": 2}).u.x == 2
 
 
-def test_a_module_that_was_not_generated_is_named(schemas):
+def test_missing_generated_dependency_is_named_in_the_error(schemas):
     schemas.write("two.capnp", "struct Two {}")
     schemas.generate({"one.capnp": 'struct One { t @0 :import "two.capnp".Two; }'})
     importlib.import_module("capnp")  # pycapnp makes modules of schema files when they are imported
@@ -266,7 +266,7 @@ def test_a_module_that_was_not_generated_is_named(schemas):
         importlib.import_module("one_capnp")
 
 
-def test_folders_and_files_that_are_no_python_names(schemas):
+def test_paths_that_are_not_python_identifiers_are_mapped_to_valid_names(schemas):
     schemas.generate(
         {
             "3d.capnp": 'struct A { b @0 :import "my-types/c++.capnp".B; }',
@@ -276,7 +276,7 @@ def test_folders_and_files_that_are_no_python_names(schemas):
     assert importlib.import_module("_3d_capnp").A.new(b={"x": 3}).b.x == 3
 
 
-def test_the_standards_json_schema(schemas):
+def test_standard_json_schema_can_be_imported(schemas):
     m = schemas.module(
         'using Json = import "/capnp/compat/json.capnp";'
         'struct E { id @0 :Text $Json.name("user_id"); v @1 :Json.Value; }'
@@ -287,7 +287,7 @@ def test_the_standards_json_schema(schemas):
     )
 
 
-def test_a_folder_that_cannot_be_written(schemas, capsys):
+def test_unwritable_output_folder_is_reported(schemas, capsys):
     path = schemas.write("one.capnp", "struct One {}")
     (schemas.root / "file").touch()
     assert main(["-o", str(schemas.root / "file"), str(path)]) == 1

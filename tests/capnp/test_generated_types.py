@@ -1,4 +1,4 @@
-"""Type checkers know what generated classes take and give, from the one line of each field."""
+"""Type checkers infer the field types of generated classes."""
 
 import re
 
@@ -83,7 +83,7 @@ async def use(process: Process, reader: Info, builder: Info_Builder) -> None:
 """
 
 
-def test_right_uses_are_taken_and_wrong_ones_refused(tmp_path):
+def test_type_checker_accepts_correct_uses_and_rejects_wrong_ones(tmp_path):
     schema, right, wrong = (tmp_path / name for name in ("typed.capnp", "right.py", "wrong.py"))
     schema.write_text(SCHEMA)
     right.write_text(RIGHT)

@@ -1,4 +1,4 @@
-"""No two modules of the room import each other, directly or round about, when they run."""
+"""The capnp package has no direct or indirect import cycles at run time."""
 
 import ast
 import subprocess
@@ -51,11 +51,11 @@ def circles(links):
     }
 
 
-def test_circles_are_found():
+def test_cycle_detector_finds_cycles():
     assert circles({"a": {"b"}, "b": {"c"}, "c": {"b"}, "d": {"a"}}) == {frozenset("bc")}
 
 
-def test_no_module_imports_itself_round_about():
+def test_package_has_no_import_cycles():
     links = {
         name: set(imported(ast.parse(path.read_text()))) & set(MODULES) for name, path in MODULES.items()
     }
@@ -63,7 +63,7 @@ def test_no_module_imports_itself_round_about():
     assert not circles(links)
 
 
-def test_public_names_are_loaded_when_they_are_used():
+def test_all_public_names_are_loaded_lazily():
     code = (
         "import sys, wetware.capnp as c; before = set(sys.modules); "
         "assert not any(m.startswith('wetware.capnp.') for m in before), before; "

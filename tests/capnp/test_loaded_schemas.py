@@ -28,7 +28,7 @@ def book(tmp_path):
     return tmp_path / "book.capnp"
 
 
-async def test_classes_build_read_serve_and_call(book):
+async def test_loaded_classes_support_messages_pickling_and_rpc(book):
     m = load(book)
     made = m.Book.new(title="x", parts=[{"name": "y", "of": {"title": "z"}}], more={"number": 1.5})
     assert m.Book.read(frame(made)).parts[0].of.title == "z"
@@ -41,7 +41,7 @@ async def test_classes_build_read_serve_and_call(book):
     assert (await pair(Shelf())[0].bootstrap(m.Shelf).put(book=made)).place == 1
 
 
-def test_a_file_that_has_not_changed_keeps_its_classes(book):
+def test_unchanged_file_reuses_its_classes(book):
     first = load(str(book))
     assert load(book) is first
     book.write_text(BOOK.replace("title @0", "name @0"))
@@ -52,7 +52,7 @@ def test_a_file_that_has_not_changed_keeps_its_classes(book):
     assert load(book).Book.new(parts=[{"called": "y"}]).parts[0].called == "y"
 
 
-def test_a_schema_that_is_wrong(book, tmp_path):
+def test_missing_or_invalid_schema_raises_compiler_error(book, tmp_path):
     with pytest.raises(CompilerError, match="schema file not found"):
         load(tmp_path / "missing.capnp")
     book.write_text(BOOK + "struct")

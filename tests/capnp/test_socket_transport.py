@@ -1,4 +1,4 @@
-"""A socket as a transport: whatever happens, its protocol is told what asyncio's own transport tells."""
+"""The socket transport sends its protocol the same events as asyncio's own transport."""
 
 import asyncio
 import gc
@@ -102,7 +102,7 @@ async def read(other, size):
     return bytes(heard)
 
 
-async def test_both_ways_and_the_end(met):
+async def test_data_flows_both_ways_until_the_peer_closes(met):
     transport, told, other = await met()
     other.send(b"hello")
     transport.write(b"hello ")
@@ -114,7 +114,7 @@ async def test_both_ways_and_the_end(met):
     assert transport.is_closing()
 
 
-async def test_an_answer_after_the_last_word(met):
+async def test_write_after_peer_eof_is_delivered(met):
     transport, told, other = await met(stays=True)
     other.send(b"that is all")
     other.shutdown(socket.SHUT_WR)
@@ -128,7 +128,7 @@ async def test_an_answer_after_the_last_word(met):
 
 
 @pytest.mark.parametrize("end", ["write_eof", "close", "abort"])
-async def test_more_than_the_system_takes(met, end):
+async def test_buffered_writes_are_flushed_on_close_and_dropped_on_abort(met, end):
     """It waits, in its order, also if the connection is closed meanwhile; but not if it is given up."""
     transport, told, other = await met()
     transport.set_write_buffer_limits(high=1000, low=10)
@@ -154,7 +154,7 @@ async def test_more_than_the_system_takes(met, end):
     assert told.events == expected
 
 
-async def test_nobody_reads_any_more(met):
+async def test_write_to_a_closed_peer_loses_the_connection(met):
     """Some of what is written gets lost, and then the connection is."""
     transport, told, other = await met()
     transport.pause_reading()
@@ -167,7 +167,7 @@ async def test_nobody_reads_any_more(met):
     transport.abort()
 
 
-async def test_a_pause(met):
+async def test_paused_reading_delays_data_until_resumed(met):
     transport, told, other = await met()
     transport.pause_reading()
     assert not transport.is_reading()
@@ -181,7 +181,7 @@ async def test_a_pause(met):
     assert told.heard == b"later"
 
 
-async def test_a_protocol_that_fails(met):
+async def test_protocol_error_closes_the_connection_and_reaches_the_loop_handler(met):
     """It is told that the connection is lost, and the loop of the failure."""
     _, told, other = await met(fails=True)
     other.send(b"anything")
@@ -190,7 +190,7 @@ async def test_a_protocol_that_fails(met):
     assert [type(error) for error in met.complaints] == [ZeroDivisionError]
 
 
-async def test_what_another_protocol_has_read():
+async def test_data_handed_over_from_another_protocol_is_delivered_first():
     """It comes before what is read then."""
     mine, other = socket.socketpair()
     with other:
@@ -205,7 +205,7 @@ async def test_what_another_protocol_has_read():
         assert told.heard == b"x" * 3000 + b"y"
 
 
-async def test_nothing_is_left_open(met):
+async def test_abort_closes_the_descriptor_without_resource_warnings(met):
     """Neither of the transport nor of the one that had the socket: Python would warn."""
     transport, told, _ = await met()
     descriptor = transport.get_extra_info("socket").fileno()

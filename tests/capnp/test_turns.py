@@ -1,4 +1,4 @@
-"""What a loop does for its connections beside reading, on a loop that is moved by hand."""
+"""Scheduling of callbacks and writes around reads, on a manually stepped event loop."""
 
 from collections import deque
 
@@ -83,14 +83,14 @@ def read(turns, *what):
     turns.settle()
 
 
-def test_what_a_read_causes_is_done_after_it_in_order(loop, turns):
+def test_callbacks_scheduled_during_a_read_run_after_it_in_order(loop, turns):
     done = []
     read(turns, lambda: done.append(1), lambda: (done.append(2), turns.soon(lambda: done.append(3))))
     assert done == [1, 2, 3]
     assert not loop._ready
 
 
-def test_outside_of_a_read_it_has_a_turn_of_its_own(loop, turns):
+def test_callback_scheduled_outside_a_read_runs_in_the_next_iteration(loop, turns):
     done = []
     turns.soon(lambda: done.append(1))
     assert not done
@@ -98,7 +98,7 @@ def test_outside_of_a_read_it_has_a_turn_of_its_own(loop, turns):
     assert done == [1]
 
 
-def test_who_is_ready_already_comes_first(loop, turns):
+def test_already_ready_loop_callback_runs_first(loop, turns):
     done = []
     loop.call_soon(lambda: done.append("another"))
     read(turns, lambda: done.append(1))
@@ -107,7 +107,7 @@ def test_who_is_ready_already_comes_first(loop, turns):
     assert done == ["another", 1]
 
 
-def test_who_becomes_ready_meanwhile_comes_before_the_rest(loop, turns):
+def test_loop_callback_that_becomes_ready_runs_before_remaining_callbacks(loop, turns):
     done = []
     read(turns, lambda: loop.call_soon(lambda: done.append("another")), lambda: done.append(1))
     assert not done
@@ -125,7 +125,7 @@ def last_read(turns, *ready):
     turns.settle()
 
 
-def test_tasks_that_the_last_read_of_a_turn_wakes_run_after_it(loop, turns):
+def test_tasks_woken_by_the_last_read_run_in_the_same_iteration(loop, turns):
     done = []
 
     def called():
@@ -139,7 +139,7 @@ def test_tasks_that_the_last_read_of_a_turn_wakes_run_after_it(loop, turns):
     assert not loop._ready
 
 
-def test_the_loop_runs_them_if_the_turn_has_more_to_run(loop, turns):
+def test_woken_tasks_are_left_to_the_loop_if_it_has_other_callbacks(loop, turns):
     done = []
     loop.call_soon(Handle(lambda: done.append("another")))
     last_read(turns, Handle(lambda: done.append("woken")))
@@ -151,7 +151,7 @@ def test_the_loop_runs_them_if_the_turn_has_more_to_run(loop, turns):
     assert done == ["another", "woken"]
 
 
-def test_tasks_that_wake_each_other_leave_the_loop_its_turns(loop, turns):
+def test_tasks_that_wake_each_other_do_not_starve_the_loop(loop, turns):
     done = []
 
     def again():
@@ -163,7 +163,7 @@ def test_tasks_that_wake_each_other_leave_the_loop_its_turns(loop, turns):
     assert len(loop._ready) == 1
 
 
-def test_what_causes_itself_again_leaves_the_loop_its_turns(loop, turns):
+def test_self_rescheduling_callback_does_not_starve_the_loop(loop, turns):
     done = []
 
     def again():
@@ -175,14 +175,14 @@ def test_what_causes_itself_again_leaves_the_loop_its_turns(loop, turns):
     assert len(loop._ready) == 1
 
 
-def test_what_fails_is_told_and_keeps_nothing_from_being_done(loop, turns):
+def test_failing_callback_is_reported_and_later_callbacks_run(loop, turns):
     done = []
     read(turns, lambda: 1 / 0, lambda: done.append(1))
     assert done == [1]
     assert [type(error) for error in loop.told] == [ZeroDivisionError]
 
 
-def test_an_interruption_leaves_and_what_is_left_is_done(loop, turns):
+def test_keyboard_interrupt_propagates_and_remaining_callbacks_run_later(loop, turns):
     done = []
 
     def interrupted():
@@ -195,7 +195,7 @@ def test_an_interruption_leaves_and_what_is_left_is_done(loop, turns):
     assert done == [1]
 
 
-def test_a_loop_that_does_not_show_what_is_ready():
+def test_loop_without_a_visible_ready_queue_still_runs_callbacks():
     loop, done = Veiled(), []
     turns = Turns(loop, Agenda(lambda: None))
     read(turns, lambda: done.append(1))
@@ -207,7 +207,7 @@ def test_a_loop_that_does_not_show_what_is_ready():
     assert done == [1, "written"]
 
 
-def test_connections_write_once_a_turn(loop, turns):
+def test_writes_are_batched_once_per_iteration(loop, turns):
     done = []
     turns.write_soon(Connection(done))
     turns.write_soon(Connection(done))
@@ -216,7 +216,7 @@ def test_connections_write_once_a_turn(loop, turns):
     assert done == ["written"] * 2
 
 
-def test_who_waits_in_the_middle_of_the_agenda_has_it_written_behind_that(loop):
+def test_write_is_deferred_until_the_queued_callbacks_have_run(loop):
     done = []
     agenda = Agenda(lambda: None)
     turns = Turns(loop, agenda)
@@ -234,7 +234,7 @@ def test_who_waits_in_the_middle_of_the_agenda_has_it_written_behind_that(loop):
     assert done == ["written", "another"]
 
 
-def test_who_waits_while_nothing_else_is_ready_writes_first(loop, turns):
+def test_write_is_flushed_early_when_nothing_else_is_ready(loop, turns):
     done = []
     turns.write_soon(Connection(done))
     loop.call_soon(lambda: None)

@@ -37,7 +37,7 @@ def received(struct):
     return type(struct).__bases__[0].read(bytes(frame(struct)))
 
 
-def test_a_message_prints_as_what_it_holds():
+def test_str_shows_message_contents_and_repr_is_bounded():
     expected = (
         '(id = 5, name = "Ada", email = "", phones = [(number = "1", type = homeOffice), (number = "2", '
         'type = mobile)], employment = (selfEmployed = (since = 1840, trade = "mathematics")))'
@@ -52,14 +52,14 @@ def test_a_message_prints_as_what_it_holds():
     assert '0x"01 02"' in str(e.Pointers.new(data=b"\1\2"))
 
 
-def test_any_pointers_are_shown_by_kind_and_compared_by_content():
+def test_any_pointers_print_their_kind_and_compare_by_content():
     one, other = (e.Shape.new(name=name, any=e.Person.new(id=3)) for name in ("", None))
     assert str(one) == '(name = "", any = <struct>)'
     assert one == other
     assert one != e.Shape.new(any=e.Person.new(id=4))
 
 
-def test_printing_a_builder_changes_nothing():
+def test_printing_a_builder_does_not_modify_it():
     shape = e.Shape.new(inner=None, name="x")
     size = len(frame(shape))
     assert "x" in str(shape)
@@ -67,14 +67,14 @@ def test_printing_a_builder_changes_nothing():
     assert len(frame(shape)) == size
 
 
-def test_a_message_that_cannot_be_read_prints_too():
+def test_corrupt_message_can_be_printed():
     data = bytearray(frame(ada()))
     data[24] ^= 0xFF  # the pointer to the name
     data[40] ^= 0xF0
     assert str(e.Person.read(bytes(data))).startswith("(id = ")
 
 
-def test_dictionaries_both_ways():
+def test_to_dict_and_from_dict_round_trip():
     read = received(ada())
     fields = to_dict(read)
     assert fields == {
@@ -93,7 +93,7 @@ def test_dictionaries_both_ways():
     assert to_dict(e.Person.new())["employment"] == {"unemployed": None}
 
 
-def test_a_value_that_does_not_fit_is_named():
+def test_from_dict_error_names_the_invalid_field():
     with pytest.raises(EncodeError, match="Person has no field nmae; it has id, name"):
         from_dict(e.Person, {"nmae": "x"})
     for wrong in (
@@ -137,7 +137,7 @@ def test_json_of_another_shape_is_refused(kind, text):
         from_json(kind, text)
 
 
-def test_a_text_is_not_assigned_as_a_list():
+def test_string_or_dict_is_rejected_for_a_list_field():
     for value in ("urgent", {"urgent": 1}):
         with pytest.raises(EncodeError, match="does not fit"):
             e.Lists.new(texts=value)
@@ -154,7 +154,7 @@ def test_enums_are_set_by_name():
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_json_is_that_of_the_standards_codec(seed):
+def test_json_matches_capnp_convert(seed):
     """Random structs of the test schema, both ways, beside `capnp convert`."""
     loader = Nodes(HERE / "everything.capnp")
     values = Values(loader, seed)
@@ -185,7 +185,7 @@ def without_empty(value):
     return [without_empty(inner) for inner in value] if isinstance(value, list) else value
 
 
-def test_numbers_that_json_lacks():
+def test_json_encodes_64_bit_integers_and_nonfinite_floats_as_strings():
     made = e.Scalars.new(int64=-(1 << 60), uint64=1 << 63, float64=math.inf, float32=math.nan)
     fields = json.loads(to_json(made))
     assert (fields["int64"], fields["uint64"]) == (str(-(1 << 60)), str(1 << 63))
@@ -197,13 +197,13 @@ def test_numbers_that_json_lacks():
 
 
 @pytest.mark.parametrize("text", ["", "{", "[1]", "3", '"x"', b"\xff\xfe\x00"])
-def test_what_is_no_json_object(text):
+def test_from_json_rejects_non_objects_and_accepts_a_bom(text):
     with pytest.raises(DecodeError, match=r"JSON"):
         from_json(e.Person, text)
     assert from_json(e.Person, '\ufeff{"id": 1}').id == 1
 
 
-def test_structs_are_equal_where_they_hold_the_same():
+def test_structs_with_equal_content_are_equal_and_hash_alike():
     one, other = ada(), received(ada())
     assert one == other
     assert hash(one) == hash(other)
@@ -223,7 +223,7 @@ def test_structs_are_equal_where_they_hold_the_same():
 
 
 @pytest.mark.parametrize("size", [10, 10_000, 3_000_000])
-def test_pickles_and_copies(size):
+def test_pickle_and_copy_preserve_value_and_type(size):
     built = e.Person.new(name="x" * size, phones=[{"number": "1"}], employment={"school": "y"})
     for one in (built, received(built), received(built).phones[0], built.phones[0], built.employment):
         for made in (pickle.loads(pickle.dumps(one)), copy.copy(one), copy.deepcopy(one)):
@@ -238,7 +238,7 @@ def test_pickles_and_copies(size):
     assert back.email[0] == "e"
 
 
-async def test_capabilities_are_copied_and_not_pickled():
+async def test_capabilities_can_be_copied_but_not_pickled_or_json_encoded():
     from lab_capnp import Echo_ChildResults
 
     made = Echo_ChildResults.new(child=Lab())

@@ -1,4 +1,4 @@
-"""Modules that the first version of the generator wrote go on working as they are."""
+"""Modules written by version 1 of the generator keep working unchanged."""
 
 import copy
 import pickle
@@ -10,7 +10,7 @@ from wetware.capnp import from_dict, from_json, to_dict, to_json
 from wetware.capnp.wire.framing import frame
 
 
-async def test_an_interface():
+async def test_version_1_interface_supports_calls_and_pipelining():
     class Disk(File.Server):
         def __init__(self):
             self.data = b""
@@ -29,7 +29,7 @@ async def test_an_interface():
     assert bytes((await file.read_(size=5, message_="!")).data) == b"ababa!"
 
 
-def test_a_struct():
+def test_version_1_struct_supports_reading_copying_and_conversion():
     made = Mail.new(message_="x", id=1 << 60, parts=[{"name": "y"}], address={"street": "z", "number": 3})
     read = Mail.read(bytes(frame(made)))
     assert (read.message_, read.which, read.address.street, read.kind.name) == ("x", "address", "z", "LETTER")

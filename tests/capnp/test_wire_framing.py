@@ -21,7 +21,7 @@ def sample(size=0, segments=None):
     return bytes(frame(message))
 
 
-def test_the_segment_table():
+def test_segment_table_lists_segment_count_and_sizes():
     assert bytes(frame(e.OldVersion.new(a=1)))[:16] == hexa("00000000 03000000 00000000 01000100")
     message = MessageBuilder(segment_bytes=24)
     message.set_root(e.OldVersion.new(a=1, text="too long for the first segment"))
@@ -33,7 +33,7 @@ def test_the_segment_table():
     assert len(data) == (4 + 4 * count + 7) // 8 * 8 + 8 * sum(sizes)
 
 
-def test_frames_keep_what_was_written_when_they_were_made():
+def test_frame_is_unaffected_by_later_changes_to_the_builder():
     person = e.Person.new()
     frames = []
     for number in range(3):
@@ -43,7 +43,7 @@ def test_frames_keep_what_was_written_when_they_were_made():
     person.name = "x" * 100  # a view of the builder's bytes would keep it from growing
 
 
-def test_a_struct_inside_a_message_is_framed_by_itself():
+def test_nested_struct_can_be_framed_as_its_own_message():
     outer = e.Person.new(name="Ada", phones=[{"number": "1"}, {"number": "2"}])
     inner = outer.phones[1]
     assert e.Person_PhoneNumber.read(frame(inner)).number == "2"
@@ -55,7 +55,7 @@ def test_a_struct_inside_a_message_is_framed_by_itself():
 
 @pytest.mark.parametrize("segments", [None, 32, 40])
 @pytest.mark.parametrize("piece", [1, 3, 8, 64, 1 << 20])
-def test_messages_come_in_pieces(segments, piece):
+def test_framer_reassembles_messages_from_chunks(segments, piece):
     sizes = [0, 5, 300] if piece == 1 else [0, 5, 300, 20_000, 100_000, 3, 40_000]
     stream = b"".join(sample(size, segments if size < 1000 else None) for size in sizes)
     framer = Framer()
@@ -66,7 +66,7 @@ def test_messages_come_in_pieces(segments, piece):
     assert framer.pending == 0
 
 
-def test_what_is_pending_is_known():
+def test_framer_reports_pending_bytes():
     data = sample(100_000)
     framer = Framer()
     assert framer.feed(data[:-1]) == []
@@ -75,7 +75,7 @@ def test_what_is_pending_is_known():
     assert framer.pending == 0
 
 
-def test_a_claim_costs_no_memory():
+def test_declared_size_does_not_allocate_memory():
     framer = Framer()
     framer.feed(hexa("00000000 ffff7f00"))
     assert framer.pending <= 8
@@ -85,7 +85,7 @@ def test_a_claim_costs_no_memory():
     "head",
     ["ffffffff 01000000", "00020000 01000000", "00000000 01008000", "01000000 00008000 00008000 00000000"],
 )
-def test_too_large_a_message_is_refused_by_its_table(head):
+def test_oversized_message_is_rejected_from_its_segment_table(head):
     with pytest.raises(MessageLimitError) as caught:
         Framer().feed(hexa(head))
     assert caught.value.limit in ("segments", "message_bytes")
@@ -94,7 +94,7 @@ def test_too_large_a_message_is_refused_by_its_table(head):
         read_message(hexa(head))
 
 
-def test_limits_can_be_set():
+def test_framer_enforces_custom_limits():
     data = sample(1000)
     assert Framer(Limits(message_bytes=2000)).feed(data)
     with pytest.raises(MessageLimitError):
@@ -103,7 +103,7 @@ def test_limits_can_be_set():
         Framer(Limits(segments=2)).feed(sample(0, 32))
 
 
-def test_one_message_from_bytes():
+def test_read_message_requires_exactly_one_complete_message():
     data = sample()
     assert read_message(data).root(e.Person).name == "Ada"
     assert read_message(bytearray(data)).root(e.Person).name == "Ada"
@@ -113,7 +113,7 @@ def test_one_message_from_bytes():
             read_message(wrong)
 
 
-def test_one_message_from_a_blocking_source():
+def test_read_message_from_a_blocking_source_returns_none_at_eof():
     class Source:
         def __init__(self, data):
             self.data = data
@@ -133,7 +133,7 @@ def test_one_message_from_a_blocking_source():
                 read_message_from(Source(data[:cut]))
 
 
-def test_data_is_a_view_of_the_message():
+def test_data_field_is_a_readonly_view_of_the_message():
     data = bytes(frame(e.Pointers.new(data=bytes(10_000))))
     read = e.Pointers.read(data)
     assert read.data.obj is data
@@ -158,7 +158,7 @@ PACKED = [
 
 
 @pytest.mark.parametrize(("plain", "packed"), PACKED)
-def test_packing(plain, packed):
+def test_pack_and_unpack_match_known_vectors(plain, packed):
     assert pack(hexa(plain)) == hexa(packed)
     assert unpack(hexa(packed)) == hexa(plain)
 
@@ -170,7 +170,7 @@ def test_long_runs_are_split():
     assert pack(dense)[9] == 255
 
 
-def test_packing_random_data():
+def test_random_data_survives_pack_and_unpack():
     source = random.Random(5)
     for _ in range(200):
         data = bytes(
@@ -189,7 +189,7 @@ def test_packing_random_data():
         assert unpacker.at_word
 
 
-def test_packed_bytes_may_end_early():
+def test_truncated_packed_data_yields_a_prefix_or_raises():
     data = sample(20)
     packed = pack(data)
     whole = 0
@@ -208,7 +208,7 @@ def test_packed_bytes_may_end_early():
         pack(bytes(7))
 
 
-def test_a_packed_bomb_is_bounded():
+def test_unpacking_a_decompression_bomb_is_bounded():
     bomb = hexa("00ff") * 50_000
     with pytest.raises(DecodeError):
         unpack(bomb, limits=Limits(message_bytes=1 << 20))

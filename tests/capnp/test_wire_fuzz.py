@@ -1,6 +1,6 @@
-"""Fuzzing of everything that reads bytes from outside: only the library's own errors escape, work is bounded.
+"""Fuzzing of all decoders of untrusted bytes: only library errors are raised, and work is bounded.
 
-A run is a block of inputs from one seed, so a failure names the seed and is repeated by it alone.
+Each run is a block of inputs from one seed. A failure reports the seed, which is enough to reproduce it.
 """
 
 import contextlib
@@ -219,17 +219,17 @@ def run_block(seed, count, loader, corpus):
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_readers(seed, loader, corpus):
+def test_fuzzed_messages_raise_only_library_errors(seed, loader, corpus):
     run_block(seed, 2000, loader, corpus)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(1000, 1020))
-def test_readers_at_length(seed, loader, corpus):
+def test_long_fuzz_run_raises_only_library_errors(seed, loader, corpus):
     run_block(seed, 50_000, loader, corpus)
 
 
-def test_schemas():
+def test_mutated_schemas_raise_only_library_errors():
     """A compiled schema from outside, changed."""
     request = compile_schemas([Path(__file__).parent / "common.capnp"])
     source = random.Random(7)
@@ -241,7 +241,7 @@ def test_schemas():
     assert 100 < decoded < 1400
 
 
-def test_any_bytes_at_all():
+def test_random_bytes_raise_only_library_errors():
     source = random.Random(3)
     for _ in range(3000):
         data = source.randbytes(source.choice([0, 1, 7, 8, 9, 16, 24, 64]))
@@ -254,7 +254,7 @@ def test_any_bytes_at_all():
         MessageReader([bytes(size)]).root(everything_capnp.Person)
 
 
-def test_builders_refuse_what_readers_gave():
+def test_assigning_a_corrupt_value_raises_and_leaves_the_field_null():
     """Values read from a broken message and assigned elsewhere raise the same errors."""
     broken = read_message(
         (0).to_bytes(4, "little") + (1).to_bytes(4, "little") + b"\x00\x00\x00\x00\x00\x00\xff\x00"

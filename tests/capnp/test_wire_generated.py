@@ -1,4 +1,4 @@
-"""What generated classes do: structs, unions, groups, enums, constants, AnyPointers, copies."""
+"""Generated classes: structs, unions, groups, enums, constants, AnyPointers and copying."""
 
 import everything_capnp as e
 import pytest
@@ -47,7 +47,7 @@ EXTREMES = {
 
 @pytest.mark.parametrize("name", EXTREMES)
 @pytest.mark.parametrize("struct", [e.Scalars, e.Defaults])
-def test_scalars_keep_their_values(struct, name):
+def test_scalars_round_trip(struct, name):
     if not hasattr(struct, name):
         return
     for value in [*EXTREMES[name], getattr(struct.new(), name)]:
@@ -60,7 +60,7 @@ def test_scalars_keep_their_values(struct, name):
         assert getattr(reread(assigned), name) == value
 
 
-def test_scalars_do_not_touch_each_other():
+def test_scalar_fields_do_not_overlap():
     values = {name: values[0] for name, values in EXTREMES.items()}
     read = reread(e.Scalars.new(**values))
     assert {name: getattr(read, name) for name in values} == values
@@ -85,7 +85,7 @@ def test_scalars_do_not_touch_each_other():
     ],
 )
 @pytest.mark.parametrize("struct", [e.Scalars, e.Defaults])
-def test_a_value_that_does_not_fit_is_refused(struct, name, value):
+def test_out_of_range_value_raises_encode_error(struct, name, value):
     with pytest.raises(EncodeError, match=f"does not fit ({name}|Color)") as caught:
         struct.new(**{name: value})
     assert isinstance(caught.value, LocalError)
@@ -116,12 +116,12 @@ def test_a_pointer_of_the_wrong_type_is_refused(name, value):
         setattr(e.Pointers.new(), name, value)
 
 
-def test_an_unknown_field_is_a_mistake_of_the_caller():
+def test_unknown_field_raises_type_error():
     with pytest.raises(TypeError):
         e.Pointers.new(nothing=5)
 
 
-def test_text_and_data():
+def test_text_and_data_round_trip():
     made = e.Pointers.new(text="größe 𝄞", data=b"\x00\xff")
     assert (made.text, made.data) == ("größe 𝄞", b"\x00\xff")
     read = reread(made)
@@ -133,7 +133,7 @@ def test_text_and_data():
     assert reread(e.Pointers.new(text="a\0b")).text == "a\0b"
 
 
-def test_defaults_of_pointers_are_copied_when_written_to():
+def test_pointer_defaults_are_copied_on_write():
     made = e.Defaults.new()
     assert made.point.x == 7
     made.point.y = 1
@@ -147,7 +147,7 @@ def test_defaults_of_pointers_are_copied_when_written_to():
 
 
 class TestUnions:
-    def test_which(self):
+    def test_which_names_the_active_union_member(self):
         assert e.Shape.new().which == "circle"
         members = {"square": 2.0, "nothing": True, "polygon": [{"x": 1}], "at": {"x": 3}, "small": 1}
         for name, value in members.items():
@@ -155,14 +155,14 @@ class TestUnions:
             assert shape.which == name
             assert reread(shape).which == name
 
-    def test_the_other_members_cannot_be_read(self):
+    def test_reading_an_inactive_union_member_raises(self):
         shape = reread(e.Shape.new(square=2.0))
         assert shape.square == 2.0
         for name in ("circle", "polygon", "nothing", "at", "color", "inner", "lab", "any", "small"):
             with pytest.raises(InactiveMemberError, match=f"square, not {name}"):
                 getattr(shape, name)
 
-    def test_match_by_which(self):
+    def test_match_statement_works_on_which(self):
         def area(shape):
             match shape.which:
                 case "circle":
@@ -176,18 +176,18 @@ class TestUnions:
         assert area(reread(e.Shape.new(circle=2.0))) == 12
         assert area(reread(e.Shape.new(nothing=True))) == 0
 
-    def test_match_by_member(self):
+    def test_match_statement_works_on_member_patterns(self):
         match reread(e.Shape.new(name="n", square=2.0)):
             case e.Shape(circle=_):
                 pytest.fail("it is no circle")
             case e.Shape(square=side, name=name):
                 assert (side, name) == (2.0, "n")
 
-    def test_two_members_at_once_are_refused(self):
+    def test_setting_two_union_members_raises(self):
         with pytest.raises(EncodeError, match="only one of"):
             e.Shape.new(circle=1.0, square=2.0)
 
-    def test_assignment_changes_the_member(self):
+    def test_assignment_changes_the_active_member(self):
         shape = e.Shape.new(polygon=[{"x": 1}])
         shape.circle = 1.0
         assert shape.which == "circle"
@@ -196,7 +196,7 @@ class TestUnions:
         shape.nothing = None
         assert reread(shape).which == "nothing"
 
-    def test_a_group_in_a_union_begins_with_its_defaults(self):
+    def test_group_in_a_union_starts_with_its_defaults(self):
         shape = e.Shape.new(circle=1.5)
         at = shape.init_at()
         assert (at.x, at.y, at.visible, at.label) == (0, 0, True, "")
@@ -206,7 +206,7 @@ class TestUnions:
         assert (at.visible, at.label) == (True, "")
         assert reread(e.Shape.new(at={"y": 2, "visible": False, "label": "l"})).at.label == "l"
 
-    def test_a_member_of_a_newer_schema(self):
+    def test_union_member_from_a_newer_schema_reads_as_unknown(self):
         shape = e.Shape.new(circle=1.0)
         tag = shape._o + _tag_offset(shape)
         shape._s[tag] = 99
@@ -214,13 +214,13 @@ class TestUnions:
         with pytest.raises(InactiveMemberError):
             _ = reread(shape).circle
 
-    def test_a_default_inside_a_union(self):
+    def test_union_member_with_a_default_round_trips(self):
         shape = e.Shape.new(small=7)
         assert reread(shape).small == 7
         shape.small = 9
         assert reread(shape).small == 9
 
-    def test_unions_in_groups(self):
+    def test_unions_in_separate_groups_are_independent(self):
         two = e.TwoUnions.new(left={"b": "x"}, right={"c": 5})
         read = reread(two)
         assert (read.left.which, read.left.b, read.right.which, read.right.c) == ("b", "x", "c", 5)
@@ -232,7 +232,7 @@ def _tag_offset(shape):
     return next(i for i in range(shape._p - shape._o) if one._s[one._o + i] != two._s[two._o + i])
 
 
-def test_groups_in_groups():
+def test_nested_groups_round_trip():
     deep = e.Deep.new(address={"city": {"name": "here", "zip": 7}, "street": "s"})
     read = reread(deep)
     assert (read.address.city.name, read.address.city.zip, read.address.street) == ("here", 7, "s")
@@ -241,7 +241,7 @@ def test_groups_in_groups():
     assert e.Deep.Address.City is e.Deep_Address_City
 
 
-def test_nested_names():
+def test_nested_types_are_available_as_attributes():
     assert e.Person.PhoneNumber.Type.HOME_OFFICE == 1
     assert e.Person.Builder is e.Person_Builder
     assert e.Lab.Run.WaitResults is e.Lab_Run_WaitResults
@@ -249,14 +249,14 @@ def test_nested_names():
     assert e.Person.PhoneNumber.Builder.__mro__[1] is e.Person.PhoneNumber
 
 
-def test_constants():
+def test_constants_have_their_schema_values():
     assert (e.ANSWER, e.RATIO, e.GREETING, e.SECRET, e.FLAG) == (42, 0.5, "hello", b"\x00\xff\x10", True)
     assert (e.ORIGIN.x, e.ORIGIN.y, list(e.PRIMES)) == (1, -2, [2, 3, 5, 7])
     assert e.FAVOURITE is Color.BLUE
     assert e.Person_MAX_PHONES == 9
 
 
-def test_names_that_would_be_in_the_way():
+def test_reserved_field_names_get_a_trailing_underscore():
     made = e.Reserved.new(
         class_=1,
         from_="f",
@@ -289,7 +289,7 @@ def test_docstrings_come_from_the_schema():
 
 
 class TestAnyPointer:
-    def test_all_it_can_hold(self):
+    def test_any_pointer_holds_every_pointer_kind(self):
         made = e.Pointers.new()
         assert made.any.is_null
         assert made.any.kind == "null"
@@ -313,7 +313,7 @@ class TestAnyPointer:
         made.any = None
         assert made.any.is_null
 
-    def test_the_wrong_type_is_an_error(self):
+    def test_any_pointer_read_as_the_wrong_type_raises(self):
         made = reread(e.Pointers.new(any=Point.new(x=1)))
         as_client, as_list = made.any.as_client, made.any.as_list
         for read in (
@@ -327,19 +327,19 @@ class TestAnyPointer:
         with pytest.raises(DecodeError):
             reread(e.Pointers.new(any="x")).any.as_struct(Point)
 
-    def test_null_reads_as_empty(self):
+    def test_null_any_pointer_reads_as_empty(self):
         null = reread(e.Pointers.new()).any
         assert (null.as_text(), null.as_data(), null.as_struct(Point).x) == ("", b"", 0)
         assert list(null.as_list(TEXT_LIST)) == []
         assert not null.as_client(e.Lab)
 
-    def test_type_parameters(self):
+    def test_field_with_a_type_parameter_round_trips(self):
         made = e.Pointers.new(box={"value": "text", "label": "l"})
         assert reread(made).box.value == "text"
 
 
 class TestCapabilities:
-    def test_the_table_holds_hooks(self):
+    def test_capability_table_holds_the_assigned_hooks(self):
         one, two = FakeHook("one"), FakeHook("two")
         made = e.Pointers.new(cap=e.Lab(one), any_cap=Client(two))
         assert made._m.caps == [one, two]
@@ -351,7 +351,7 @@ class TestCapabilities:
         with pytest.raises(LocalError, match="null"):
             made.cap.ping()
 
-    def test_what_is_replaced_is_not_sent_along(self):
+    def test_replaced_capability_is_dropped_from_the_table(self):
         hooks = [FakeHook(str(i)) for i in range(5)]
         made = e.Pointers.new(cap=e.Lab(hooks[0]), pointers={"cap": e.Lab(hooks[1])}, any=Client(hooks[2]))
         read = made._m.as_reader().root(e.Pointers)
@@ -364,7 +364,7 @@ class TestCapabilities:
         assert made.pointers.cap._hook is hooks[3]
         assert read.cap._hook is hooks[0]
 
-    def test_lists_and_unions_of_capabilities(self):
+    def test_capabilities_work_in_lists_and_unions(self):
         hooks = [FakeHook(str(i)) for i in range(3)]
         lists = e.Lists.new(labs=[e.Lab(h) for h in hooks])
         assert [lab._hook for lab in lists.labs] == hooks
@@ -373,7 +373,7 @@ class TestCapabilities:
         shape = e.Shape.new(lab=e.Lab(hooks[0]))
         assert shape.lab._hook is hooks[0]
 
-    def test_a_copy_takes_its_capabilities_along(self):
+    def test_copy_includes_capabilities(self):
         hooks = [FakeHook(str(i)) for i in range(4)]
         inner = e.Pointers.new(cap=e.Lab(hooks[1]), any=Client(hooks[2]), pointers={"cap": e.Lab(hooks[3])})
         into_empty = e.Pointers.new(pointers=inner)
@@ -387,7 +387,7 @@ class TestCapabilities:
 
 
 class TestCopies:
-    def test_what_is_assigned_is_copied(self):
+    def test_assignment_copies_the_value(self):
         inner = Point.new(x=1)
         outer = e.Pointers.new(point=inner)
         inner.x = 2
@@ -395,7 +395,7 @@ class TestCopies:
         outer.point = inner
         assert outer.point.x == 2
 
-    def test_from_a_reader_with_several_segments(self):
+    def test_copy_from_a_multi_segment_reader_preserves_content(self):
         message = MessageBuilder(segment_bytes=40)
         message.set_root(e.Person.new(name="Ada", phones=[{"number": str(i)} for i in range(5)]))
         person = e.Person.read(bytes(frame(message)))
@@ -403,14 +403,14 @@ class TestCopies:
         numbers = [[p.number for p in one.phones] for one in reread(lists).people]
         assert numbers == [["0", "1", "2", "3", "4"]] * 2
 
-    def test_a_struct_of_a_newer_schema_keeps_what_it_holds(self):
+    def test_copy_preserves_fields_from_a_newer_schema(self):
         new = e.NewVersion.new(a=1, text="t", b=2, more="m", point={"x": 3})
         message = MessageBuilder()
         message.set_root(e.OldVersion.read(bytes(frame(new))))
         again = e.NewVersion.read(bytes(frame(message)))
         assert (again.a, again.text, again.b, again.more, again.point.x) == (1, "t", 2, "m", 3)
 
-    def test_a_builder_is_read_where_it_stands(self):
+    def test_builder_can_be_read_in_place(self):
         made = e.Person.new(name="Ada", phones=[{"number": "1"}])
         read = made._m.as_reader().root(e.Person)
         assert (read.name, read.phones[0].number) == ("Ada", "1")
@@ -421,7 +421,7 @@ class TestCopies:
         with pytest.raises(BufferError):
             made.email = "y"
 
-    def test_within_one_message(self):
+    def test_copy_within_one_message_is_independent_of_its_source(self):
         outer = e.Pointers.new(pointers={"text": "t", "cap": e.Lab(FakeHook("h"))})
         outer.pointers.pointers = outer.pointers
         assert outer.pointers.pointers.text == "t"
@@ -430,7 +430,7 @@ class TestCopies:
         assert outer.pointers.pointers.cap
 
 
-def test_method_tables():
+def test_method_tables_list_own_and_inherited_methods():
     info = e.Lab.METHODS[e.Lab._id, 0]
     assert (info.interface_name, info.name, info.streaming) == ("Lab", "start", False)
     assert (info.params, info.results) == (e.Lab.StartParams, e.Lab.StartResults)
@@ -445,7 +445,7 @@ def test_method_tables():
 
 
 class TestAssignmentFromTheSameMessage:
-    def test_a_struct_to_itself(self):
+    def test_assigning_a_struct_to_itself_preserves_it(self):
         outer = e.Pointers.new(pointers={"text": "t", "point": {"x": 1}})
         outer.pointers = outer.pointers
         outer.any = outer.pointers
@@ -455,7 +455,7 @@ class TestAssignmentFromTheSameMessage:
         outer.pointers = outer.pointers.pointers
         assert outer.pointers.text == ""
 
-    def test_a_list_to_itself(self):
+    def test_assigning_a_list_to_itself_preserves_it(self):
         lists = e.Lists.new(
             int32s=[1, 2],
             texts=["a"],

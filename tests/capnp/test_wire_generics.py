@@ -1,4 +1,4 @@
-"""Generics: what is bound is typed, what is not is an AnyPointer."""
+"""Generics: bound parameters are typed, and unbound parameters are AnyPointers."""
 
 import everything_capnp as e
 import pytest
@@ -51,7 +51,7 @@ def test_bound_structs_have_typed_fields():
         e.Bound.new(text={"value": 5})
 
 
-def test_recursion_groups_and_nested_nodes_are_bound_too():
+def test_binding_applies_to_recursive_types_groups_and_nested_nodes():
     tree = e.Bound.new(
         tree={
             "value": "root",
@@ -65,7 +65,7 @@ def test_recursion_groups_and_nested_nodes_are_bound_too():
     assert type(read).Inner is e.Tree_Inner_of_Text
 
 
-def test_the_unbound_form_is_an_any_pointer_and_the_same_on_the_wire():
+def test_unbound_parameter_is_an_any_pointer_with_the_same_encoding():
     bound = e.Bound.new(text={"value": "t"})
     free = e.Bound.new(free=Box.new(value="t"))
     assert isinstance(reread(free).free.value, AnyPointerReader)
@@ -86,7 +86,7 @@ def test_bound_interfaces_take_typed_parameters():
         sender.put(value="text")
 
 
-def test_what_extends_a_bound_interface_inherits_its_types():
+def test_subinterface_of_a_bound_interface_inherits_its_types():
     hook = Recorder()
     texts = e.Texts(hook)
     texts.put(value="x")
@@ -98,7 +98,7 @@ def test_what_extends_a_bound_interface_inherits_its_types():
     assert e.Texts.METHODS[e.Texts._id, 0].results is e.Box_of_Point
 
 
-async def test_a_bound_server_gets_and_gives_typed_values():
+async def test_bound_server_receives_and_returns_typed_values():
     class Texts(e.Texts.Server):
         async def put(self, *, value, context):
             self.got = value
@@ -126,7 +126,7 @@ async def test_a_bound_server_gets_and_gives_typed_values():
     assert counted.as_reader().root(e.Box_of_Point).value.x == 3
 
 
-def test_hints_say_where_nothing_can_be_pipelined():
+def test_calls_without_capability_results_set_the_no_pipelining_hint():
     hook = Recorder()
     lab = e.Lab(hook)
     lab.start(name="x")

@@ -1,6 +1,7 @@
-"""Messages of each implementation, encoded by the one and read by the other, and compared in canonical form.
+"""Interoperability with pycapnp (the C++ implementation), in both directions.
 
-The other one is pycapnp (the C++ implementation); `capnp convert` gives its canonical and its packed form.
+Messages are compared in canonical form. `capnp convert` provides the reference canonical and packed
+encodings.
 """
 
 import subprocess
@@ -78,7 +79,7 @@ def both(loader, enums, theirs, name, seed):
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("block", range(5))
-def test_random_messages_agree(name, block, loader, enums, theirs):
+def test_random_messages_agree_with_pycapnp(name, block, loader, enums, theirs):
     for seed in range(block * 10, block * 10 + 10):
         value, there, here = both(loader, enums, theirs, name, seed)
         data = their_bytes(there)
@@ -114,14 +115,14 @@ def convert(source, target, name, data):
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_canonical_form_is_theirs(name, loader, enums, theirs):
+def test_canonical_form_matches_capnp_convert(name, loader, enums, theirs):
     for seed in range(100, 105):
         _, there, here = both(loader, enums, theirs, name, seed)
         assert convert("binary", "canonical", name, their_bytes(there)) == canonical(here)
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_their_packed_stream_is_read(name, loader, enums, theirs):
+def test_packed_stream_from_the_reference_implementation_is_read(name, loader, enums, theirs):
     stream, forms = b"", []
     for seed in range(200, 220):
         _, there, here = both(loader, enums, theirs, name, seed)
@@ -191,7 +192,7 @@ def test_any_pointers_agree_with_pycapnp(theirs):
         assert again.any.as_struct(theirs.Scalars).int32 == 5
 
 
-def test_their_segments_and_far_pointers_are_read(theirs):
+def test_multi_segment_pycapnp_message_with_far_pointers_is_read(theirs):
     """The C++ builder begins with a small segment and adds larger ones: its large messages point far."""
     there = theirs.Lists.new_message()
     people = there.init("people", 300)
@@ -210,7 +211,7 @@ def test_their_segments_and_far_pointers_are_read(theirs):
     assert canonical(ours) == canonical(lists)
 
 
-def test_a_large_message_of_one_data_field(theirs):
+def test_large_data_field_round_trips_with_pycapnp(theirs):
     payload = bytes(range(256)) * 4096 * 8
     ours = bytes(frame(everything_capnp.Pointers.new(data=payload)))
     with theirs.Pointers.from_bytes(ours) as again:

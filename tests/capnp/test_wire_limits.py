@@ -1,4 +1,4 @@
-"""What a small message can make its reader do is bounded."""
+"""Limits on the work that a small message can cause in its reader."""
 
 import everything_capnp as e
 import pytest
@@ -32,7 +32,7 @@ def bomb():
     )
 
 
-def test_a_list_of_nothing_costs_its_elements():
+def test_list_of_zero_size_elements_counts_against_the_traversal_limit():
     data = bomb()
     assert len(data) == 56
     message = read_message(data)
@@ -47,7 +47,7 @@ def test_a_list_of_nothing_costs_its_elements():
         _ = read_message(void).root(e.Lists).voids
 
 
-def test_millions_of_elements_without_a_size_are_refused():
+def test_millions_of_zero_size_elements_are_rejected():
     """A few words that claim a million structs, or a million Voids, would become hundreds of megabytes."""
     tag = (1_000_000 << 2).to_bytes(4, "little") + bytes(4)
     structs = words("00000000 03000000", "00000000 00000100", "01000000 07000000") + tag
@@ -60,7 +60,7 @@ def test_millions_of_elements_without_a_size_are_refused():
     assert len(e.Lists.read(frame(e.Lists.new(voids=[None] * 10_000))).voids) == 10_000
 
 
-def test_a_conversion_reads_each_place_once():
+def test_conversion_of_aliased_pointers_hits_the_traversal_limit():
     """A thousand pointers to one list of a thousand numbers are a million numbers, in 12,000 bytes."""
     count = 1000
 
@@ -78,7 +78,7 @@ def test_a_conversion_reads_each_place_once():
     assert before - message.budget < 600_000  # its fields may still be read
 
 
-def test_the_bomb_is_not_copied_or_compared_either():
+def test_copying_or_canonicalizing_a_bomb_hits_the_limit():
     for use in (canonical, lambda s: copy_struct(MessageBuilder(), MessageBuilder().segment, 8, s)):
         with pytest.raises(MessageLimitError):
             use(read_message(bomb()).root(StructReader))
@@ -92,7 +92,7 @@ def loop():
     return MessageReader([words("00000000 00000a00") + pointers])
 
 
-def test_a_loop_ends_by_depth():
+def test_pointer_cycle_hits_the_nesting_limit():
     def walk(one):
         for _ in range(100):
             one = one.pointers
@@ -101,7 +101,7 @@ def test_a_loop_ends_by_depth():
         walk(loop().root(e.Pointers))
 
 
-def test_a_graph_that_multiplies_itself_ends_by_words():
+def test_exponential_pointer_graph_hits_the_traversal_limit():
     """Ten pointers at each of 30 levels are 10^30 paths; the copy stops after `traversal_words`."""
     level = b"".join(((9 - i) << 2).to_bytes(4, "little") + words("00000a00") for i in range(10))
     segment = words("00000000 00000a00") + level * 30 + bytes(80)
@@ -112,7 +112,7 @@ def test_a_graph_that_multiplies_itself_ends_by_words():
     assert out.size() < 8 * 100_000
 
 
-def test_reading_a_field_again_is_cheap():
+def test_rereading_a_field_uses_little_traversal_budget():
     payload = bytes(1 << 20)
     message = read_message(bytes(frame(e.Pointers.new(data=payload, text="x" * (1 << 20)))))
     root = message.root(e.Pointers)
@@ -124,26 +124,26 @@ def test_reading_a_field_again_is_cheap():
     assert before - message.budget < 2 * 131_100 + 2 * 500 * 2100
 
 
-def test_a_loop_over_an_indexed_field_is_cheap():
+def test_indexing_a_list_in_a_loop_stays_within_the_limit():
     message = read_message(bytes(frame(e.Lists.new(points=[{"x": i} for i in range(5000)]))))
     lists = message.root(e.Lists)
     assert sum(lists.points[i].x for i in range(len(lists.points))) == 5000 * 4999 // 2
 
 
-def test_reading_without_end_ends():
+def test_unbounded_rereading_hits_the_traversal_limit():
     message = read_message(bytes(frame(e.Pointers.new(data=bytes(1 << 20)))))
     root = message.root(e.Pointers)
     with pytest.raises(MessageLimitError):
         sum(len(root.data) for _ in range(10_000))
 
 
-def test_a_large_message_may_be_read_whole():
+def test_large_message_can_be_read_once_despite_a_small_traversal_limit():
     limits = Limits(traversal_words=1000, message_bytes=1 << 30)
     message = read_message(bytes(frame(e.Pointers.new(data=bytes(1 << 20)))), limits=limits)
     assert len(message.root(e.Pointers).data) == 1 << 20
 
 
-def test_many_pointers_to_one_object_are_each_paid():
+def test_each_pointer_to_a_shared_object_counts_against_the_limit():
     """A megabyte behind each of 1000 pointers is a gigabyte to whoever hashes them all."""
     size = 1 << 20
     count = 1000
@@ -160,11 +160,11 @@ def test_many_pointers_to_one_object_are_each_paid():
         sum(len(element) for element in DATA_LIST.read(root, 0))
 
 
-def test_defaults():
+def test_default_limits_have_the_expected_values():
     assert Limits(traversal_words=8 << 20, nesting=64, segments=512, message_bytes=64 << 20) == DEFAULT_LIMITS
 
 
-def test_nesting_fits_the_stack():
+def test_maximum_nesting_does_not_overflow_the_stack():
     """Readers recurse: the deepest nesting that can be asked for is walked without trouble."""
     with pytest.raises(LocalError):
         Limits(nesting=201)
@@ -174,7 +174,7 @@ def test_nesting_fits_the_stack():
         canonical(message.root(StructReader))
 
 
-def test_errors_say_whose_fault_it_is():
+def test_decode_error_is_a_remote_error():
     with pytest.raises(RemoteError) as caught:
         MessageReader([words("01000000 02000000")]).root(e.Person)
     assert isinstance(caught.value, DecodeError)

@@ -59,7 +59,7 @@ def reread(builder, limit=None):
 
 @pytest.mark.parametrize("name", VALUES)
 @pytest.mark.parametrize("limit", [None, 32, 100])
-def test_a_list_comes_back(name, limit):
+def test_every_list_type_round_trips(name, limit):
     values = VALUES[name]
     lists = reread(e.Lists.new(**{name: values}), limit)
     got = getattr(lists, name)
@@ -70,7 +70,7 @@ def test_a_list_comes_back(name, limit):
 
 
 @pytest.mark.parametrize("name", VALUES)
-def test_elements_are_assigned_one_by_one(name):
+def test_elements_can_be_assigned_by_index(name):
     values = VALUES[name]
     lists = e.Lists.new()
     made = getattr(lists, f"init_{name}")(len(values))
@@ -83,7 +83,7 @@ def test_elements_are_assigned_one_by_one(name):
         made[len(values)] = None
 
 
-def test_lists_of_structs():
+def test_struct_lists_support_reading_and_element_assignment():
     lists = e.Lists.new(points=[{"x": 1, "y": 2}, Point.new(x=3), {}])
     lists.points[2].y = 9
     got = reread(lists).points
@@ -99,7 +99,7 @@ def test_lists_of_structs():
     assert [(p.name, p.email, len(p.phones)) for p in got] == [("other", "", 0), ("b", "c", 0)]
 
 
-def test_lists_of_lists_of_structs():
+def test_nested_struct_lists_round_trip():
     lists = e.Lists.new(grids=[[{"x": 1}], [], [{"x": 2}, {"x": 3}]])
     assert [[p.x for p in row] for row in reread(lists).grids] == [[1], [], [2, 3]]
     fresh = e.Lists.new()
@@ -108,13 +108,13 @@ def test_lists_of_lists_of_structs():
     assert [[p.x for p in row] for row in reread(fresh).grids] == [[], [0, 8]]
 
 
-def test_a_bytes_object_is_a_list_of_uint8():
+def test_bytes_are_accepted_for_a_uint8_list():
     lists = e.Lists.new(uint8s=b"\x01\x02\xff")
     assert list(lists.uint8s) == [1, 2, 255]
     assert bytes(reread(lists).uint8s.view()) == b"\x01\x02\xff"
 
 
-def test_views_are_typed_and_not_copied():
+def test_views_are_typed_and_zero_copy():
     data = bytes(frame(e.Lists.new(int32s=[1, -2, 3], float64s=[0.5], datas=[bytes(10_000)])))
     lists = e.Lists.read(data)
     assert lists.int32s.view().tolist() == [1, -2, 3]
@@ -145,12 +145,12 @@ def test_lists_compare_with_sequences():
         ("int32s", 5),
     ],
 )
-def test_a_wrong_element_is_refused_and_named(name, value):
+def test_invalid_element_raises_encode_error(name, value):
     with pytest.raises(EncodeError, match="does not fit"):
         e.Lists.new(**{name: value})
 
 
-def test_unknown_enum_values_are_kept():
+def test_unknown_enum_values_are_preserved():
     lists = e.Lists.new(colors=[Color.RED, 77])
     got = list(reread(lists).colors)
     assert got == [0, 77]
@@ -178,7 +178,7 @@ class TestUpgrades:
         old = e.ListsOld.read(bytes(frame(e.ListsNew.new(texts=[{"text": "a", "number": 1}, {}]))))
         assert list(old.texts) == ["a", ""]
 
-    def test_older_and_newer_structs(self):
+    def test_struct_lists_are_compatible_across_schema_versions(self):
         new = e.ListsNew.read(bytes(frame(e.ListsOld.new(structs=[{"a": 1, "text": "t"}]))))
         only = new.structs[0]
         assert (only.a, only.text, only.b, only.more, only.point.x, only.has_point) == (
@@ -192,7 +192,7 @@ class TestUpgrades:
         old = e.ListsOld.read(bytes(frame(e.ListsNew.new(structs=[{"a": 2, "text": "u", "b": 3}]))))
         assert [(s.a, s.text) for s in old.structs] == [(2, "u")]
 
-    def test_a_struct_of_an_older_writer_is_enlarged_when_it_is_written_to(self):
+    def test_struct_from_an_older_schema_is_enlarged_on_write(self):
         message = MessageBuilder()
         message.set_root(e.OldVersion.new(a=1, text="t"))
         newer = message.root(e.NewVersion.Builder)
@@ -202,7 +202,7 @@ class TestUpgrades:
         got = e.NewVersion.read(bytes(frame(message)))
         assert (got.a, got.text, got.b, got.more, got.point.x) == (1, "t", 7, "more", 3)
 
-    def test_a_list_of_an_older_writer_is_enlarged_when_it_is_written_to(self):
+    def test_list_from_an_older_schema_is_enlarged_on_write(self):
         message = MessageBuilder()
         message.set_root(e.ListsOld.new(structs=[{"a": 1, "text": "t"}], ints=[1, 2], texts=["x"]))
         newer = message.root(e.ListsNew.Builder)
@@ -214,7 +214,7 @@ class TestUpgrades:
         assert [(s.value, s.more) for s in got.ints] == [(1, ""), (2, "m")]
         assert [(s.text, s.number) for s in got.texts] == [("x", 8)]
 
-    def test_narrower_numbers_are_no_wider_ones(self):
+    def test_narrow_integer_list_cannot_be_read_as_a_wider_one(self):
         lists = e.Pointers.new()
         lists.any.set_list(UINT8_LIST, [1, 2])
         for wider in (UINT16_LIST, INT32_LIST, BOOL_LIST):
@@ -224,7 +224,7 @@ class TestUpgrades:
         assert list(lists.any.as_list(UINT8_LIST)) == [1, 0]
         assert len(lists.any.as_list(VOID_LIST)) == 2
 
-    def test_bits_are_only_bits(self):
+    def test_bool_list_cannot_be_read_as_bytes_or_structs(self):
         one = e.Pointers.new()
         one.any.set_list(BOOL_LIST, [True])
         with pytest.raises(DecodeError):
@@ -234,14 +234,14 @@ class TestUpgrades:
         assert len(one.any.as_list(VOID_LIST)) == 1
 
 
-def test_lists_of_nothing():
+def test_list_of_empty_structs_keeps_its_length():
     empties = e.Empties.new(list=[{}, {}, {}], one={})
     got = e.Empties.read(bytes(frame(empties)))
     assert len(got.list_ if hasattr(got, "list_") else got.list) == 3
     assert got.has_one
 
 
-def test_float_bits_survive():
+def test_float_bit_pattern_is_preserved():
     payload = struct.unpack("<d", bytes.fromhex("0100000000000cf8")[::-1])[0]
     lists = e.Lists.read(bytes(frame(e.Lists.new(float64s=[payload]))))
     assert struct.pack("<d", lists.float64s[0]) == struct.pack("<d", payload)

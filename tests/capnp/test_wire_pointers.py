@@ -33,7 +33,7 @@ def words(*lines):
     return bytes.fromhex("".join(line.partition("#")[0] for line in lines))
 
 
-def test_a_struct_pointer():
+def test_struct_pointer_decodes_fields_and_defaults():
     message = MessageReader(
         [
             words(
@@ -54,7 +54,7 @@ def test_a_struct_pointer():
     assert (pair._has(0), pair._has(8), pair._has(16)) == (True, False, False)
 
 
-def test_a_pointer_may_lead_backwards():
+def test_pointer_with_a_negative_offset_is_followed():
     message = MessageReader(
         [
             words(
@@ -75,14 +75,14 @@ def test_a_null_root_and_an_empty_segment_read_as_defaults():
         assert pair._cap(0) is None
 
 
-def test_a_struct_without_size_is_not_null():
+def test_zero_size_struct_is_not_null():
     message = MessageReader([words("00000000 00000100", "fcffffff 00000000  # the offset is -1")])
     root = message.root(Pair)
     assert root._has(0)
     assert root._struct(Pair, 0).number == 0
 
 
-def test_a_far_pointer():
+def test_far_pointer_is_followed():
     message = MessageReader(
         [
             words("0a000000 01000000  # far, word 1 of segment 1"),
@@ -96,7 +96,7 @@ def test_a_far_pointer():
     assert message.root(Pair).number == 99
 
 
-def test_a_double_far_pointer():
+def test_double_far_pointer_to_a_struct_is_followed():
     message = MessageReader(
         [
             words("06000000 02000000  # double far, word 0 of segment 2"),
@@ -110,7 +110,7 @@ def test_a_double_far_pointer():
     assert message.root(Pair).number == 99
 
 
-def test_a_double_far_pointer_to_a_list():
+def test_double_far_pointer_to_a_list_is_followed():
     message = MessageReader(
         [
             words("00000000 00000100", "06000000 02000000  # double far, word 0 of segment 2"),
@@ -144,7 +144,7 @@ def test_a_capability_pointer_is_an_index_into_the_table():
         root._cap(16)
 
 
-def test_a_list_of_structs_has_a_tag():
+def test_struct_list_is_decoded_from_its_tag_word():
     message = MessageReader(
         [
             words(
@@ -183,7 +183,7 @@ BROKEN = {
 
 
 @pytest.mark.parametrize("name", BROKEN)
-def test_a_broken_struct_pointer(name):
+def test_malformed_struct_pointer_raises_decode_error(name):
     with pytest.raises(DecodeError):
         MessageReader([words(*BROKEN[name])]).root(Pair)
 
@@ -200,7 +200,7 @@ BROKEN_LISTS = {
 
 
 @pytest.mark.parametrize("name", BROKEN_LISTS)
-def test_a_broken_list_pointer(name):
+def test_malformed_list_pointer_raises_decode_error(name):
     body = words("00000000 00000100", *BROKEN_LISTS[name])
     if name == "a struct":
         body = words("00000000 00000100", "fcffffff 00000000")
@@ -219,13 +219,13 @@ BROKEN_TEXTS = {
 
 
 @pytest.mark.parametrize("name", BROKEN_TEXTS)
-def test_a_broken_text(name):
+def test_malformed_text_raises_decode_error(name):
     root = MessageReader([words("00000000 00000100", *BROKEN_TEXTS[name])]).root(Pair)
     with pytest.raises(DecodeError):
         root._text(0)
 
 
-def test_segments_are_whole_words():
+def test_missing_or_unaligned_segments_raise_decode_error():
     with pytest.raises(DecodeError):
         MessageReader([bytes(7)])
     with pytest.raises(DecodeError):
@@ -234,7 +234,7 @@ def test_segments_are_whole_words():
         MessageReader([])
 
 
-def test_a_builder_writes_the_bytes_of_the_specification():
+def test_builder_output_matches_the_specification():
     message = MessageBuilder()
     pair = message.init_root(PairBuilder)
     pair._set_text(0, "hi")
@@ -248,7 +248,7 @@ def test_a_builder_writes_the_bytes_of_the_specification():
 
 
 @pytest.mark.parametrize("room", [16, 24, 40, 48, 64, 128, 1 << 20])
-def test_a_builder_with_small_segments_points_far(room):
+def test_builder_with_small_segments_uses_far_pointers(room):
     message = MessageBuilder(segment_bytes=room)
     root = message.init_root(PairBuilder)
     root._set_text(0, "a text that is longer than some segments")
@@ -265,7 +265,7 @@ def test_a_builder_with_small_segments_points_far(room):
     assert (len(message.segments) > 1) == (room < 1 << 20)
 
 
-def test_what_is_replaced_is_zeroed():
+def test_replaced_content_is_zeroed():
     message = MessageBuilder()
     root = message.init_root(PairBuilder)
     inner = PAIRS.init(root, 8, 2)
@@ -280,7 +280,7 @@ def test_what_is_replaced_is_zeroed():
     assert not root._has(0)
 
 
-def test_what_is_replaced_is_zeroed_behind_far_pointers():
+def test_replaced_content_behind_far_pointers_is_zeroed():
     message = MessageBuilder(segment_bytes=32)
     root = message.init_root(PairBuilder)
     root._init_struct(PairBuilder, 8)._set_text(0, "a secret that is far away")
@@ -288,7 +288,7 @@ def test_what_is_replaced_is_zeroed_behind_far_pointers():
     assert all(b"secret" not in bytes(s) for s in message.segments)
 
 
-def test_a_message_has_a_largest_size():
+def test_builder_enforces_the_message_size_limit():
     message = MessageBuilder(message_bytes=1000)
     root = message.init_root(PairBuilder)
     with pytest.raises(MessageLimitError):
@@ -297,7 +297,7 @@ def test_a_message_has_a_largest_size():
         [root._init_struct(PairBuilder, 8) for _ in range(100)]
 
 
-def test_depth_is_limited():
+def test_reader_enforces_the_nesting_limit():
     message = MessageBuilder()
     inner = message.init_root(PairBuilder)
     for _ in range(100):

@@ -1,4 +1,4 @@
-"""The command line as a whole: what is imported when, how failures reach the user, documented exit codes."""
+"""The command line as a whole: lazy imports, error reporting and documented exit codes."""
 
 import importlib
 import json
@@ -24,7 +24,7 @@ from wetware.errors import InternalError, LocalError
 DOCS = Path(__file__).parents[2] / "docs"
 
 
-def test_the_version(ww):
+def test_version_option_prints_the_version(ww):
     done = ww("--version")
     assert (done.returncode, done.stdout) == (0, f"ww {__version__}\n".encode())
 
@@ -52,7 +52,7 @@ def test_help_names_every_command_and_imports_none(python):
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_the_line_in_the_help_is_the_commands_own(name):
+def test_every_listed_command_has_a_summary_and_help(name):
     module, variable, line = COMMANDS[name]
     command = getattr(importlib.import_module(module), variable)
     assert isinstance(command, click.Command)
@@ -79,7 +79,7 @@ def test_the_line_in_the_help_is_the_commands_own(name):
         (["completion", "tcsh"], "'tcsh' is not one of"),
     ],
 )
-def test_a_wrong_command_line_is_one_message_and_exit_code_2(ww, arguments, says):
+def test_usage_error_prints_one_message_and_exits_2(ww, arguments, says):
     done = ww(*arguments, input=b"")
     assert done.returncode == ExitCode.USAGE
     first, hint = done.stderr.decode().splitlines()
@@ -90,18 +90,18 @@ def test_a_wrong_command_line_is_one_message_and_exit_code_2(ww, arguments, says
     assert done.stdout == b""
 
 
-def test_a_missing_value_leads_to_the_help_of_its_command(capsys):
+def test_missing_option_value_points_to_the_command_help(capsys):
     assert run_command_line(["cluster", "run", "--env"]) == ExitCode.USAGE
     assert "ww cluster run --help" in capsys.readouterr().err
 
 
-def test_nothing_at_all_shows_the_help(ww):
+def test_no_arguments_shows_the_help(ww):
     done = ww()
     assert done.returncode == ExitCode.USAGE
     assert b"Programs:" in done.stderr
 
 
-def test_an_option_can_stand_in_the_environment(ww):
+def test_option_can_be_set_by_environment_variable(ww):
     done = ww("run", "x.wasm", env={"WW_RUN_DEADLINE": "soon"})
     assert done.returncode == ExitCode.USAGE
     assert b"'soon' is not a duration" in done.stderr
@@ -140,7 +140,7 @@ def failing(problem):
     return action
 
 
-def test_the_results_exit_code_is_the_commands(command):
+def test_command_exits_with_the_exit_code_of_its_result(command):
     command(Answer)
     assert run_command_line(["probe"]) == 7
 
@@ -159,7 +159,7 @@ def test_the_results_exit_code_is_the_commands(command):
         (ZeroDivisionError("oops\x1b[2J"), 1, "internal error: ZeroDivisionError: oops\\x1b[2J"),
     ],
 )
-def test_a_failure_is_a_message_and_never_a_traceback(command, capsys, monkeypatch, problem, code, says):
+def test_failure_prints_a_message_without_a_traceback(command, capsys, monkeypatch, problem, code, says):
     monkeypatch.delenv("WW_DEBUG", raising=False)
     command(failing(problem))
     assert run_command_line(["probe"]) == code
@@ -168,7 +168,7 @@ def test_a_failure_is_a_message_and_never_a_traceback(command, capsys, monkeypat
     assert "Traceback" not in shown
 
 
-def test_a_failure_is_json_too_where_that_is_wanted(command, capsys):
+def test_failure_is_printed_as_json_with_the_json_option(command, capsys):
     command(
         failing(CommandError("no such file", exit_code=ExitCode.NOT_FOUND, hint="look")),
         app_module.json_option,
@@ -183,14 +183,14 @@ def test_a_failure_is_json_too_where_that_is_wanted(command, capsys):
     }
 
 
-def test_a_bug_shows_its_traceback_to_who_asks(command, capsys, monkeypatch):
+def test_ww_debug_shows_the_traceback(command, capsys, monkeypatch):
     monkeypatch.setenv("WW_DEBUG", "1")
     command(failing(ZeroDivisionError("oops")))
     assert run_command_line(["probe"]) == 1
     assert "Traceback" in capsys.readouterr().err
 
 
-def test_ctrl_c_while_starting_is_130_without_a_word():
+def test_ctrl_c_during_startup_exits_130_silently():
     program = (
         "import sys\n"
         "class Interrupting:\n"
@@ -206,7 +206,7 @@ def test_ctrl_c_while_starting_is_130_without_a_word():
     assert (done.returncode, done.stdout, done.stderr) == (ExitCode.INTERRUPTED, b"", b"")
 
 
-def test_a_reader_that_leaves_early_is_no_error():
+def test_broken_stdout_pipe_prints_no_error():
     read, write = os.pipe()
     os.close(read)
     done = subprocess.run(
@@ -226,7 +226,7 @@ def test_a_reader_that_leaves_early_is_no_error():
 @pytest.mark.parametrize(
     ("arguments", "code"), [("--version", 0), ("nonsense", 2), ("inspect /dev/null", 126)]
 )
-def test_closed_streams_change_no_exit_code(closed, arguments, code):
+def test_closed_streams_do_not_change_the_exit_code(closed, arguments, code):
     command = f"{shlex.quote(sys.executable)} -c {shlex.quote(START)} {arguments} {closed}"
     done = subprocess.run(
         command, shell=True, env=environment(), capture_output=True, timeout=60, check=False
@@ -236,7 +236,7 @@ def test_closed_streams_change_no_exit_code(closed, arguments, code):
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_completion_prints_a_script_that_calls_back(ww, shell):
+def test_completion_prints_a_shell_script(ww, shell):
     done = ww("completion", shell)
     assert done.returncode == 0
     assert b"_WW_COMPLETE" in done.stdout
@@ -249,7 +249,7 @@ def test_completion_offers_commands_and_options(ww):
     assert done.stdout == b"plain,--deadline\n"
 
 
-def test_a_terminal_without_colours_gets_no_escape():
+def test_no_escape_codes_on_a_terminal_without_color():
     controller, terminal = pty.openpty()
     done = subprocess.run(
         [sys.executable, "-c", START, "nonsense"],
@@ -273,18 +273,18 @@ def test_the_exit_codes_are_the_documented_ones():
     assert markdown_table() in (DOCS / "exit-codes.md").read_text()
 
 
-def test_the_documents_table_names_each_code_once():
+def test_documented_table_lists_each_exit_code_once():
     codes = re.findall(r"^\| (\d+) \|", (DOCS / "exit-codes.md").read_text(), re.MULTILINE)
     assert codes == [str(code.value) for code in ExitCode]
 
 
-def test_json_is_asked_for_per_command(command, capsys):
+def test_json_is_a_per_command_option(command, capsys):
     command(Answer, app_module.json_option)
     assert run_command_line(["probe", "--json"]) == 7
     assert json.loads(capsys.readouterr().out) == {}
 
 
-def test_the_package_runs_as_the_command():
+def test_python_m_wetware_runs_the_cli():
     shown = subprocess.run(
         [sys.executable, "-m", "wetware", "--version"],
         env=environment(),

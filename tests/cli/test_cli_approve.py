@@ -1,4 +1,4 @@
-"""`ww approve`: listing and answering what programs ask."""
+"""`ww approve`: listing and answering approval requests."""
 
 import asyncio
 import json
@@ -22,7 +22,7 @@ def ww(tmp_path, monkeypatch, capsys):
     return run
 
 
-async def test_questions_are_listed_and_answered(ww):
+async def test_approval_requests_are_listed_and_answered(ww):
     assert await ww() == (0, "nobody asks you anything\n")
     for given, answer in (
         ("yes", True),
@@ -42,7 +42,7 @@ async def test_questions_are_listed_and_answered(ww):
         assert (await ww(question["id"], "yes"))[0] == 127
 
 
-async def test_what_is_not_understood(ww):
+async def test_missing_answer_or_unknown_request_id_fails(ww):
     assert (await ww("abc"))[0] == 2
     code, told = await ww("abc", "yes")
     assert (code, "no open question is called 'abc'" in told) == (127, True)

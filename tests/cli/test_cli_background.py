@@ -49,7 +49,7 @@ def detached(fleet):
             continue
 
 
-def test_a_node_in_the_background(fleet, detached):
+def test_detached_nodes_can_be_listed_stopped_and_their_logs_read(fleet, detached):
     one = detached("--meta", "name=anna")
     other = detached()
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} >= {one["peer"]}
@@ -66,7 +66,7 @@ def test_a_node_in_the_background(fleet, detached):
     assert b"no nodes running" in fleet.ww("stop", code=127).stderr
 
 
-def test_a_log_is_found_by_its_nodes_name(logs):
+def test_log_is_found_by_node_name(logs):
     for number, (peer, names) in enumerate([("a", ["anna"]), ("b", ["anna", "an nam"]), ("c", ["bert"])]):
         os.utime(NodeLog(f"12D3KooW{peer}", names).path, (number, number))
     assert find_log("anna").stem == find_log("an nam").stem == "12D3KooWb"
@@ -75,21 +75,21 @@ def test_a_log_is_found_by_its_nodes_name(logs):
         find_log("gone")
 
 
-def test_words_have_their_time(fleet):
+def test_text_log_lines_have_timestamps(fleet):
     peer = fleet.ww("start", "-d", code=0).stdout.decode().strip()
     fleet.ww("stop", "--all", code=0)
     first = fleet.ww("logs", "--node", peer[8:14], code=0).stdout.decode().splitlines()[0]
     assert re.match(rf"ww: \d{{4}}-\d\d-\d\dT[\d:.+]+ {peer} listens on ", first)
 
 
-def test_a_node_that_cannot_start_says_why_and_leaves_nothing(fleet):
+def test_failed_start_reports_the_cause_and_leaves_no_log(fleet):
     done = fleet.ww("start", "--detach", "--policy", "/no/such/file", code=1)
     assert done.stderr.decode().startswith("ww: error: cannot read the policy /no/such/file")
     assert done.stdout == b""
     assert b"there is no log for the node" in fleet.ww("logs", "--node", "x", code=127).stderr
 
 
-def test_a_full_log_goes_on_in_a_new_file(logs, monkeypatch):
+def test_full_log_is_rotated(logs, monkeypatch):
     monkeypatch.setattr(node_logs, "LARGEST", 10)
     log = NodeLog("12D3KooWa")
     for text in (b"12345", b"67890", b"abc"):
@@ -100,7 +100,7 @@ def test_a_full_log_goes_on_in_a_new_file(logs, monkeypatch):
     assert log.path.stat().st_mode & 0o777 == 0o600
 
 
-def test_old_logs_go(logs, monkeypatch):
+def test_old_logs_are_deleted(logs, monkeypatch):
     monkeypatch.setattr(node_logs, "KEPT", 2)
     for number, name in enumerate("abcd"):
         os.utime(NodeLog(f"12D3KooW{name}").path, (number, number))
@@ -110,14 +110,14 @@ def test_old_logs_go(logs, monkeypatch):
         find_log("12D3KooW")
 
 
-def test_a_node_is_no_process(ww):
+def test_logs_rejects_a_node_id_as_a_process(ww):
     done = ww("logs", "k3fWq9")
     assert done.returncode == 2
     assert b"invalid process 'k3fWq9'" in done.stderr
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd is not installed")
-def test_the_unit_is_one_for_systemd(tmp_path):
+def test_systemd_unit_is_valid(tmp_path):
     text = (DEPLOY / "wetware.service").read_text()
     program = shutil.which("true")
     unit = tmp_path / "wetware.service"
@@ -134,7 +134,7 @@ def test_the_unit_is_one_for_systemd(tmp_path):
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_commands_of_containers():
+def test_container_commands_use_existing_options_and_files():
     """Their options exist, and the files that an image is made of."""
     commands = re.findall(r"^CMD (\[.*\])", (DEPLOY / "Containerfile").read_text(), re.MULTILINE)
     commands += re.findall(r"^ *args: (\[.*\])", (DEPLOY / "kubernetes.yaml").read_text(), re.MULTILINE)

@@ -1,4 +1,4 @@
-"""`ww blob`, and directories that `ww cluster run` sends along, as their user sees them."""
+"""`ww blob`, and directories that `ww cluster run` uploads."""
 
 import json
 import os
@@ -33,7 +33,7 @@ def listed(fleet, node):
     return json.loads(fleet.ww("blob", "ls", "--json", "--on", node.short, code=0).stdout)["blobs"]
 
 
-def test_there_and_back(fleet, data, tmp_path):
+def test_directory_can_be_put_listed_fetched_and_removed(fleet, data, tmp_path):
     cid = fleet.ww("blob", "put", data, "--all", code=0).stdout.decode().strip()
     for node in fleet.nodes:
         (row,) = listed(fleet, node)
@@ -58,7 +58,7 @@ def test_there_and_back(fleet, data, tmp_path):
     assert fleet.ww("blob", "get", "data", code=127).stdout == b""
 
 
-def test_a_file_to_stdout(fleet, tmp_path):
+def test_get_writes_a_file_to_stdout(fleet, tmp_path):
     (tmp_path / "hello").write_bytes(b"hello\n")
     first, second = fleet.nodes[:2]
     fleet.ww("blob", "put", tmp_path / "hello", "--on", first.short, "--name", "greeting", code=0)
@@ -69,7 +69,7 @@ def test_a_file_to_stdout(fleet, tmp_path):
     fleet.ww("blob", "rm", cid, "--all", code=0)
 
 
-def test_a_reader_of_a_file_that_leaves(fleet, tmp_path):
+def test_get_is_silent_when_the_stdout_reader_exits(fleet, tmp_path):
     (tmp_path / "large").write_bytes(bytes(9_000_000))
     fleet.ww("blob", "put", tmp_path / "large", code=0)
     with fleet.command("blob", "get", "large", "-") as get:
@@ -79,7 +79,7 @@ def test_a_reader_of_a_file_that_leaves(fleet, tmp_path):
     fleet.ww("blob", "rm", "large", code=0)
 
 
-def test_a_directory_goes_along(fleet, data, c_program):
+def test_cluster_run_uploads_a_directory_read_only(fleet, data, c_program):
     program = c_program("files")
     where = f"--dir={data}:/data"
     done = fleet.ww("cluster", "run", "--spread", 3, where, program, "read", "/data/a.txt", code=0)

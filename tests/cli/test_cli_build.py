@@ -1,4 +1,4 @@
-"""`ww build`: what it makes of which sources, and what it says where it makes nothing."""
+"""`ww build`: its output for each kind of source, and its error messages."""
 
 import json
 import sys
@@ -28,7 +28,7 @@ def app(tmp_path):
 
 
 # --- Python ---
-def test_a_python_program_is_one_file_of_one_name(ww, app, tmp_path):
+def test_python_build_produces_one_archive_with_a_stable_cid(ww, app, tmp_path):
     (app / "requirements.txt").write_text("tiny")
     done = ww("build", "app", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
@@ -48,7 +48,7 @@ def test_a_python_program_is_one_file_of_one_name(ww, app, tmp_path):
         assert (app / "app.pyz").read_bytes() == content
 
 
-def test_json(ww, app, tmp_path):
+def test_json_output_describes_the_build(ww, app, tmp_path):
     done = ww("build", "--json", app, "-o", tmp_path / "out.pyz")
     made = json.loads(done.stdout)
     assert set(made) == {"path", "cid", "size", "language", "seconds", "packages"}
@@ -58,14 +58,14 @@ def test_json(ww, app, tmp_path):
     assert len(made["packages"][0]["sha256"]) == 64
 
 
-def test_without_packages_the_name_is_that_of_the_folder(ww, tmp_path):
+def test_build_without_packages_has_the_cid_of_the_bundled_folder(ww, tmp_path):
     (tmp_path / "plain").mkdir()
     (tmp_path / "plain" / "__main__.py").write_text("print('hello')")
     made = json.loads(ww("build", "--json", "plain", cwd=tmp_path).stdout)
     assert made["cid"] == str(Cid.of(bundle(str(tmp_path / "plain"))))
 
 
-def test_a_file_brings_what_its_head_names(ww, tmp_path):
+def test_single_file_build_includes_its_inline_dependencies(ww, tmp_path):
     make_wheel(tmp_path / "shelf", "tiny", files=TINY)
     (tmp_path / "one.py").write_text('# /// script\n# dependencies = ["tiny"]\n# ///\nimport tiny\n')
     done = ww("build", "one.py", "--find-links", "shelf", cwd=tmp_path)
@@ -84,7 +84,7 @@ def test_a_native_package_is_refused_and_nothing_is_written(ww, app, tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["app"]
 
 
-def test_inspect_tells_what_is_in_it(ww, app, tmp_path):
+def test_inspect_lists_the_contents_of_an_archive(ww, app, tmp_path):
     made = json.loads(ww("build", "--json", "app", cwd=tmp_path).stdout)
     seen = json.loads(ww("inspect", "--json", tmp_path / "app.pyz").stdout)
     assert (seen["kind"], seen["packages"], seen["cid"]) == ("Python program", ["tiny 1.0"], made["cid"])
@@ -122,7 +122,7 @@ def test_inspect_tells_what_is_in_it(ww, app, tmp_path):
         ({"main.c": ""}, "main.c --find-links .", 2, "--find-links is for Python programs"),
     ],
 )
-def test_what_cannot_be_built_is_told(ww, tmp_path, files, argument, code, says):
+def test_unbuildable_source_fails_without_writing_files(ww, tmp_path, files, argument, code, says):
     for name, content in files.items():
         (tmp_path / name).write_text(content)
     done = ww("build", *argument.split(), cwd=tmp_path)
@@ -138,7 +138,7 @@ def zig(c_program):
     c_program("hello")  # skips where there is no compiler, and has built its C library once
 
 
-def test_c_files_of_a_folder_are_one_program(ww, zig, tmp_path):
+def test_c_files_in_a_folder_build_into_one_program(ww, zig, tmp_path):
     folder = tmp_path / "two"
     (folder / "src").mkdir(parents=True)
     (folder / "say.h").write_text("void say(void);\n")
@@ -158,14 +158,14 @@ def test_c_files_of_a_folder_are_one_program(ww, zig, tmp_path):
 
 
 @pytest.mark.nightly  # zig builds its standard library
-def test_zig(ww, zig, tmp_path):
+def test_zig_source_builds_and_runs(ww, zig, tmp_path):
     (tmp_path / "main.zig").write_text("pub fn main() u8 { return 5; }\n")
     done = ww("build", "main.zig", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert ww("run", tmp_path / "main.wasm").returncode == 5
 
 
-def test_what_the_compiler_says_is_shown(ww, zig, tmp_path):
+def test_compiler_errors_are_shown(ww, zig, tmp_path):
     (tmp_path / "wrong.c").write_text("int main(void) { return nothing; }\n")
     done = ww("build", "wrong.c", cwd=tmp_path)
     assert done.returncode == 1
@@ -175,14 +175,14 @@ def test_what_the_compiler_says_is_shown(ww, zig, tmp_path):
     assert not (tmp_path / "wrong.wasm").exists()
 
 
-def test_a_library_is_no_program(ww, tmp_path):
+def test_c_source_without_main_is_rejected(ww, tmp_path):
     (tmp_path / "library.c").write_text("int add(int a, int b) { return a + b; }\n")
     done = ww("build", "library.c", cwd=tmp_path)
     assert done.returncode == 1
     assert "there is no function main in library.c" in done.stderr.decode()
 
 
-def test_missing_compilers_are_told(tmp_path, monkeypatch):
+def test_missing_compiler_error_has_an_install_hint(tmp_path, monkeypatch):
     monkeypatch.setattr(compilers, "find_spec", lambda _name: None)
     monkeypatch.setattr(compilers.shutil, "which", lambda *_arguments, **_options: None)
     source = tmp_path / "x.c"
@@ -209,7 +209,7 @@ def fake_go(tmp_path, monkeypatch):
     return install
 
 
-def test_go_is_told_what_to_build_for(fake_go, tmp_path):
+def test_go_is_invoked_with_the_wasip1_target(fake_go, tmp_path):
     fake_go(
         "print(os.environ['GOOS'], os.environ['GOARCH'], os.environ['GOWORK'], *sys.argv[1:]); sys.exit(1)"
     )
@@ -220,14 +220,14 @@ def test_go_is_told_what_to_build_for(fake_go, tmp_path):
     assert said.endswith(" .")
 
 
-def test_a_go_proxy_out_of_reach_is_told(fake_go, tmp_path):
+def test_unreachable_go_proxy_error_has_a_hint(fake_go, tmp_path):
     fake_go("sys.exit('go: x@v1: Get \"https://proxy\": dial tcp: lookup proxy: no such host')")
     with pytest.raises(CommandError, match="dial tcp") as told:
         compile_go(".", tmp_path, tmp_path / "x.wasm")
     assert "Go needs to download each module once" in told.value.hint
 
 
-def test_the_language_is_told_from_the_name(tmp_path):
+def test_language_is_detected_from_the_file_name(tmp_path):
     kinds = {"a.py": "python", "b.go": "go", "c.c": "c", "d.cpp": "c", "e.zig": "zig", "f.rs": "rust"}
     for name, language in kinds.items():
         (tmp_path / name).write_text("")
@@ -236,7 +236,7 @@ def test_the_language_is_told_from_the_name(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_go_library_is_no_program(ww, tmp_path):
+def test_go_package_without_main_is_rejected(ww, tmp_path):
     try:
         guests._go()
     except guests.ToolchainMissing as missing:

@@ -26,7 +26,7 @@ class Thing(BytecodeCache_Server):
 Thing.__abstractmethods__ = frozenset()
 
 
-def test_what_is_shown(capsys):
+def test_results_render_as_tables_json_and_exit_codes(capsys):
     show(Entries([Entry("a", 3, "live"), Entry("b\x1b[31m", 4, "lost")]), as_json=False)
     rows = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert rows[-2:] == [["a", "3", "live"], [r"b\x1b[31m", "4", "lost"]]
@@ -60,7 +60,7 @@ def ww(tmp_path):
 
 
 @pytest.mark.slow
-async def test_looking_into_a_store(ww, tmp_path):
+async def test_ls_get_and_rm_operate_on_the_selected_store(ww, tmp_path):
     async with started(tmp_path, "name=one", "name=two") as (nodes, client):
         store = store_of(client.session)
         await store.set("http/1", Thing())

@@ -1,4 +1,4 @@
-"""`ww cap provide`: HTTP and connections in the stores of all nodes, for as long as the command runs."""
+"""`ww cap provide`: HTTP and TCP capabilities in every node's store while the command runs."""
 
 import asyncio
 import os
@@ -71,7 +71,7 @@ async def becomes(store, name, state, since=0):
 
 
 @pytest.mark.slow
-async def test_http_for_a_cluster_whose_nodes_come_and_go(place):
+async def test_http_is_provided_as_nodes_join_and_leave(place):
     async with WebServer({"/": "hello"}) as server:
         one, first = await place.node()
         http = await place.ww("cap", "provide", "web", "--http", f"site.test:80={server.at}")
@@ -97,7 +97,7 @@ async def test_http_for_a_cluster_whose_nodes_come_and_go(place):
 
 
 @pytest.mark.parametrize("given", [[], ["--http", "site.test", "--connect", "site.test:1"]])
-async def test_one_kind_is_provided_by_a_command(place, given):
+async def test_provide_requires_exactly_one_capability_kind(place, given):
     command = await place.ww("cap", "provide", "web", *given)
     _, errors = await command.communicate()
     assert command.returncode == 2

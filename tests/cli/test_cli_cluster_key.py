@@ -1,4 +1,4 @@
-"""`ww cluster key`: made once, shown to be handed on, rotated in steps."""
+"""`ww cluster key`: creating, showing, importing and rotating the cluster key."""
 
 import io
 import json
@@ -29,7 +29,7 @@ def ww(capsys):
     return run
 
 
-def test_create_and_show(ww, path):
+def test_create_makes_one_key_and_only_show_prints_the_secret(ww, path):
     code, out, _ = ww("create")
     assert code == 0
     [key] = load_ring(path).keys
@@ -44,13 +44,13 @@ def test_create_and_show(ww, path):
     assert load_ring(path).keys == (key,)
 
 
-def test_show_without_a_key(ww, path):
+def test_show_without_a_key_suggests_create(ww, path):
     code, out, err = ww("show")
     assert (code, out) == (1, "")
     assert "`ww cluster key create` makes one" in err
 
 
-def test_handing_on(ww, path, tmp_path, monkeypatch):
+def test_importing_a_different_key_requires_replace(ww, path, tmp_path, monkeypatch):
     ww("create")
     _, shown, _ = ww("show")
     key = load_ring(path).keys[0]
@@ -76,7 +76,7 @@ def test_handing_on(ww, path, tmp_path, monkeypatch):
     assert hand_over("--replace", text="")[0] == 1
 
 
-def test_a_rotation(ww, path):
+def test_rotation_steps_must_run_in_order(ww, path):
     ww("create")
     [old] = load_ring(path).keys
     assert ww("rotate", "--use")[0] == 1
@@ -97,7 +97,7 @@ def test_a_rotation(ww, path):
     assert KeyRing([second]).keys == load_ring(path).keys
 
 
-def test_a_file_that_others_could_read(ww, path):
+def test_key_file_readable_by_others_is_rejected(ww, path):
     ww("create")
     path.chmod(0o644)
     code, _, err = ww("show")

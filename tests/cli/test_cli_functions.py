@@ -1,4 +1,4 @@
-"""Functions that wait, on a cluster whose nodes are killed, and as `ww work` shows them."""
+"""Durable functions on a cluster whose nodes are killed, and their display in `ww work`."""
 
 import json
 import subprocess
@@ -76,7 +76,7 @@ def run(fleet, program, cap=CAP):
 @pytest.mark.slow
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize(("count", "pause"), [(20, 2), pytest.param(200, 15, marks=pytest.mark.nightly)])
-def test_no_function_is_lost_with_a_node(fleet, count, pause):
+def test_no_function_is_lost_when_nodes_are_killed(fleet, count, pause):
     """Each of three nodes is killed and started again; who has started the functions knew the first alone."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]

@@ -1,4 +1,4 @@
-"""`ww help`, the examples in every help text, and what a mistyped line may have meant."""
+"""`ww help`, the examples in each help text, and suggestions for mistyped commands."""
 
 import re
 import shlex
@@ -25,7 +25,7 @@ ALL = {context.command_path: context for context in contexts(click.Context(app, 
 
 
 @pytest.mark.parametrize("path", ALL)
-def test_every_help_has_an_example_that_is_a_command_line(path):
+def test_every_help_text_has_a_valid_example(path):
     example = re.search(r"\n  Example: (.+)\Z", " ".join(ALL[path].get_help().split("\n    ")))
     assert example, "no example"
     words = shlex.split(example[1].partition("$(")[2].rstrip(')"') or example[1])
@@ -44,7 +44,7 @@ def test_every_command_is_listed_under_one_topic():
     assert re.search(r"\nData:\n  kv +\w", ALL["ww"].get_help())
 
 
-def test_the_help_tells_the_default_limits():
+def test_help_states_the_actual_default_limits():
     context = click.Context(limit_options(click.command()(lambda: None)))
     text = " ".join(context.get_help().split())
     told = dict(re.findall(r"--(?:max-)?([\w-]+) [A-Z](?:(?! --).)*?by default ([\w ]+)\.", text))
@@ -55,7 +55,7 @@ def test_the_help_tells_the_default_limits():
         assert (None if said == "no limit" else parse_size(said)) == value, (name, format_size(value or 0))
 
 
-def test_help_is_what_the_option_shows(ww):
+def test_help_command_matches_the_help_option(ww):
     for words in ([], ["run"], ["cluster", "key", "rotate"]):
         assert ww("help", *words).stdout == ww(*words, "--help").stdout
 
@@ -73,18 +73,18 @@ def test_help_is_what_the_option_shows(ww):
         ("run --memry 1 x.wasm", "`--memory`"),
     ],
 )
-def test_a_mistyped_line(ww, typed, meant):
+def test_mistyped_command_gets_a_suggestion(ww, typed, meant):
     done = ww(*typed.split())
     assert done.returncode == 2
     assert f"hint: did you mean {meant}" in done.stderr.decode()
 
 
-def test_nothing_is_guessed(ww):
+def test_no_suggestion_without_a_close_match(ww):
     done = ww("qqq")
     assert done.stderr.decode().splitlines()[1] == "ww: hint: ww --help lists the commands"
 
 
-def test_the_shell_completes_commands(ww):
+def test_help_command_completes_command_names(ww):
     def completed(words):
         variables = {
             "_WW_COMPLETE": "bash_complete",

@@ -1,4 +1,4 @@
-"""What `ww inspect` says of programs, and of what is none."""
+"""`ww inspect` on valid programs and on other files."""
 
 import json
 
@@ -17,7 +17,7 @@ HELLO = """(module
   (func (export "_start")))"""
 
 
-def test_a_program_that_would_run():
+def test_runnable_module_reports_no_problems():
     wasm = wasmtime.wat2wasm(HELLO)
     found = inspect_bytes("hello.wasm", wasm)
     assert found.exit_code == ExitCode.OK
@@ -30,14 +30,14 @@ def test_a_program_that_would_run():
     assert ("_start", "function () -> ()") in found.exports
 
 
-def test_text_is_named_by_what_it_translates_to():
+def test_wat_text_has_the_cid_of_its_binary():
     found = inspect_bytes("hello.wat", HELLO.encode())
     assert found.kind == "WebAssembly text"
     assert found.cid == str(Cid.of(wasmtime.wat2wasm(HELLO)))
     assert found.exit_code == ExitCode.OK
 
 
-def test_all_that_stands_in_the_way_is_told_at_once():
+def test_all_problems_are_reported_together():
     wasm = wasmtime.wat2wasm(
         '(module (import "env" "f" (func (param i64))) (import "gojs" "table" (table 1 funcref)) (memory 1))'
     )
@@ -58,7 +58,7 @@ def test_all_that_stands_in_the_way_is_told_at_once():
         (b"(module (func (export", "WebAssembly text", "expected"),
     ],
 )
-def test_what_is_no_program_is_told_apart(content, kind, says):
+def test_non_program_file_is_identified_as_not_runnable(content, kind, says):
     found = inspect_bytes("file", content)
     assert found.kind == kind
     assert found.exit_code == ExitCode.NOT_RUNNABLE
@@ -66,7 +66,7 @@ def test_what_is_no_program_is_told_apart(content, kind, says):
     assert found.cid == str(Cid.of(content))
 
 
-def test_every_function_of_wasi_has_a_group():
+def test_every_wasi_function_has_a_group():
     groups = requests_of([name for _, name in GIVEN])
     assert "unknown" not in groups
     assert {"fd_read", "fd_write", "fd_close", "fd_fdstat_get"} <= set(groups["stdio"])
@@ -75,7 +75,7 @@ def test_every_function_of_wasi_has_a_group():
     assert requests_of(["thread-spawn"]) == {"unknown": ["thread-spawn"]}
 
 
-def test_json_has_all_of_it(ww, tmp_path):
+def test_json_output_contains_the_full_report(ww, tmp_path):
     (tmp_path / "hello.wasm").write_bytes(wasmtime.wat2wasm(HELLO))
     done = ww("inspect", "--json", tmp_path / "hello.wasm")
     assert done.returncode == 0
@@ -86,7 +86,7 @@ def test_json_has_all_of_it(ww, tmp_path):
     assert {"name": "memory", "type": "memory"} in found["exports"]
 
 
-def test_names_in_a_module_do_not_reach_the_terminal(ww, tmp_path):
+def test_escape_codes_in_module_names_are_escaped(ww, tmp_path):
     (tmp_path / "evil.wasm").write_bytes(
         wasmtime.wat2wasm(r'(module (import "env\1b[2J" "f" (func)) (func (export "\1b]0;owned\07")))')
     )
@@ -96,7 +96,7 @@ def test_names_in_a_module_do_not_reach_the_terminal(ww, tmp_path):
     assert rb"env\x1b[2J" in done.stdout
 
 
-def test_a_table_of_thousands_is_cut_for_people_and_whole_for_programs():
+def test_long_table_is_truncated_in_text_but_complete_in_json():
     wasm = wasmtime.wat2wasm(
         "(module (func $f)" + "".join(f'(export "e{i}" (func $f))' for i in range(5000)) + ")"
     )
@@ -107,14 +107,14 @@ def test_a_table_of_thousands_is_cut_for_people_and_whole_for_programs():
     assert len(found.to_json()["exports"]) == 5000
 
 
-def test_a_file_that_is_not_there(ww, tmp_path):
+def test_missing_file_exits_not_found(ww, tmp_path):
     done = ww("inspect", tmp_path / "absent.wasm")
     assert done.returncode == ExitCode.NOT_FOUND
     assert b"ww: error: " in done.stderr
     assert ww("inspect", tmp_path).returncode == ExitCode.NOT_RUNNABLE
 
 
-def test_nothing_of_the_engine_is_imported_for_a_binary(python, tmp_path):
+def test_inspecting_a_binary_does_not_import_the_engine(python, tmp_path):
     (tmp_path / "hello.wasm").write_bytes(wasmtime.wat2wasm(HELLO))
     printed = python(
         "import sys; from wetware.cli.app import run_command_line\n"

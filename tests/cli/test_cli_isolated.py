@@ -1,9 +1,9 @@
-"""`ww run --isolated`: the same, from a process of its own."""
+"""`ww run --isolated`: running a program in a separate OS process."""
 
 import pytest
 
 
-def test_everything_reaches_it(ww, c_program):
+def test_isolated_program_gets_stdin_and_stdout(ww, c_program):
     done = ww("run", "--isolated", "--stdin", c_program("cat"), input=b"a\nb\n")
     assert (done.returncode, done.stdout, done.stderr) == (0, b"a\nb\n", b"")
 
@@ -11,6 +11,6 @@ def test_everything_reaches_it(ww, c_program):
 @pytest.mark.parametrize(
     ("options", "code"), [(["--deadline", "300ms"], 124), (["--cpu", "100ms"], 125)], ids=["deadline", "cpu"]
 )
-def test_its_limits_hold(ww, c_program, options, code):
+def test_limits_apply_to_an_isolated_program(ww, c_program, options, code):
     done = ww("run", "--isolated", *options, c_program("spin"))
     assert done.returncode == code, done.stderr

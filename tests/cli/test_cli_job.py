@@ -24,7 +24,7 @@ ROWS = {"7": {"id": "7", "name": "Zoë"}}
         ("empty.csv", b"", {}),
     ],
 )
-def test_items_are_read_as_people_save_them(name, content, items):
+def test_items_are_read_from_common_file_formats(name, content, items):
     assert read_items(content, name, None, None) == items
 
 

@@ -1,4 +1,4 @@
-"""`ww run CID` and `ww cluster run CID`: programs that nodes keep."""
+"""`ww run CID` and `ww cluster run CID`: running programs that nodes have stored."""
 
 import json
 
@@ -12,7 +12,7 @@ from wetware.wasm.loading.cid import Cid
 ABSENT = Cid.of(b"nobody has this")
 
 
-def test_what_stands_in_place_of_a_file(tmp_path, monkeypatch):
+def test_argument_is_parsed_as_a_cid_unless_such_a_file_exists(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert cid_of(str(ABSENT)) == ABSENT
     assert cid_of(ABSENT.base32) == ABSENT
@@ -22,13 +22,13 @@ def test_what_stands_in_place_of_a_file(tmp_path, monkeypatch):
     assert cid_of(str(ABSENT)) is None, "a file of that name goes first"
 
 
-def test_a_damaged_name_is_told():
+def test_malformed_cid_is_a_usage_error():
     with pytest.raises(click.UsageError, match=r"there is no file z.* not a valid program CID"):
         cid_of(str(ABSENT)[:-1])
 
 
 @pytest.mark.slow
-def test_a_program_that_a_node_keeps(fleet):
+def test_stored_program_runs_by_cid(fleet):
     fleet.start()
     started = fleet.ww("cluster", "run", "--json", HELLO, code=0)
     cid = json.loads(started.stderr.splitlines()[-1])["cid"]
@@ -39,6 +39,6 @@ def test_a_program_that_a_node_keeps(fleet):
         assert f"no node of the cluster has the program {ABSENT}" in done.stderr.decode()
 
 
-def test_no_node_is_there_to_be_asked(fleet):
+def test_cid_without_a_reachable_node_exits_127(fleet):
     done = fleet.ww("run", ABSENT, "--json", code=127)
     assert b"no node could be reached to look it up as a CID" in done.stderr

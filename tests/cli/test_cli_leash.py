@@ -1,4 +1,4 @@
-"""`--leash FILE`: the network of a program, held to the rules of a file."""
+"""`--leash FILE`: restricting a program's network access with a rules file."""
 
 import click
 import pytest
@@ -20,7 +20,7 @@ def rules(tmp_path):
     return write
 
 
-async def test_rules_and_a_record(rules, tmp_path):
+async def test_rules_are_enforced_and_calls_are_logged(rules, tmp_path):
     async with WebServer({"/": "hello"}) as web:
         made = Http(f"site.test={web.at}")
         held, tcp, _ = on_leash(
@@ -36,7 +36,7 @@ async def test_rules_and_a_record(rules, tmp_path):
     assert second.endswith("refused: all 1 calls of get that were granted are used up")
 
 
-def test_without_a_file_nothing_changes():
+def test_capabilities_are_unchanged_without_a_leash_file():
     made = Http("example.org")
     assert on_leash(made, None, None) == (made, None, {})
 
@@ -56,12 +56,12 @@ def test_without_a_file_nothing_changes():
         ("[http", "invalid TOML"),
     ],
 )
-def test_what_is_not_understood(rules, text, problem):
+def test_invalid_rules_are_rejected(rules, text, problem):
     with pytest.raises((click.UsageError, LocalError), match=problem):
         on_leash(Http("example.org"), None, rules(text))
 
 
-def test_files_that_are_not_there(rules, tmp_path):
+def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
     with pytest.raises(CommandError, match="cannot read the rules"):
         on_leash(None, None, tmp_path / "nothing.toml")
     with pytest.raises(CommandError, match="cannot write the record"):

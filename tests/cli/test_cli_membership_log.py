@@ -1,4 +1,4 @@
-"""What `ww start` tells of the other nodes."""
+"""Membership events in the log of `ww start`."""
 
 from wetware.cli.membership_log import tell
 from wetware.cluster.core.heartbeat import Heartbeat
@@ -35,7 +35,7 @@ async def story(*acts):
     return [line.removeprefix(f"{PEER} ") for line in lines]
 
 
-async def test_what_happens_is_told_in_words():
+async def test_membership_events_are_logged_as_text():
     assert await story(
         Joined(PEER), Suspected(PEER), Recovered(PEER), Updated(PEER, restarted=True), Left(PEER, "dead")
     ) == [
@@ -47,7 +47,7 @@ async def test_what_happens_is_told_in_words():
     ]
 
 
-async def test_a_load_is_no_news_and_all_else_is():
+async def test_all_updates_except_load_changes_are_logged():
     assert await story(
         Joined(PEER),
         ("disk=big", "ww.load=1"),
@@ -56,7 +56,7 @@ async def test_a_load_is_no_news_and_all_else_is():
     ) == ["joined (anna)", "reports: disk=big", "reports: disk=small"]
 
 
-async def test_a_key_that_two_nodes_use_is_told_once():
+async def test_duplicate_node_key_is_reported_once():
     """A third node sees one that is started again and again."""
     told = await story(Joined(PEER), *[Updated(PEER, restarted=True)] * 50)
     assert told[:3] == ["joined (anna)", "was restarted", "was restarted"]
@@ -64,7 +64,7 @@ async def test_a_key_that_two_nodes_use_is_told_once():
     assert "another node uses the same key: give each node its own --data directory" in told[3]
 
 
-async def test_restarts_with_rests_between_are_told_each():
+async def test_widely_spaced_restarts_are_each_logged():
     times = iter(range(0, 10_000, 100))
     lines = []
     await tell(

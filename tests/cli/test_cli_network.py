@@ -1,4 +1,4 @@
-"""The options that grant HTTP and connections."""
+"""The options that grant HTTP and TCP access."""
 
 import click
 import pytest
@@ -22,11 +22,11 @@ def given(**options):
     return *network_given(options), options
 
 
-def test_nothing_is_the_default():
+def test_no_network_access_by_default():
     assert given() == (None, None, {"memory": 1})
 
 
-def test_what_is_given(monkeypatch):
+def test_options_configure_http_and_tcp_capabilities(monkeypatch):
     monkeypatch.setenv("TOKEN", "Bearer s")
     http, tcp, _ = given(
         http=("example.org", "*.site.test=127.0.0.1:8080"),
@@ -54,7 +54,7 @@ def test_what_is_given(monkeypatch):
         ({"http": ("a.org",), "http_secret": ("A=WW_NOT_SET@a.org",)}, "WW_NOT_SET is not set"),
     ],
 )
-def test_what_cannot_be_read(options, problem):
+def test_invalid_option_value_is_a_usage_error(options, problem):
     with pytest.raises(click.UsageError) as caught:
         given(**options)
     assert problem in caught.value.message

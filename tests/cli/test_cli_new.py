@@ -1,4 +1,4 @@
-"""`ww new`: what it makes, and that nothing is written over (`test_projects.py` runs it)."""
+"""`ww new` creates projects and never overwrites files. `test_projects.py` runs the projects."""
 
 import ast
 import json
@@ -16,7 +16,7 @@ LANGUAGES = ["python", "go", "c"]
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_a_project_is_made(ww, tmp_path, language):
+def test_new_creates_a_project_from_the_template(ww, tmp_path, language):
     done = ww("new", language, "first try", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (0, b"")
     said = done.stdout.decode()
@@ -30,7 +30,7 @@ def test_a_project_is_made(ww, tmp_path, language):
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_json_names_the_files_and_the_steps(ww, tmp_path, language):
+def test_json_lists_files_and_next_steps(ww, tmp_path, language):
     done = ww("new", "--json", language, tmp_path / "x")
     made = json.loads(done.stdout)
     assert made["path"] == str(tmp_path / "x")
@@ -42,12 +42,12 @@ def test_json_names_the_files_and_the_steps(ww, tmp_path, language):
     ("words", "offers"),
     [("ww n", "new"), ("ww new p", "python"), ("ww build --f", "--find-links"), ("ww build -", "--output")],
 )
-def test_the_shell_completes_it(ww, words, offers):
+def test_shell_completion_offers_the_arguments(ww, words, offers):
     variables = {"_WW_COMPLETE": "bash_complete", "COMP_WORDS": words, "COMP_CWORD": str(words.count(" "))}
     assert offers in ww(env=variables).stdout.decode()
 
 
-def test_nothing_is_written_over(ww, tmp_path):
+def test_existing_files_are_never_overwritten(ww, tmp_path):
     (tmp_path / "x").mkdir()
     (tmp_path / "x" / "notes").write_text("mine")
     done = ww("new", "python", tmp_path / "x")
@@ -59,7 +59,7 @@ def test_nothing_is_written_over(ww, tmp_path):
     assert "is a file" in done.stderr.decode()
 
 
-def test_an_empty_folder_is_taken_and_its_name_with_it(ww, tmp_path):
+def test_empty_folder_is_used_and_names_the_project(ww, tmp_path):
     (tmp_path / "here").mkdir()
     done = ww("new", "c", ".", cwd=tmp_path / "here")
     assert done.returncode == 0
@@ -67,12 +67,12 @@ def test_an_empty_folder_is_taken_and_its_name_with_it(ww, tmp_path):
     assert b"cd " not in done.stdout
 
 
-def test_a_folder_below_others_is_made_with_them(ww, tmp_path):
+def test_missing_parent_folders_are_created(ww, tmp_path):
     assert ww("new", "python", tmp_path / "a" / "b").returncode == 0
     assert (tmp_path / "a" / "b" / "__main__.py").is_file()
 
 
-def test_a_folder_that_gives_no_name_is_refused(ww, tmp_path):
+def test_folder_without_a_usable_name_is_rejected(ww, tmp_path):
     done = ww("new", "go", tmp_path / "--")
     assert done.returncode == 2
     assert "cannot derive a project name" in done.stderr.decode()
@@ -81,11 +81,11 @@ def test_a_folder_that_gives_no_name_is_refused(ww, tmp_path):
 @pytest.mark.parametrize(
     ("folder", "name"), [("a", "a"), ("My App!", "My-App"), ("x.y", "x-y"), ("_a_", "a")]
 )
-def test_a_projects_name(tmp_path, folder, name):
+def test_project_name_is_derived_from_the_folder(tmp_path, folder, name):
     assert project_name(tmp_path / folder) == name
 
 
-def test_python_templates_are_clean(tmp_path):
+def test_python_templates_pass_lint(tmp_path):
     files = files_of("python", "x") | {f"c/{name}": text for name, text in files_of("c", "x").items()}
     sources = {name: text for name, text in files.items() if name.endswith(".py")}
     assert len(sources) == 3
@@ -103,7 +103,7 @@ def test_python_templates_are_clean(tmp_path):
         assert checked.returncode == 0, checked.stdout
 
 
-def test_a_go_project_holds_the_sdk_and_what_that_requires():
+def test_go_project_includes_the_sdk_and_its_requirements():
     files = files_of("go", "x")
     own = files["go.mod"].decode()
     assert own.startswith("module x\n")
@@ -115,20 +115,20 @@ def test_a_go_project_holds_the_sdk_and_what_that_requires():
     assert {"ww/session.go", "ww/api/core.capnp.go"} <= set(files)
 
 
-def test_a_missing_go_compiler_is_told_at_once(ww, tmp_path, monkeypatch):
+def test_missing_go_compiler_gives_a_warning(ww, tmp_path, monkeypatch):
     monkeypatch.setattr(new_module, "find_go", lambda: None)
     made = new_module.new.callback(language="go", directory=str(tmp_path / "x"))
     assert "no Go compiler was found: install Go" in made.warning
     assert made.blocks()[1].text == made.warning
 
 
-def test_a_missing_sdk_is_told(tmp_path, monkeypatch):
+def test_missing_sdk_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(new_module.wetware, "__file__", str(tmp_path / "a" / "b" / "__init__.py"))
     with pytest.raises(CommandError, match="SDK is missing"):
         go_sdk()
 
 
-def test_the_wheel_has_the_sdk_where_it_is_looked_for():
+def test_wheel_includes_the_sdk_at_the_expected_path():
     import tomllib
     from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Names of nodes and processes, conditions, and what `ww ps` and `ww top` make of what nodes say."""
+"""Node and process names, `--where` conditions, and the output of `ww ps` and `ww top`."""
 
 import json
 import sys
@@ -49,7 +49,7 @@ def info(pid, ppid=1, cpu=0.0, created=1.0, args=(), state="running", memory=0):
     ("text", "target"),
     [("7", Target(7)), ("7@abc", Target(7, "abc")), ("4294967295@host@x", Target(2**32 - 1, "host@x"))],
 )
-def test_targets(text, target):
+def test_process_target_parses_and_formats(text, target):
     assert parse_target(text) == target
     assert str(target) == text
 
@@ -57,7 +57,7 @@ def test_targets(text, target):
 @pytest.mark.parametrize(
     "text", ["", "@a", "7@", "x", "-7", "1", "0", "4294967296", "7.0", "\u0667", "9" * 99]
 )
-def test_what_is_no_target(text):
+def test_invalid_target_is_rejected(text):
     with pytest.raises(LocalError):
         parse_target(text)
 
@@ -83,12 +83,12 @@ ROWS = [
         ("000000000000cd5", "BBBxyz"),
     ],
 )
-def test_a_node_is_found(name, tail):
+def test_node_is_found_by_name(name, tail):
     assert find_node(name, ROWS).tail == tail
 
 
 @pytest.mark.parametrize("name", ["AAA", "bert", "12D3KooW", "0000"])
-def test_a_name_of_several_nodes_lists_them(name):
+def test_ambiguous_node_name_lists_the_matches(name):
     with pytest.raises(CommandError, match=r"matches [23] nodes") as caught:
         find_node(name, ROWS)
     assert caught.value.exit_code == ExitCode.USAGE
@@ -96,13 +96,13 @@ def test_a_name_of_several_nodes_lists_them(name):
 
 
 @pytest.mark.parametrize("name", ["nobody", "12D3KooWz", "yes"])
-def test_a_name_of_no_node(name):
+def test_unknown_node_name_is_an_error(name):
     with pytest.raises(CommandError, match="no node"):
         find_node(name, ROWS)
 
 
 @given(st.lists(st.text("abAB1", min_size=8, max_size=12), min_size=1, max_size=30, unique=True))
-def test_short_names_are_names(tails):
+def test_short_names_resolve_to_their_own_node(tails):
     """Each short name means its own node, and is no longer than it has to be, or six characters."""
     rows = [row(tail) for tail in tails]
     short = short_names(rows)
@@ -114,21 +114,21 @@ def test_short_names_are_names(tails):
         assert find_node(name, rows) is one
 
 
-def test_conditions_read_meta_both_ways():
+def test_meta_conditions_work_with_and_without_the_meta_prefix():
     assert [r.tail for r in ROWS if fits(r, [parse_condition("gpu=yes")])] == ["AAAxyz"]
     assert [r.tail for r in ROWS if fits(r, [parse_condition("meta=gpu=y*")])] == ["AAAxyz"]
     with pytest.raises(click.UsageError):
         parse_condition("gpu")
 
 
-def test_completion_of_nodes():
+def test_completion_offers_node_names():
     names = [item.value for item in node_items(ROWS, "")]
     assert names == ["AAAbcd", "AAAxyz", "BBBxyz", "anna"]
     assert [item.value for item in node_items(ROWS, "an")] == ["anna"]
 
 
 # --- ps ---
-def test_trees_are_drawn():
+def test_process_tree_is_drawn_with_branches():
     infos = [info(2), info(3, 2), info(4, 2), info(5, 3), info(6), info(9, 77)]
     assert [lead + str(i.pid) for lead, i in in_tree_order(infos)] == [
         "2",
@@ -141,13 +141,13 @@ def test_trees_are_drawn():
 
 
 @given(st.dictionaries(st.integers(2, 40), st.integers(0, 45), max_size=40))
-def test_trees_show_everything_once(parents):
+def test_tree_shows_each_process_once_despite_parent_cycles(parents):
     """Whatever a node claims, rings of parents too."""
     infos = [info(pid, ppid) for pid, ppid in parents.items()]
     assert sorted(i.pid for _, i in in_tree_order(infos)) == sorted(parents)
 
 
-def test_a_deep_tree():
+def test_deep_tree_does_not_overflow_the_stack():
     infos = [info(pid, pid - 1) for pid in range(2, 5000)]
     assert len(in_tree_order(infos)) == 4998
 
@@ -162,7 +162,7 @@ def listing(**changes):
     return Listing(**{**facts, **changes})
 
 
-def test_ps_as_text(capsys, monkeypatch):
+def test_ps_text_has_columns_and_escapes_arguments(capsys, monkeypatch):
     monkeypatch.setenv("TZ", "UTC")
     show(listing(), as_json=False)
     title, header, line = capsys.readouterr().out.splitlines()
@@ -173,7 +173,7 @@ def test_ps_as_text(capsys, monkeypatch):
     assert line.endswith("[a \\x1b[2J]")
 
 
-def test_ps_as_json(capsys):
+def test_ps_json_lists_processes_and_unreachable_nodes(capsys):
     silent = [Unreachable(ROWS[1], "it hangs")]
     found = listing(silent=silent)
     assert (listing().exit_code, found.exit_code) == (0, 1)
@@ -187,7 +187,7 @@ def test_ps_as_json(capsys):
 
 
 @pytest.mark.parametrize("is_terminal", [False, True])
-def test_what_is_long_is_short_on_a_terminal(capsys, monkeypatch, is_terminal):
+def test_long_values_are_shortened_only_on_a_terminal(capsys, monkeypatch, is_terminal):
     monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
     monkeypatch.setenv("NO_COLOR", "1")
     show(Nodes(ROWS[1:2], short_names(ROWS)), as_json=False)
@@ -198,7 +198,7 @@ def test_what_is_long_is_short_on_a_terminal(capsys, monkeypatch, is_terminal):
 
 
 # --- top ---
-def test_shares_are_of_the_time_between():
+def test_cpu_share_is_computed_between_samples():
     before = {ROWS[0].peer: [info(2, cpu=1.0), info(3, cpu=5.0, created=1.0)]}
     after = {
         ROWS[0].peer: [info(2, cpu=1.5), info(3, cpu=0.2, created=9.0)],  # another 3 than before
@@ -208,7 +208,7 @@ def test_shares_are_of_the_time_between():
     assert found == [("AAAxyz", 2, 1.0), ("AAAbcd", 2, 0.25), ("AAAbcd", 3, 0.1)]
 
 
-def test_top_as_text(capsys):
+def test_top_text_has_a_summary_with_unreachable_nodes(capsys):
     usages = shares(ROWS, {}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0)
     look = Shares(usages, short_names(ROWS), 3, [Unreachable(ROWS[2], "it hangs")])
     show(look, as_json=False)
@@ -218,14 +218,14 @@ def test_top_as_text(capsys):
     assert look.to_json()["processes"][0]["share"] == 0.5
 
 
-def test_what_is_below():
+def test_below_returns_a_process_and_its_descendants():
     infos = [info(2), info(3, 2), info(4, 3), info(5)]
     assert [i.pid for i in below(infos, 2)] == [2, 3, 4]
     assert below(infos, 77) == []
 
 
 # --- ends ---
-def test_exit_codes_of_several():
+def test_run_of_several_processes_exits_with_the_first_failure():
     def ran(*reasons, interrupted=0):
         return Ran("p", "z", [("2@x", ROWS[0], 0.1, reason) for reason in reasons], interrupted)
 
@@ -240,7 +240,7 @@ def test_exit_codes_of_several():
     assert Started("z", ["2@peer"], ["2@x"]).blocks()[0].text == "2@x"
 
 
-def test_ends_of_waited_for():
+def test_wait_exits_with_the_code_of_the_failed_process():
     one = Ended([("2@x", Exited(4))])
     assert (one.exit_code, one.blocks()[0].text) == (4, "exited with code 4")
     assert Ended([("2@x", Exited(0)), ("3@x", Killed())]).exit_code == 137
@@ -248,7 +248,7 @@ def test_ends_of_waited_for():
 
 
 # --- output of several ---
-def test_lines_do_not_mix(tmp_path):
+def test_labelled_output_lines_do_not_interleave(tmp_path):
     path = tmp_path / "out"
     with path.open("wb") as stream:
         one, other = Destination(stream, label="1: "), Destination(stream, label="2: ")
@@ -262,7 +262,7 @@ def test_lines_do_not_mix(tmp_path):
     assert path.read_bytes() == b"2: beta\n1: alpha\n2: gamma\n"
 
 
-def test_a_line_without_end_is_bounded(tmp_path):
+def test_unterminated_line_is_flushed_at_the_length_limit(tmp_path):
     path = tmp_path / "out"
     with path.open("wb") as stream:
         one = Destination(stream, label="1: ")
@@ -271,7 +271,7 @@ def test_a_line_without_end_is_bounded(tmp_path):
         assert path.stat().st_size > 90 * LONGEST_LINE
 
 
-def test_a_single_program_is_not_changed(tmp_path):
+def test_unlabelled_output_is_passed_through_unchanged(tmp_path):
     path = tmp_path / "out"
     with path.open("wb") as stream:
         one = Destination(stream)

@@ -1,4 +1,4 @@
-"""Grants and variables as they are written on the command line."""
+"""Parsing of directory grants, volumes and environment variables on the command line."""
 
 from pathlib import Path
 
@@ -31,7 +31,7 @@ def here(tmp_path, monkeypatch):
     ],
 )
 @pytest.mark.usefixtures("here")
-def test_a_grant_is_read_only_unless_it_says_otherwise(text, host, guest, writable):
+def test_directory_grant_is_read_only_by_default(text, host, guest, writable):
     assert parse_grant(text) == Grant(Path(host), guest, writable=writable)
 
 
@@ -48,7 +48,7 @@ def test_a_grant_is_read_only_unless_it_says_otherwise(text, host, guest, writab
     ],
 )
 @pytest.mark.usefixtures("here")
-def test_what_is_no_grant_is_refused(text, says):
+def test_invalid_directory_grant_is_rejected(text, says):
     with pytest.raises(ValueError, match=says):
         parse_grant(text)
 
@@ -63,17 +63,17 @@ def test_what_is_no_grant_is_refused(text, says):
         ("kept:/in:rw", VolumeGrant("kept", (), "/in", writable=True)),
     ],
 )
-def test_a_volume_is_read_only_unless_it_says_otherwise(text, grant):
+def test_volume_is_read_only_by_default(text, grant):
     assert parse_volume(text) == grant
 
 
 @pytest.mark.parametrize("text", ["", ":/in", "kept:", "/a", "kept//a", "kept/", "kept:/in:rx"])
-def test_what_is_no_volume_is_refused(text):
+def test_invalid_volume_is_rejected(text):
     with pytest.raises(ValueError, match="VOLUME"):
         parse_volume(text)
 
 
-def test_variables_are_given_or_passed_on(monkeypatch):
+def test_env_option_sets_or_inherits_variables(monkeypatch):
     monkeypatch.setenv("HERE", "from here")
     assert environment(["A=1", "B=x=y", "EMPTY=", "HERE", "A=2"]) == {
         "A": "2",
@@ -83,17 +83,17 @@ def test_variables_are_given_or_passed_on(monkeypatch):
     }
 
 
-def test_a_variable_that_is_not_set_here_is_not_set_there(monkeypatch):
+def test_unset_host_variable_is_not_passed_on(monkeypatch):
     monkeypatch.delenv("ABSENT", raising=False)
     assert environment(["ABSENT", "A=1"]) == {"A": "1"}
 
 
-def test_a_variable_needs_a_name():
+def test_variable_without_a_name_is_rejected():
     with pytest.raises(ValueError, match="no name"):
         environment(["=value"])
 
 
-def test_a_file_of_variables(tmp_path, monkeypatch):
+def test_env_file_is_parsed(tmp_path, monkeypatch):
     monkeypatch.setenv("HERE", "from here")
     monkeypatch.delenv("ABSENT", raising=False)
     path = tmp_path / "vars"
@@ -107,14 +107,14 @@ def test_a_file_of_variables(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("line", ["export A=1", "=1", "A =1", "A\0=1", "A=1\0", "A B"])
-def test_a_line_that_is_no_variable_is_named(tmp_path, line):
+def test_invalid_env_file_line_is_reported_by_number(tmp_path, line):
     path = tmp_path / "vars"
     path.write_text(f"A=1\n{line}\n")
     with pytest.raises(ValueError, match=r"line 2: invalid variable name"):
         environment_file(str(path))
 
 
-def test_a_file_of_variables_that_cannot_be_read(tmp_path):
+def test_unreadable_env_file_is_reported(tmp_path):
     with pytest.raises(ValueError, match="cannot be read: No such file"):
         environment_file(str(tmp_path / "vars"))
     (tmp_path / "vars").write_bytes("A=Grüße".encode("latin-1"))

@@ -1,4 +1,4 @@
-"""Which processes `ww ps` shows, and what of each."""
+"""Filters and format templates of `ww ps`."""
 
 import json
 
@@ -24,7 +24,7 @@ def facts(pid=7, state="running", args=("a", "b c"), reason=None):
     )
 
 
-def test_the_keys_are_those_of_the_json():
+def test_filter_keys_match_the_json_keys():
     assert set(KEYS) == set(facts())
 
 
@@ -48,7 +48,7 @@ def test_the_keys_are_those_of_the_json():
         (["host=a=b"], False),
     ],
 )
-def test_filters(conditions, holds):
+def test_filter_selects_matching_processes(conditions, holds):
     assert Filter(conditions).holds(facts(), ROW) is holds
 
 
@@ -60,12 +60,12 @@ def test_filters(conditions, holds):
         ("state=runing", "unknown state"),
     ],
 )
-def test_what_is_no_filter(condition, says):
+def test_invalid_filter_is_a_usage_error(condition, says):
     with pytest.raises(click.UsageError, match=says):
         Filter([condition])
 
 
-def test_who_asks_for_ended_ones_gets_them():
+def test_filter_on_exited_state_includes_ended_processes():
     assert Filter(["state=exited"]).wants_ended
     assert not Filter(["state=paused", "exit_code=0"]).wants_ended
     assert Filter(["reason=exited*"]).holds(facts(reason=Exited(3)), ROW)
@@ -81,22 +81,22 @@ def test_who_asks_for_ended_ones_gets_them():
         ("", ""),
     ],
 )
-def test_templates(template, line):
+def test_template_formats_process_fields(template, line):
     assert Template(template).line(facts(), visible) == line
 
 
-def test_arguments_stay_on_their_line():
+def test_template_escapes_control_characters_in_arguments():
     assert Template("{args}").line(facts(args=("a\nb\x1b[2J", "{pid}")), visible) == r"a\nb\x1b[2J {pid}"
 
 
 @pytest.mark.parametrize("template", ["{size}", "{}", "{pid.real}", "{pid:>9}", "{0}"])
-def test_what_is_no_template(template):
+def test_unknown_template_key_is_a_usage_error(template):
     with pytest.raises(click.UsageError, match="unknown key"):
         Template(template)
 
 
 @pytest.mark.slow
-def test_ended_and_living_processes_of_a_node(fleet):
+def test_ps_selects_running_and_ended_processes(fleet):
     fleet.start("--meta", "name=big")
     ended = fleet.ww("cluster", "run", "--detach", HELLO, code=0).stdout.decode().strip()
     fleet.ww("wait", ended, code=0)
@@ -121,7 +121,7 @@ def test_ended_and_living_processes_of_a_node(fleet):
     assert lines("-q") == []
 
 
-def test_only_one_way_to_show_them(ww):
+def test_quiet_and_format_are_mutually_exclusive(ww):
     done = ww("ps", "-q", "--format", "{pid}")
     assert done.returncode == 2
     assert b"use only one of" in done.stderr

@@ -1,4 +1,4 @@
-"""One place prints: plain text for pipes, boxes for terminals, JSON for programs."""
+"""Output rendering: plain text for pipes, boxes for terminals and JSON for programs."""
 
 import io
 import json
@@ -50,7 +50,7 @@ def terminal(monkeypatch):
     return begin
 
 
-def test_plain_text_is_aligned_and_harmless(capsys):
+def test_plain_text_is_aligned_and_escaped(capsys):
     render.show(Sample(), as_json=False)
     assert capsys.readouterr().out == (
         "a sample\n"
@@ -66,7 +66,7 @@ def test_plain_text_is_aligned_and_harmless(capsys):
     )
 
 
-def test_a_terminal_gets_colours_but_none_of_the_others_escapes(terminal):
+def test_terminal_output_has_colors_but_escapes_untrusted_sequences(terminal):
     stream = terminal()
     render.show(Sample(), as_json=False)
     shown = stream.getvalue()
@@ -76,7 +76,7 @@ def test_a_terminal_gets_colours_but_none_of_the_others_escapes(terminal):
 
 
 @pytest.mark.parametrize(("name", "value"), [("NO_COLOR", "1"), ("TERM", "dumb")])
-def test_a_terminal_that_wants_no_colours_gets_none(terminal, monkeypatch, name, value):
+def test_color_can_be_disabled_by_environment_variable(terminal, monkeypatch, name, value):
     monkeypatch.setenv(name, value)
     stream = terminal()
     render.show(Sample(), as_json=False)
@@ -84,7 +84,7 @@ def test_a_terminal_that_wants_no_colours_gets_none(terminal, monkeypatch, name,
     assert "\x1b" not in stream.getvalue()
 
 
-def test_json_is_ascii_and_whole(capsys):
+def test_json_output_is_ascii_and_complete(capsys):
     render.show(Sample(), as_json=True)
     out = capsys.readouterr().out
     assert out.isascii()
@@ -99,17 +99,17 @@ def test_json_on_stderr_is_one_line(capsys):
     assert json.loads(captured.err) == Sample().to_json()
 
 
-def test_silence_is_shown_as_nothing(capsys):
+def test_empty_result_prints_nothing(capsys):
     render.show(Silent(), as_json=False)
     assert capsys.readouterr() == ("", "")
 
 
-def test_an_error_says_what_happened_and_what_to_do(capsys):
+def test_error_prints_message_and_hint(capsys):
     render.error("No such thing.", hint="look elsewhere")
     assert capsys.readouterr().err == "ww: error: no such thing\nww: hint: look elsewhere\n"
 
 
-def test_an_error_in_colour_says_the_same(terminal):
+def test_colored_error_prints_message_and_hint(terminal):
     stream = terminal()
     render.error("CID is wrong\x07", hint="look elsewhere")
     shown = stream.getvalue()
@@ -117,7 +117,7 @@ def test_an_error_in_colour_says_the_same(terminal):
     assert "hint: " in shown
 
 
-def test_nothing_of_rich_is_imported_for_a_pipe(python):
+def test_rich_is_not_imported_for_a_pipe(python):
     printed = python(
         "import sys; from wetware.cli import render; from wetware.cli.results import *\n"
         "class R:\n"

@@ -1,4 +1,4 @@
-"""What `ww run` makes of its command line; what a node then makes of it is in test_cli_run_guests.py."""
+"""Argument parsing of `ww run`. `test_cli_run_guests.py` runs real programs."""
 
 import io
 import json
@@ -44,7 +44,7 @@ def requests(monkeypatch):
     return seen
 
 
-def test_a_program_is_given_nothing_of_its_own_accord(requests):
+def test_program_gets_no_grants_by_default(requests):
     assert run_command_line(["run", "dir/prog.wasm"]) == 0
     (request,) = requests
     assert request.program == Path("dir/prog.wasm")
@@ -61,7 +61,7 @@ def test_a_program_is_given_nothing_of_its_own_accord(requests):
     "words",
     [["--help"], ["--version"], ["--", "-x"], ["--memory", "1"], ["-h", "--json", "--unknown"], ["a b", ""]],
 )
-def test_all_after_the_file_belongs_to_the_program(requests, words):
+def test_arguments_after_the_file_go_to_the_program(requests, words):
     assert run_command_line(["run", "--json", "prog.wasm", *words]) == 0
     assert list(requests[0].arguments) == words
 
@@ -69,7 +69,7 @@ def test_all_after_the_file_belongs_to_the_program(requests, words):
 @pytest.mark.parametrize(
     "words", [["prog.wasm"], ["dir/x.py", "--help", "--", ""], ["..", "a"], ["no such file"], ["z" * 59]]
 )
-def test_a_command_line_without_options_means_the_same_without_the_parser(requests, words):
+def test_fast_path_and_parser_build_the_same_request(requests, words):
     requests.result = result(7)
     assert run_plainly(["run", *words]) == run_command_line(["run", *words]) == 7
     plain, parsed = requests
@@ -79,18 +79,18 @@ def test_a_command_line_without_options_means_the_same_without_the_parser(reques
 @pytest.mark.parametrize(
     "words", [[], ["run"], ["run", ""], ["run", "-"], ["run", "--json", "x"], ["ps", "x"], ["run", "z" * 60]]
 )
-def test_what_takes_the_parser(requests, words):
+def test_fast_path_declines_other_command_lines(requests, words):
     assert run_plainly(words) is None
     assert not requests
 
 
-def test_options_in_the_environment_take_the_parser(requests, monkeypatch):
+def test_fast_path_declines_when_options_are_set_in_the_environment(requests, monkeypatch):
     monkeypatch.setenv("WW_RUN_DEADLINE", "10s")
     assert run_plainly(["run", "prog.wasm"]) is None
     assert not requests
 
 
-def test_a_failure_without_the_parser_is_told_alike(capsys, tmp_path):
+def test_fast_path_and_parser_report_failures_identically(capsys, tmp_path):
     codes, said = [], []
     for run in run_plainly, run_command_line:
         codes.append(run(["run", str(tmp_path / "absent.wasm")]))
@@ -100,12 +100,12 @@ def test_a_failure_without_the_parser_is_told_alike(capsys, tmp_path):
     assert "absent.wasm" in said[0].err
 
 
-def test_a_file_may_stand_after_two_dashes(requests):
+def test_file_may_follow_a_double_dash(requests):
     run_command_line(["run", "--", "prog.wasm", "x"])
     assert (requests[0].program, list(requests[0].arguments)) == (Path("prog.wasm"), ["x"])
 
 
-def test_everything_that_is_given_arrives(requests, tmp_path, monkeypatch):
+def test_all_options_reach_the_run_request(requests, tmp_path, monkeypatch):
     monkeypatch.setenv("HERE", "from here")
     (tmp_path / "data").mkdir()
     arguments = f"""
@@ -136,7 +136,7 @@ def test_everything_that_is_given_arrives(requests, tmp_path, monkeypatch):
     }
 
 
-def test_single_variables_go_before_those_of_files(requests, tmp_path):
+def test_env_option_overrides_env_file(requests, tmp_path):
     for name, text in (("one", "A=1\nB=1\nC=1"), ("two", "B=2\nC=2")):
         (tmp_path / name).write_text(text)
     files = ["--env-file", str(tmp_path / "one"), "--env-file", str(tmp_path / "two")]
@@ -144,7 +144,7 @@ def test_single_variables_go_before_those_of_files(requests, tmp_path):
     assert requests[0].environment == {"A": "1", "B": "2", "C": "3"}
 
 
-def test_options_can_stand_in_the_environment(requests, monkeypatch, tmp_path):
+def test_options_can_be_set_by_environment_variables(requests, monkeypatch, tmp_path):
     monkeypatch.setenv("WW_RUN_DEADLINE", "10s")
     monkeypatch.setenv("WW_RUN_ENV", "A=1 B=2")
     monkeypatch.setenv("WW_RUN_DIR", f"{tmp_path}:/one {tmp_path}:/two:rw")
@@ -156,12 +156,12 @@ def test_options_can_stand_in_the_environment(requests, monkeypatch, tmp_path):
     assert [grant.guest for grant in request.grants] == ["/one", "/two"]
 
 
-def test_the_exit_code_is_the_results(requests):
+def test_run_exits_with_the_exit_code_of_the_result(requests):
     requests.result = result(134, quiet=False)
     assert run_command_line(["run", "prog.wasm"]) == 134
 
 
-def test_an_end_that_makes_one_wonder_is_told_and_another_is_not(requests, capsys):
+def test_only_abnormal_exits_are_reported(requests, capsys):
     run_command_line(["run", "prog.wasm"])
     assert capsys.readouterr() == ("", "")
     requests.result = result(134, quiet=False)
@@ -169,7 +169,7 @@ def test_an_end_that_makes_one_wonder_is_told_and_another_is_not(requests, capsy
     assert capsys.readouterr() == ("", "ww: prog.wasm: trapped: unreachable\n")
 
 
-def test_the_summary_is_the_last_line_of_stderr(requests, capsys):
+def test_json_summary_is_the_last_line_of_stderr(requests, capsys):
     requests.slow = True
     run_command_line(["run", "--json", "prog.wasm"])
     captured = capsys.readouterr()
@@ -179,13 +179,13 @@ def test_the_summary_is_the_last_line_of_stderr(requests, capsys):
     assert json.loads(last) == {"pid": 2}
 
 
-def test_the_summary_goes_to_a_file(requests, capsys, tmp_path):
+def test_json_file_option_writes_the_summary_to_a_file(requests, capsys, tmp_path):
     run_command_line(["run", "--json-file", str(tmp_path / "summary.json"), "prog.wasm"])
     assert json.loads((tmp_path / "summary.json").read_text()) == {"pid": 2}
     assert capsys.readouterr() == ("", "")
 
 
-def test_a_summary_that_cannot_be_written_stops_the_run(requests, capsys, tmp_path):
+def test_unwritable_summary_file_prevents_the_run(requests, capsys, tmp_path):
     code = run_command_line(["run", "--json-file", str(tmp_path / "absent" / "summary.json"), "prog.wasm"])
     assert code == ExitCode.USAGE
     assert "No such file" in capsys.readouterr().err
@@ -204,13 +204,13 @@ def test_a_program_is_read_from_stdin():
 
 
 @pytest.mark.parametrize("source", [b"x = 1\n", b"#!/usr/bin/env python3\r\n", "print(1)".encode("utf-16")])
-def test_python_from_stdin_is_a_program(source):
+def test_python_source_on_stdin_is_bundled(source):
     files = unbundle(read_program(Stdin(source)))
     assert files == {"__main__.py": without_mark(source)}
 
 
 @pytest.mark.parametrize("source", [b"(module)", b"#!/bin/sh\n", b"#include <stdio.h>\n", b"\x7fELF", b""])
-def test_what_is_no_python_is_left_to_the_loader(source):
+def test_non_python_stdin_is_passed_through_unchanged(source):
     assert read_program(Stdin(source)) == source
 
 
@@ -222,7 +222,7 @@ def test_a_program_is_not_read_from_a_terminal():
     assert stdin.tell() == 0
 
 
-def test_a_program_without_end_is_not_read_to_its_end(monkeypatch):
+def test_oversized_stdin_is_rejected_without_reading_it_all(monkeypatch):
     monkeypatch.setattr("wetware.cli.run.LARGEST_PIPED_PROGRAM", 10)
     stdin = Stdin(b"x" * 100)
     with pytest.raises(click.UsageError, match="too large"):
@@ -230,7 +230,7 @@ def test_a_program_without_end_is_not_read_to_its_end(monkeypatch):
     assert stdin.tell() == 11
 
 
-def test_a_folder_is_told_to_begin_anew_only_where_it_has_no_beginning(tmp_path):
+def test_ww_new_is_suggested_only_for_a_folder_without_an_entry_point(tmp_path):
     def hint():
         return embedded.hint_for(RunRequest(program=tmp_path, name="folder"))
 

@@ -1,4 +1,4 @@
-"""`ww run` with real programs: what they are given, how they end, and what is left."""
+"""`ww run` with real programs: grants, exit codes, signals and cleanup."""
 
 import json
 import os
@@ -42,25 +42,25 @@ def start():
                 stream.close()
 
 
-def test_a_program_runs_from_source_to_exit_code(ww, c_program):
+def test_hello_program_prints_and_exits_zero(ww, c_program):
     done = ww("run", c_program("hello"))
     assert (done.returncode, done.stderr) == (0, b"")
     assert done.stdout.startswith(b"hello")
 
 
 @pytest.mark.parametrize("code", [0, 1, 42, 126, 130, 255])
-def test_the_exit_code_is_the_programs(ww, c_program, code):
+def test_exit_code_of_the_program_is_propagated(ww, c_program, code):
     done = ww("run", c_program("exit_code"), code)
     assert (done.returncode, done.stderr) == (code, b"")
 
 
-def test_a_code_that_a_shell_cannot_hold_is_told_in_full(ww, c_program):
+def test_exit_code_above_255_is_reported_in_full_in_json(ww, c_program):
     done = ww("run", "--json", c_program("exit_code"), 300)
     assert done.returncode == 255
     assert json.loads(done.stderr.splitlines()[-1])["code"] == 300
 
 
-def test_it_has_its_arguments_and_no_variable_but_those_given(ww, c_program):
+def test_program_sees_its_arguments_and_only_granted_variables(ww, c_program):
     program = c_program("env_args")
     done = ww("run", "--env", "A=1", "--env", "HERE", program, "--help", "-x", "ü", env={"HERE": "yes"})
     assert done.stdout.decode().splitlines() == [
@@ -73,7 +73,7 @@ def test_it_has_its_arguments_and_no_variable_but_those_given(ww, c_program):
     ]
 
 
-def test_it_has_no_file_but_those_granted(ww, c_program, tmp_path):
+def test_program_sees_only_granted_files(ww, c_program, tmp_path):
     files = c_program("files")
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "note").write_text("granted")
@@ -95,7 +95,7 @@ def test_it_has_no_file_but_those_granted(ww, c_program, tmp_path):
         assert outcome("--dir", "data:/d:rw", files, "read", escape)[0] == 1, escape
 
 
-def test_stdin_is_its_own_only_where_it_is_given(ww, c_program):
+def test_stdin_is_forwarded_only_with_the_stdin_option(ww, c_program):
     cat = c_program("cat")
     assert ww("run", cat, input=b"not for you").stdout == b""
     data = bytes(range(256)) * 1000
@@ -110,14 +110,14 @@ def test_a_program_is_read_from_stdin(ww, c_program, wat_program):
 
 
 @pytest.mark.parametrize("kind", ["unreachable", "divide", "bounds", "call"])
-def test_a_trap_is_134_and_says_which(ww, c_program, kind):
+def test_trap_exits_134_with_its_reason(ww, c_program, kind):
     done = ww("run", c_program("trap"), kind)
     assert done.returncode == ExitCode.TRAPPED
     assert done.stdout == b"trapping\n"
     assert b"trapped: " in done.stderr
 
 
-def test_a_deadline_is_124(ww, wat_program):
+def test_deadline_exits_124(ww, wat_program):
     done = ww("run", "--deadline", "50ms", wat_program("spin"))
     assert done.returncode == ExitCode.DEADLINE
     assert b"reached its deadline limit of 50.0 ms\n" in done.stderr
@@ -126,7 +126,7 @@ def test_a_deadline_is_124(ww, wat_program):
 @pytest.mark.parametrize(
     ("options", "program"), [(["--cpu", "50ms"], "spin"), (["--output", "1kB"], "flood")]
 )
-def test_another_limit_is_125(ww, wat_program, options, program):
+def test_other_limits_exit_125(ww, wat_program, options, program):
     done = ww("run", "--json", *options, wat_program(program))
     assert done.returncode == ExitCode.LIMIT
     reason = json.loads(done.stderr.splitlines()[-1])["reason"]
@@ -134,7 +134,7 @@ def test_another_limit_is_125(ww, wat_program, options, program):
 
 
 @pytest.mark.parametrize("content", [b"", b"#!/bin/sh\necho no\n", b"\0asm\1\0\0\0\x01", b"(module"])
-def test_what_is_no_program_is_126(ww, tmp_path, content):
+def test_invalid_program_exits_126(ww, tmp_path, content):
     (tmp_path / "file").write_bytes(content)
     done = ww("run", tmp_path / "file")
     assert (done.returncode, done.stdout) == (ExitCode.NOT_RUNNABLE, b"")
@@ -142,18 +142,18 @@ def test_what_is_no_program_is_126(ww, tmp_path, content):
 
 
 @pytest.mark.parametrize("name", ["no_start", "unknown_import", "wrong_import", "wrong_start"])
-def test_a_module_that_asks_for_too_much_is_126(ww, wat_program, name):
+def test_module_with_excessive_requirements_exits_126(ww, wat_program, name):
     assert ww("run", wat_program(name)).returncode == ExitCode.NOT_RUNNABLE
 
 
-def test_a_folder_is_126_and_an_absent_file_127(ww, tmp_path):
+def test_folder_exits_126_and_missing_file_exits_127(ww, tmp_path):
     assert ww("run", tmp_path).returncode == ExitCode.NOT_RUNNABLE
     done = ww("run", tmp_path / "absent.wasm")
     assert (done.returncode, done.stdout) == (ExitCode.NOT_FOUND, b"")
 
 
 @pytest.mark.parametrize("command", ["run", "inspect"])
-def test_a_file_that_is_there_and_cannot_be_read_is_126(ww, tmp_path, command):
+def test_unreadable_file_exits_126(ww, tmp_path, command):
     """As in shells: found, but not runnable."""
     loop = tmp_path / "loop.wasm"
     loop.symlink_to(loop)
@@ -164,13 +164,13 @@ def test_a_file_that_is_there_and_cannot_be_read_is_126(ww, tmp_path, command):
     assert ww(command, tmp_path / "file" / "below.wasm").returncode == ExitCode.NOT_FOUND
 
 
-def test_a_memory_that_does_not_fit_is_125(ww, wat_program):
+def test_initial_memory_above_the_limit_exits_125(ww, wat_program):
     done = ww("run", "--memory", "64KiB", wat_program("big_minimum"))
     assert done.returncode == ExitCode.LIMIT
     assert b"memory" in done.stderr
 
 
-def test_the_summary_tells_all(ww, c_program, tmp_path):
+def test_json_summary_has_exit_reason_and_usage(ww, c_program, tmp_path):
     summary = tmp_path / "summary.json"
     done = ww("run", "--json-file", summary, c_program("hello"))
     assert done.stderr == b""
@@ -184,7 +184,7 @@ def test_the_summary_tells_all(ww, c_program, tmp_path):
     assert set(told["seconds"]) == {"load", "run", "cpu"}
 
 
-def test_the_summary_tells_why_nothing_was_run(ww, tmp_path):
+def test_json_summary_reports_a_load_failure(ww, tmp_path):
     summary = tmp_path / "summary.json"
     done = ww("run", "--json", "--json-file", summary, tmp_path / "absent.wasm")
     told = json.loads(summary.read_text())
@@ -197,7 +197,7 @@ def test_the_summary_tells_why_nothing_was_run(ww, tmp_path):
     ("number", "code"),
     [(signal.SIGINT, ExitCode.INTERRUPTED), (signal.SIGTERM, ExitCode.TERMINATED), (signal.SIGHUP, 129)],
 )
-def test_a_signal_kills_the_guest_at_once(start, c_program, tmp_path, number, code):
+def test_signal_kills_the_guest(start, c_program, tmp_path, number, code):
     summary = tmp_path / "summary.json"
     process = start("--json-file", summary, c_program("spin"))
     assert process.stdout.readline() == b"spinning\n"
@@ -207,7 +207,7 @@ def test_a_signal_kills_the_guest_at_once(start, c_program, tmp_path, number, co
     assert json.loads(summary.read_text())["reason"]["kind"] == "killed"
 
 
-def test_a_signal_ends_a_guest_that_waits_for_input(start, c_program):
+def test_signal_ends_a_guest_blocked_on_input(start, c_program):
     process = start("--stdin", c_program("cat"), stdin=subprocess.PIPE)
     process.stdin.write(b"echo\n")
     process.stdin.flush()
@@ -217,7 +217,7 @@ def test_a_signal_ends_a_guest_that_waits_for_input(start, c_program):
 
 
 @pytest.mark.parametrize("options", [[], ["--isolated"]], ids=["shared", "isolated"])
-def test_nothing_is_left_after_ctrl_c(start, c_program, options):
+def test_ctrl_c_leaves_no_child_processes(start, c_program, options):
     process = start(*options, c_program("spin"), start_new_session=True)
     assert process.stdout.readline() == b"spinning\n"
     process.send_signal(signal.SIGINT)
@@ -226,7 +226,7 @@ def test_nothing_is_left_after_ctrl_c(start, c_program, options):
         os.killpg(process.pid, 0)
 
 
-def test_a_signal_that_is_ignored_stays_ignored(start, c_program):
+def test_ignored_signal_stays_ignored(start, c_program):
     process = start(c_program("spin"), preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
     assert process.stdout.readline() == b"spinning\n"
     process.send_signal(signal.SIGHUP)
@@ -234,7 +234,7 @@ def test_a_signal_that_is_ignored_stays_ignored(start, c_program):
     assert process.wait(CAP) == ExitCode.TERMINATED
 
 
-def test_a_cache_that_cannot_be_trusted_is_told_and_not_used(ww, wat_program, tmp_path):
+def test_untrusted_cache_is_reported_and_not_used(ww, wat_program, tmp_path):
     (tmp_path / "cache").mkdir()
     (tmp_path / "cache").chmod(0o777)
     done = ww("run", wat_program("hello"), env={"WW_CACHE": str(tmp_path / "cache")})
@@ -244,7 +244,7 @@ def test_a_cache_that_cannot_be_trusted_is_told_and_not_used(ww, wat_program, tm
     assert not list((tmp_path / "cache").rglob("*.cwasm"))
 
 
-def test_the_cache_cannot_be_granted(ww, wat_program, tmp_path):
+def test_cache_directory_cannot_be_granted(ww, wat_program, tmp_path):
     env = {"WW_CACHE": str(tmp_path / "cache")}
     assert ww("run", wat_program("hello"), env=env).returncode == 0
     for folder in (tmp_path, tmp_path / "cache"):
@@ -279,7 +279,7 @@ wetware.cli.embedded.PATIENCE = 0.1
         pytest.param(STUCK, b"loading\n", 1, id="what cannot be interrupted is left"),
     ],
 )
-def test_ctrl_c_always_ends_it(c_program, patch, first_line, signals):
+def test_ctrl_c_always_exits_130(c_program, patch, first_line, signals):
     process = subprocess.Popen(
         [sys.executable, "-c", PATCHED.format(patch), str(c_program("spin"))],
         env=environment(),
@@ -294,7 +294,7 @@ def test_ctrl_c_always_ends_it(c_program, patch, first_line, signals):
         assert process.wait(CAP) == ExitCode.INTERRUPTED
 
 
-def test_ctrl_c_while_it_compiles_ends_the_compilation(tmp_path):
+def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     """In order, and not by leaving everything where it stands: the patience of this one is endless."""
     bomb = tmp_path / "bomb.wasm"
     bomb.write_bytes(loops_over_many_variables(64 * 1024))
@@ -318,7 +318,7 @@ def below(pid):
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
-def test_a_reader_that_leaves_ends_no_more_than_the_output(start, wat_program):
+def test_closed_stdout_reader_is_reported_to_the_guest(start, wat_program):
     process = start("--deadline", "60s", wat_program("flood"))
     process.stdout.read(10)
     process.stdout.close()
@@ -363,18 +363,18 @@ def seen_on_a_terminal(*arguments, **env):
     return NOTE.sub(b"", seen)
 
 
-def test_a_terminal_sees_no_escape_sequence_of_the_guest(tmp_path):
+def test_guest_escape_sequences_are_filtered_on_a_terminal(tmp_path):
     (tmp_path / "attack.wat").write_text(ATTACK)
     assert seen_on_a_terminal(tmp_path / "attack.wat") == b"textred\r\n"
 
 
-def test_a_terminal_sees_them_where_the_user_asks(tmp_path):
+def test_raw_output_passes_escape_sequences_to_a_terminal(tmp_path):
     (tmp_path / "attack.wat").write_text(ATTACK)
     raw = seen_on_a_terminal("--raw-output", tmp_path / "attack.wat")
     assert raw == b"\x1b]0;owned\x07text\x1b[31mred\r\n"
 
 
-def test_a_pipe_gets_every_byte(ww, tmp_path):
+def test_output_to_a_pipe_is_not_filtered(ww, tmp_path):
     (tmp_path / "attack.wat").write_text(ATTACK)
     assert ww("run", tmp_path / "attack.wat").stdout == b"\x1b]0;owned\x07text\x1b[31mred\n"
 
@@ -391,7 +391,7 @@ def imported_by(*arguments):
     return [line.rpartition(b"|")[2].strip().decode() for line in done.stderr.splitlines()]
 
 
-def test_little_is_imported_to_run_a_program(c_program):
+def test_run_does_not_import_heavy_modules(c_program):
     program = c_program("hello")
     imported_by("run", program)  # compiles it, which takes more
     imported = set(imported_by("run", program))
@@ -400,7 +400,7 @@ def test_little_is_imported_to_run_a_program(c_program):
     assert not {"_ssl", "json", "secrets", "tempfile", "zipfile"} & imported
 
 
-def test_asyncio_can_do_tls_where_a_program_may_connect(c_program):
+def test_ssl_is_available_to_asyncio_when_network_access_is_granted(c_program):
     imported = imported_by("run", "--http", "site.test", c_program("hello"))
     assert imported.index("_ssl") < imported.index("asyncio.sslproto")
 
@@ -420,19 +420,19 @@ def test_without_a_grant_a_program_has_no_executor(ww, c_program):
 
 
 @pytest.mark.parametrize("grant", ["executor", "all"])
-def test_a_program_is_granted_an_executor(ww, c_program, grant):
+def test_granted_executor_is_usable(ww, c_program, grant):
     done = ww("run", "--grant", grant, c_program("hostile"), "use")
     assert (done.returncode, done.stdout, done.stderr) == (0, b"answered\n", b"")
 
 
-def test_a_grant_that_a_program_cannot_use_is_refused(ww, wat_program):
+def test_unusable_or_unknown_grant_is_rejected(ww, wat_program):
     done = ww("run", "--grant", "executor", wat_program("exit_7"))
     assert done.returncode == ExitCode.FAILED
     assert b"no way to use capabilities" in done.stderr
     assert ww("run", "--grant", "everything", wat_program("exit_7")).returncode == ExitCode.USAGE
 
 
-def test_a_trace_shows_who_calls_what(ww, c_program):
+def test_trace_shows_calls_between_program_and_host(ww, c_program):
     done = ww("run", "--trace", "--grant", "executor", c_program("hostile"), "use")
     assert (done.returncode, done.stdout) == (0, b"answered\n")
     lines = done.stderr.decode().splitlines()

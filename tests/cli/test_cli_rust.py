@@ -1,4 +1,4 @@
-"""Rust: which compiler is taken, what is said where there is none, and a project from `ww new` to its run."""
+"""Rust: toolchain selection, errors for a missing toolchain, and a `ww new` project from build to run."""
 
 import json
 import os
@@ -53,7 +53,7 @@ def compilers(tmp_path, monkeypatch):
         ([], None),
     ],
 )
-def test_the_compiler_that_has_the_target(compilers, targets, taken):
+def test_toolchain_with_a_wasi_target_is_selected(compilers, targets, taken):
     folders = compilers(*targets)
     found = find_rust()
     if taken is None:
@@ -62,7 +62,7 @@ def test_the_compiler_that_has_the_target(compilers, targets, taken):
         assert (found.cargo, found.target) == (str(folders[taken[0]] / "cargo"), taken[1])
 
 
-def test_what_is_missing_is_told(compilers, tmp_path):
+def test_missing_toolchain_or_target_has_an_install_hint(compilers, tmp_path):
     compilers()
     assert "rustup target add wasm32-wasip1" in rust_missing()
     with pytest.raises(CommandError, match="no Rust compiler here") as told:
@@ -92,7 +92,7 @@ if "--message-format=json" in sys.argv:
     ("home", "flags"),
     [("/home/ada/.cargo", "-g --remap-path-prefix=/home/ada/.cargo=cargo"), ("/home/ada b/.cargo", "-g")],
 )
-def test_the_program_is_the_one_that_cargo_tells_of(compilers, tmp_path, monkeypatch, home, flags):
+def test_build_uses_the_artifact_that_cargo_reports(compilers, tmp_path, monkeypatch, home, flags):
     compilers(["wasm32-wasip1"], cargo=CARGO.format(names=["prog"]))
     monkeypatch.setenv("CARGO_HOME", home)
     monkeypatch.setenv("CARGO_BUILD_RUSTFLAGS", "-g")
@@ -101,7 +101,7 @@ def test_the_program_is_the_one_that_cargo_tells_of(compilers, tmp_path, monkeyp
 
 
 @pytest.mark.parametrize(("names", "says"), [([], "has no program"), (["b", "a"], "has 2 programs: a, b")])
-def test_one_program_is_needed(compilers, tmp_path, names, says):
+def test_build_requires_exactly_one_binary(compilers, tmp_path, names, says):
     compilers(["wasm32-wasip1"], cargo=CARGO.format(names=names))
     with pytest.raises(CommandError, match=says) as told:
         compile_rust(None, tmp_path, tmp_path / "out")
@@ -116,7 +116,7 @@ def test_one_program_is_needed(compilers, tmp_path, names, says):
         ("error: expected one of", ""),
     ],
 )
-def test_what_helps_is_told(compilers, tmp_path, says, hint):
+def test_known_cargo_errors_get_a_hint(compilers, tmp_path, says, hint):
     compilers(["wasm32-wasip1"], cargo=f"sys.exit({says!r})")
     with pytest.raises(CommandError, match=says) as told:
         compile_rust(None, tmp_path, tmp_path / "out")
@@ -124,14 +124,14 @@ def test_what_helps_is_told(compilers, tmp_path, says, hint):
     assert bool(hint) == bool(told.value.hint)
 
 
-def test_a_project_of_another_language_may_hold_rust(tmp_path):
+def test_python_entry_point_takes_precedence_over_cargo_toml(tmp_path):
     (tmp_path / "Cargo.toml").write_text("")
     assert find_source(tmp_path).language == "rust"
     (tmp_path / "__main__.py").write_text("")
     assert find_source(tmp_path).language == "python"
 
 
-def test_a_new_project(ww, tmp_path):
+def test_new_creates_a_rust_project(ww, tmp_path):
     made = json.loads(ww("new", "--json", "rust", tmp_path / "3 d").stdout)
     assert set(made["files"]) == {
         "Cargo.toml",
@@ -149,7 +149,7 @@ def test_a_new_project(ww, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_project_is_built_tested_and_run(ww, tmp_path):
+def test_rust_project_builds_reproducibly_and_runs(ww, tmp_path):
     rust = find_rust()
     if rust is None:
         pytest.skip(f"no Rust compiler with a target for WASI: {rust_missing()}")

@@ -1,4 +1,4 @@
-"""`ww service`, while the nodes of the copies are killed and frozen."""
+"""`ww service` while the nodes of its replicas are killed and frozen."""
 
 import json
 import signal
@@ -24,7 +24,7 @@ def nodes_of(fleet, name):
     return {copy["process"].partition("@")[2] for copy in service(fleet, name)["copies"]}
 
 
-def test_copies_outlive_their_nodes(fleet, tmp_path):
+def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     program = tmp_path / "wait.py"
     program.write_text("import os, time\nprint(os.environ['WW_COPY'], flush=True)\ntime.sleep(9999)\n")
     broken = tmp_path / "broken.py"

@@ -1,4 +1,4 @@
-"""The options that have a program serve, and `ww run --serve` as its users see it."""
+"""The `--serve` options, and `ww run --serve` end to end."""
 
 import re
 import signal
@@ -33,11 +33,11 @@ def given(**options):
     return found
 
 
-def test_nothing_is_the_default():
+def test_serving_is_off_by_default():
     assert given() is None
 
 
-def test_what_is_given(tmp_path):
+def test_options_configure_the_server(tmp_path):
     certificate, key = b"-----BEGIN CERTIFICATE-----", b"-----BEGIN PRIVATE KEY-----"
     (tmp_path / "cert").write_bytes(certificate)
     (tmp_path / "key").write_bytes(key)
@@ -66,7 +66,7 @@ def test_what_is_given(tmp_path):
         ({"serve": "a:1", "tls_cert": __file__}, "both a certificate and its key"),
     ],
 )
-def test_what_cannot_be_read(options, problem):
+def test_invalid_option_value_is_a_usage_error(options, problem):
     with pytest.raises(click.UsageError) as caught:
         given(**options)
     assert problem in caught.value.message
@@ -79,7 +79,7 @@ def test_what_cannot_be_read(options, problem):
         (["--serve", "127.0.0.1"], b"invalid address"),
     ],
 )
-def test_usage(ww, arguments, problem):
+def test_invalid_option_combination_exits_2(ww, arguments, problem):
     done = ww("run", *arguments, "app.py")
     assert done.returncode == 2
     assert problem in done.stderr
@@ -92,7 +92,7 @@ def _with_marks(test):
 
 
 @_with_marks
-def test_a_program_is_served_until_a_signal(tmp_path):
+def test_sigterm_stops_the_server_after_in_flight_requests(tmp_path):
     app = tmp_path / "app.py"
     app.write_text(
         "import time\n"
@@ -122,7 +122,7 @@ def test_a_program_is_served_until_a_signal(tmp_path):
 
 
 @_with_marks
-def test_a_program_without_an_application(ww, tmp_path):
+def test_program_without_an_asgi_application_fails(ww, tmp_path):
     (tmp_path / "app.py").write_text("application = None\n")
     done = ww("run", "--serve", "127.0.0.1:0", tmp_path / "app.py")
     assert done.returncode == 1

@@ -1,4 +1,4 @@
-"""`ww session`: saved sessions, from a node of this user."""
+"""`ww session`: managing saved sessions on the user's node."""
 
 import json
 
@@ -12,7 +12,7 @@ pytestmark = PYTHON_GUESTS
 
 
 @pytest.mark.slow
-async def test_from_one_machine_to_another(ww, tmp_path):
+async def test_session_can_be_listed_forked_exported_imported_and_removed(ww, tmp_path):
     here, there = tmp_path / "here", tmp_path / "there"
     async with Node(blob_dir=here) as node, node.interpreter(keep="ada", files={"a.txt": "1"}) as python:
         await python.run("x = iter(range(9)); next(x)")
@@ -39,7 +39,7 @@ async def test_from_one_machine_to_another(ww, tmp_path):
 
 
 @pytest.mark.slow
-async def test_the_best_of_eight_outlives_its_node(tmp_path):
+async def test_forked_session_resumes_on_another_node_after_its_node_dies(tmp_path):
     """Forked at the first node, kept by the second one, too, and gone on with when the first is dead."""
     fleet = Fleet(tmp_path)
     places = [tmp_path / f"node{number}" for number in range(2)]

@@ -1,4 +1,4 @@
-"""`ww start` and `ww ls`, as processes of their own."""
+"""`ww start` and `ww ls`, run as separate processes."""
 
 import json
 import queue
@@ -92,7 +92,7 @@ def ls(ww, env):
 
 
 @pytest.mark.slow
-def test_nodes_with_nothing_configured(start, ls, ww, env):
+def test_unconfigured_nodes_discover_each_other_and_stop_cleanly(start, ls, ww, env):
     """Two nodes see each other, a client sees both, and a signal ends each in order."""
     one, other = start("--meta", "disk=big"), start()
     facts = [node.event("started") for node in (one, other)]
@@ -115,7 +115,7 @@ def test_nodes_with_nothing_configured(start, ls, ww, env):
 
 
 @pytest.mark.parametrize("abstract", [False, True])
-def test_a_service_manager_is_told(start, tmp_path, abstract):
+def test_service_manager_is_notified_of_ready_and_stopping(start, tmp_path, abstract):
     path = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.settimeout(CAP)
@@ -129,7 +129,7 @@ def test_a_service_manager_is_told(start, tmp_path, abstract):
 
 
 @pytest.mark.slow
-def test_one_node_at_a_time_has_a_key(start, tmp_path):
+def test_second_node_with_the_same_key_is_refused(start, tmp_path):
     data = ["--data", str(tmp_path / "node")]
     first = start(*data)
     peer = first.event("started")["peer"]
@@ -140,7 +140,7 @@ def test_one_node_at_a_time_has_a_key(start, tmp_path):
     assert start(*data).event("started")["peer"] == peer
 
 
-def test_a_key_that_changes_under_a_running_node(start, ww, env):
+def test_running_node_picks_up_a_key_rotation(start, ww, env):
     assert ww("cluster", "key", "create", env=env).returncode == 0
     node = start("--listen", "127.0.0.1:0", "--no-multicast")
     name = node.event("started")["cluster_key"]
@@ -166,14 +166,14 @@ def test_a_key_that_changes_under_a_running_node(start, ww, env):
         (["--data", "/tmp/x/y/node", "--volume", "a=/"], "programs would reach"),
     ],
 )
-def test_what_cannot_be_started(ww, env, words, story):
+def test_startup_error_exits_1_without_a_traceback(ww, env, words, story):
     done = ww("start", *words, env=env)
     assert done.returncode == 1
     assert story in done.stderr.decode()
     assert b"Traceback" not in done.stderr
 
 
-def test_a_policy_that_is_not_understood(ww, env, tmp_path):
+def test_invalid_policy_prevents_startup(ww, env, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_text("[login]\npolicy = 'perhaps'\n")
     done = ww("start", "--policy", path, env=env)
@@ -181,7 +181,7 @@ def test_a_policy_that_is_not_understood(ww, env, tmp_path):
     assert b"it is one of allow, only, deny" in done.stderr
 
 
-def test_a_policy_keeps_others_out(start, ww, env, tmp_path):
+def test_deny_policy_rejects_logins(start, ww, env, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_text("[login]\npolicy = 'deny'\n")
     start("--policy", str(path)).event("started")
@@ -191,7 +191,7 @@ def test_a_policy_keeps_others_out(start, ww, env, tmp_path):
 
 
 @pytest.mark.slow
-def test_an_entry_of_a_killed_node_misleads_nobody(start, ls, ww, env):
+def test_stale_entry_of_a_killed_node_is_ignored(start, ls, ww, env):
     node = start()
     node.event("started")
     node.process.send_signal(signal.SIGKILL)
@@ -201,13 +201,13 @@ def test_an_entry_of_a_killed_node_misleads_nobody(start, ls, ww, env):
     assert [row["peer"] for row in ls()] == [again["peer"]]
 
 
-def test_a_peer_that_does_not_answer(ww, env):
+def test_unreachable_peer_is_reported_with_its_cause(ww, env):
     done = ww("ls", "--peer", "127.0.0.1:1", "--timeout", "2s", env=env)
     assert done.returncode == 1
     assert b"could not reach any node within 2 s: 127.0.0.1:1: connection refused" in done.stderr
 
 
-def test_nothing_of_the_cluster_is_loaded_for_a_run(python):
+def test_run_does_not_import_cluster_modules(python):
     """`ww run` does not need `cryptography`, and does not pay for it."""
     loaded = python(
         "import sys\n"
@@ -217,7 +217,7 @@ def test_nothing_of_the_cluster_is_loaded_for_a_run(python):
     assert loaded.strip() == "[]"
 
 
-def test_a_program_is_run_without_the_parser(python):
+def test_plain_run_does_not_import_click(python):
     loaded = python(
         "import os, sys\n"
         "os._exit = lambda code: print(code, 'click' in sys.modules)\n"
@@ -252,17 +252,17 @@ def row(**changes):
         ("none=*", False),
     ],
 )
-def test_conditions(text, matches):
+def test_where_conditions_match_nodes(text, matches):
     assert fits(row(), [parse_condition(text)]) is matches
 
 
-def test_what_is_no_condition(ww, env):
+def test_invalid_condition_is_a_usage_error(ww, env):
     done = ww("ls", "--where", "gpu", env=env)
     assert done.returncode == 2
     assert b"use KEY=VALUE" in done.stderr
 
 
-def test_the_pid_is_told(start):
+def test_started_event_includes_the_pid(start):
     node = start()
     fact = node.event("started")
     assert fact["pid"] == node.process.pid

@@ -1,4 +1,4 @@
-"""`ww cluster subscribe` goes on through another node."""
+"""`ww cluster subscribe` fails over to another node."""
 
 import asyncio
 import os
@@ -12,7 +12,7 @@ from wetware.cluster_client import connect
 from wetware.services.pubsub.topic import join, router_of
 
 
-async def test_it_goes_on_when_its_node_is_lost(tmp_path):
+async def test_subscription_continues_after_its_node_is_lost(tmp_path):
     """Each message is published where it is heard: nodes may take more than a second to tell each other."""
     one, two = [await Started.start(tmp_path) for _ in range(2)]
     command = await asyncio.create_subprocess_exec(

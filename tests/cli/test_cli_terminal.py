@@ -1,4 +1,4 @@
-"""What others wrote must not command the user's terminal, however it is cut into pieces."""
+"""Untrusted output cannot control the user's terminal, however it is split into chunks."""
 
 import re
 
@@ -57,7 +57,7 @@ def test_ordinary_text_is_left_alone(text):
         ("next line", "\x85"),
     ],
 )
-def test_a_sequence_disappears_whole_wherever_it_is_cut(name, attack):
+def test_escape_sequence_is_removed_at_any_chunk_boundary(name, attack):
     text = f"before{attack}after".encode()
     assert shown(text) == b"beforeafter"
     for cut in range(1, len(text)):
@@ -65,15 +65,15 @@ def test_a_sequence_disappears_whole_wherever_it_is_cut(name, attack):
     assert shown(*[bytes([byte]) for byte in text]) == b"beforeafter"
 
 
-def test_bare_control_bytes_of_eight_bits_are_no_text():
+def test_raw_8_bit_control_bytes_are_replaced():
     assert shown(b"a\x9b31mb") == "a\ufffd31mb".encode()
 
 
-def test_a_string_that_never_ends_swallows_no_more_than_its_line():
+def test_unterminated_control_string_ends_at_the_newline():
     assert shown(b"\x1b]0;unfinished\nnext line") == b"\nnext line"
 
 
-def test_a_string_that_never_ends_is_given_up():
+def test_unterminated_control_string_has_bounded_buffering():
     text = b"\x1b]0;" + b"x" * (3 * LONGEST)
     escapes = EscapeFilter()
     out = b"".join(escapes.feed(text[at : at + 100]) for at in range(0, len(text), 100))
@@ -82,11 +82,11 @@ def test_a_string_that_never_ends_is_given_up():
     assert b"\x1b" not in out
 
 
-def test_the_end_of_the_stream_shows_what_was_no_sequence():
+def test_incomplete_sequence_at_eof_is_shown_as_text():
     assert shown(b"half \x1b[3") == b"half [3"
 
 
-def test_a_terminal_of_another_encoding_gets_ascii_only():
+def test_non_utf8_terminal_gets_only_ascii():
     # the last byte of this character is CSI for a terminal that reads Latin-1
     assert "仛".encode()[-1] == 0x9B
     assert shown("仛[31m".encode(), encoding="latin-1") == b"?[31m"
@@ -97,22 +97,22 @@ def test_a_terminal_of_another_encoding_gets_ascii_only():
         st.binary(max_size=40) | st.sampled_from([b"\x1b", b"[", b"]0;", b"\x07", b"\x1b\\", b"\xc2\x9b"])
     )
 )
-def test_nothing_comes_out_that_a_terminal_obeys(pieces):
+def test_output_never_contains_control_sequences(pieces):
     assert not FORBIDDEN.search(shown(*pieces).decode())
 
 
 @given(st.text(st.characters(blacklist_categories=["Cc", "Cs"])), st.integers(0, 100))
-def test_text_without_controls_comes_out_as_it_was(text, cut):
+def test_text_without_control_characters_is_unchanged(text, cut):
     data = text.encode()
     assert shown(data[:cut], data[cut:]) == data
 
 
 @given(st.text())
-def test_a_name_is_written_out_on_one_harmless_line(name):
+def test_visible_produces_one_printable_line(name):
     text = visible(name)
     assert not FORBIDDEN.search(text.replace("\n", ""))
     text.encode()  # it can be printed, whatever was in it
 
 
-def test_a_name_shows_what_it_hides():
+def test_visible_escapes_control_and_bidi_characters():
     assert visible("a\x1b[2Jb\u202ec\udc80") == r"a\x1b[2Jb\u202ec\udc80"

@@ -1,4 +1,4 @@
-"""What a user sees who waits: nothing of short waits; what for, and on a terminal how long, of long ones."""
+"""Status messages for long waits, with a running clock on terminals."""
 
 import threading
 
@@ -17,7 +17,7 @@ def shown(monkeypatch):
     return lines
 
 
-def test_a_short_wait_is_not_told(shown):
+def test_short_wait_prints_nothing(shown):
     with Waiting():
         pass
     with Waiting() as waiting:
@@ -25,7 +25,7 @@ def test_a_short_wait_is_not_told(shown):
     assert shown == []
 
 
-def test_a_long_wait_is_told_once_and_its_end_too(shown, monkeypatch):
+def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
     monkeypatch.setattr(module, "WORTH_TELLING", 0.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
@@ -38,7 +38,7 @@ def test_a_long_wait_is_told_once_and_its_end_too(shown, monkeypatch):
     assert shown == ["compiling", "done in 0 s"]
 
 
-def test_of_a_wait_that_failed_the_error_is_told(shown, monkeypatch):
+def test_failed_wait_raises_without_reporting_completion(shown, monkeypatch):
     monkeypatch.setattr(module, "WORTH_TELLING", 0.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
@@ -54,7 +54,7 @@ def test_of_a_wait_that_failed_the_error_is_told(shown, monkeypatch):
     assert shown == ["compiling"]
 
 
-def test_on_a_terminal_a_clock_runs_and_goes_again(shown, monkeypatch):
+def test_terminal_shows_a_clock_and_clears_it_afterwards(shown, monkeypatch):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
     monkeypatch.setattr(module, "TICK", 0.001)
@@ -68,7 +68,7 @@ def test_on_a_terminal_a_clock_runs_and_goes_again(shown, monkeypatch):
 
 
 @pytest.mark.parametrize(("part", "words"), [(None, "0 s"), (0.504, "0 s, about 50 %")])
-def test_the_clock_has_the_part_that_is_done(shown, monkeypatch, part, words):
+def test_clock_includes_progress(shown, monkeypatch, part, words):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
     monkeypatch.setattr(module, "TICK", 0.001)

@@ -1,4 +1,4 @@
-"""`ww work`, and jobs of a cluster whose nodes are killed."""
+"""`ww work`, and jobs on a cluster whose nodes are killed."""
 
 import json
 import subprocess
@@ -45,7 +45,7 @@ def python(fleet, program, cap=CAP):
 
 @pytest.mark.timeout(4 * CAP)
 @pytest.mark.slow
-def test_queues_and_their_jobs(fleet):
+def test_work_commands_list_show_and_remove_jobs(fleet):
     fleet.start("--data", str(fleet.folder / "kept"))
     python(fleet, FILL.format(source="print('seen', item)\n1 / item", tries=1, items={"good": 1, "bad": 0}))
     assert sorted(python(fleet, READ)) == ["bad None", "good 1.0"]
@@ -72,7 +72,7 @@ def test_queues_and_their_jobs(fleet):
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-def test_no_job_is_lost_with_a_node(fleet):
+def test_no_job_is_lost_when_nodes_are_killed(fleet):
     """Each of three nodes is killed and started again, while nobody waits for the jobs."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
@@ -90,7 +90,7 @@ def test_no_job_is_lost_with_a_node(fleet):
 
 @pytest.mark.slow
 @pytest.mark.timeout(10 * CAP)
-def test_the_pipeline_outlives_whoever_has_begun_it(fleet):
+def test_pipeline_completes_after_its_client_exits_and_nodes_die(fleet):
     """Whoever has added 600 jobs is gone, two nodes die, and every result is read."""
     nodes = [fleet.start("--data", str(fleet.folder / f"node{number}")) for number in range(3)]
     nodes += [fleet.start() for _ in range(2)]

@@ -1,6 +1,6 @@
-"""The main commands where people run them: containers, daemons, odd file systems, full disks.
+"""The main commands in unusual environments: containers, daemons, odd file systems and full disks.
 
-What takes rights that are missing here is skipped with the reason.
+Tests that need missing privileges are skipped with the reason.
 """
 
 import contextlib
@@ -91,7 +91,7 @@ MOUNTS = {
 
 
 @pytest.mark.parametrize("name", [*ENVIRONMENTS, *MOUNTS])
-def test_a_program_runs(sh, name, program, tmp_path):
+def test_program_runs_in_each_environment(sh, name, program, tmp_path):
     (tmp_path / "empty").mkdir()
     script = (ENVIRONMENTS | MOUNTS)[name].replace("{program}", str(program)).replace("{tmp}", str(tmp_path))
     done = sh(script, mounts=name in MOUNTS)
@@ -110,7 +110,7 @@ def test_a_program_runs(sh, name, program, tmp_path):
     ids=["no home directory", "a umask that takes all rights", "no stderr", "a system that is read-only"],
 )
 @pytest.mark.slow
-def test_a_node_serves(sh, prepare, tmp_path):
+def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
     """Its user's commands find it, and it ends in order."""
     (tmp_path / "run").mkdir(mode=0o700)
     os.mkfifo(tmp_path / "log")
@@ -126,7 +126,7 @@ def test_a_node_serves(sh, prepare, tmp_path):
     assert done.stdout.count('"peer"') == 1
 
 
-def test_closed_descriptors(sh, program):
+def test_commands_work_with_closed_standard_descriptors(sh, program):
     """As daemons start programs: what is closed is not there, and all else works."""
     assert sh(f"ww run {program} 2>&-").stdout == "line\n"
     assert sh(f"ww run {program} <&- >&- 2>&-").returncode == 0
@@ -135,7 +135,7 @@ def test_closed_descriptors(sh, program):
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full on this system")
-def test_output_that_cannot_be_written(sh, program, tmp_path):
+def test_unwritable_output_is_reported_and_fails_the_command(sh, program, tmp_path):
     """The program is told by its write, the user in words, and both by the exit code."""
     done = sh(f"ww run {program} >/dev/full")
     assert done.returncode == 51  # ENOSPC in WASI
@@ -152,7 +152,7 @@ def test_output_that_cannot_be_written(sh, program, tmp_path):
     assert "the result cannot be written: No space left on device" in done.stderr
 
 
-def test_variables_change_no_command(sh, program):
+def test_unrelated_ww_variables_do_not_affect_commands(sh, program):
     """As images set them; options of a command are another thing."""
     done = sh(f"ww run {program}", WW_VERSION="0.1.0", WW_HELP="1", WW_RUN_HELP="1")
     assert (done.returncode, done.stdout) == (0, "line\n")
@@ -161,7 +161,7 @@ def test_variables_change_no_command(sh, program):
 
 # --- signals ---
 @pytest.mark.skipif(shutil.which("unshare") is None or os.getuid() != 0, reason="pid namespaces take root")
-def test_the_first_process_of_a_container_ends_at_sigterm(tmp_path):
+def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
     """The system gives it only those signals that it handles."""
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
@@ -183,7 +183,7 @@ def test_the_first_process_of_a_container_ends_at_sigterm(tmp_path):
         outer.wait(60)
 
 
-def test_an_interrupted_block_leaves_no_process(tmp_path):
+def test_interrupted_process_group_kills_all_descendants(tmp_path):
     """Nor what its child has started."""
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
@@ -194,7 +194,7 @@ def test_an_interrupted_block_leaves_no_process(tmp_path):
         assert reader.read() == b""  # it ends with the last process that could write
 
 
-def test_a_signal_that_comes_with_the_child_ends_it(tmp_path, monkeypatch):
+def test_signal_during_child_startup_kills_the_child(tmp_path, monkeypatch):
     """Before anybody knows of the child."""
     started = []
 
@@ -218,7 +218,7 @@ def refuse(number):
     return refuse
 
 
-def test_secrets_without_hard_links(tmp_path, monkeypatch):
+def test_secret_files_are_written_without_hard_link_support(tmp_path, monkeypatch):
     monkeypatch.setattr(os, "link", refuse(errno.EPERM))
     path = tmp_path / "secret"
     assert write_private(path, b"one", replace=False)
@@ -227,7 +227,7 @@ def test_secrets_without_hard_links(tmp_path, monkeypatch):
     assert [entry.name for entry in tmp_path.iterdir()] == ["secret"]
 
 
-def test_locks_where_there_are_none(tmp_path, monkeypatch):
+def test_locking_tolerates_a_file_system_without_locks(tmp_path, monkeypatch):
     monkeypatch.setattr("fcntl.flock", refuse(errno.ENOTSUP))
     with (tmp_path / "file").open("wb") as file:
         assert lock(file)
@@ -235,7 +235,7 @@ def test_locks_where_there_are_none(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("mask", [0o000, 0o077, 0o777])
-def test_private_directories_whatever_the_umask(tmp_path, mask):
+def test_private_directory_has_mode_700_for_any_umask(tmp_path, mask):
     before = os.umask(mask)
     try:
         made = private_directory(tmp_path / "a" / "b", variable="WW_DATA", readable=False)
@@ -244,7 +244,7 @@ def test_private_directories_whatever_the_umask(tmp_path, mask):
     assert made.stat().st_mode & 0o777 == made.parent.stat().st_mode & 0o777 == 0o700
 
 
-def test_what_is_wrong_with_a_directory_comes_with_its_remedy(tmp_path):
+def test_unsafe_directory_error_includes_the_remedy(tmp_path):
     above, own = tmp_path / "a b", tmp_path / "a b" / "own"
     own.mkdir(parents=True, mode=0o700)
     above.chmod(0o777)

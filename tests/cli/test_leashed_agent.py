@@ -1,4 +1,4 @@
-"""An agent of `ww mcp --leash`, as its user sees, is asked by, and stops it in the browser."""
+"""An agent behind `ww mcp --leash`, whose user watches, approves and revokes its calls in the browser."""
 
 import asyncio
 import os
@@ -40,7 +40,7 @@ async def called(client, source):
     return (await client.call_tool("run_python", {"source": source})).structured_content
 
 
-async def test_from_the_first_e_mail_to_the_end(tmp_path):
+async def test_user_denies_a_call_and_revokes_the_leash_in_the_browser(tmp_path):
     sent = tmp_path / "sent"
     (tmp_path / "tools.py").write_text(TOOLS.format(sent=str(sent)))
     (tmp_path / "rules.toml").write_text(RULES)

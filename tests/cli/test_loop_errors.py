@@ -1,4 +1,4 @@
-"""What a node says of errors that nobody was waiting for."""
+"""How a node logs unhandled event loop errors."""
 
 import errno
 import resource
@@ -6,7 +6,7 @@ import resource
 from wetware.cli.loop_errors import QUIET, LoopErrors, raise_open_files
 
 
-def test_each_cause_is_said_once_in_a_while():
+def test_repeated_errors_are_rate_limited_per_cause():
     said, now = [], [0.0]
     errors = LoopErrors(said.append, 15, lambda: now[0])
     full = {"message": "socket.accept() out of system resource", "exception": OSError(errno.EMFILE, "many")}
@@ -21,7 +21,7 @@ def test_each_cause_is_said_once_in_a_while():
     assert len(said) == 3
 
 
-def test_the_limit_on_open_files_is_raised():
+def test_open_file_limit_is_raised_to_the_hard_limit():
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(256, before[1]), before[1]))

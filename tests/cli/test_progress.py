@@ -1,4 +1,4 @@
-"""What a user sees of a transfer."""
+"""Progress display for transfers."""
 
 from types import SimpleNamespace
 
@@ -22,7 +22,7 @@ def shown(monkeypatch):
     return lines, clock
 
 
-def test_a_long_transfer(shown):
+def test_long_transfer_shows_percentage_and_rate(shown):
     lines, clock = shown
     with Progress("sending data") as told:
         told(1 << 20, 9 << 20)  # was there before
@@ -34,7 +34,7 @@ def test_a_long_transfer(shown):
     assert lines == ["sending data: 33 % of 9 MiB, 2 MiB/s", "sending data: 100 % of 9 MiB, 4 MiB/s", ""]
 
 
-def test_a_short_one_and_one_without_a_terminal(shown, monkeypatch):
+def test_no_progress_for_a_short_transfer_or_without_a_terminal(shown, monkeypatch):
     lines, clock = shown
     with Progress("sending data") as told:
         clock[0] += 0.1

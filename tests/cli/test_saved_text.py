@@ -1,4 +1,4 @@
-"""Files as people save them mean the same as clean ones, in everything that `ww` reads."""
+"""`ww` reads text files with a BOM, other line endings or UTF-16 like plain UTF-8 files."""
 
 import codecs
 import json
@@ -32,25 +32,25 @@ saved = pytest.mark.parametrize("save", SAVED.values(), ids=SAVED)
 
 
 @saved
-def test_variables(save, tmp_path):
+def test_env_file_is_read_in_any_saved_form(save, tmp_path):
     path = tmp_path / "vars"
     path.write_bytes(save("# of today\nNAME=Ada Lovelace\nCITY=København\n"))
     assert environment_file(str(path)) == {"NAME": "Ada Lovelace", "CITY": "København"}
 
 
 @saved
-def test_text(save):
+def test_text_is_decoded_from_any_saved_form(save):
     text = "first\nsecond\n"
     assert decoded(save(text), "it") == text
 
 
-def test_text_keeps_every_script():
+def test_non_latin_text_is_preserved():
     text = "# Grüße, 你好, Привет, 🦊\nx\n"
     assert decoded(text.encode(), "it") == text
     assert decoded(codecs.BOM_UTF8 + text.encode(), "it") == text
 
 
-def test_what_is_no_text_names_the_line():
+def test_undecodable_text_error_names_the_line():
     with pytest.raises(
         NotTextError, match=r"notes\.txt is not valid UTF-8: line 2 has the byte 0xfc; save it"
     ):
@@ -59,32 +59,32 @@ def test_what_is_no_text_names_the_line():
         decoded(b"# coding: klingon\n", "it", python=True)
 
 
-def test_python_may_name_its_encoding():
+def test_python_encoding_declaration_is_honored():
     text = "#!/usr/bin/python\n# -*- coding: latin-1 -*-\n# Grüße\n"
     assert decoded(text.encode("latin-1"), "it", python=True) == text
 
 
-def test_lines_say_something():
+def test_comments_and_blank_lines_are_skipped():
     assert lines_of("# a\n\n  one \n#b\ntwo") == [(3, "one"), (5, "two")]
 
 
 @pytest.mark.parametrize("name", sorted(SAVED.keys() - {"utf-16 without a mark"}))
 @pytest.mark.parametrize("size", [1, 3, 1000])
-def test_a_stream_is_read_in_pieces(name, size):
+def test_stream_is_decoded_in_chunks(name, size):
     """Of a stream only a mark can say how it is encoded."""
     content, stream = SAVED[name]("rain\nsnow\n"), SavedStream()
     pieces = [stream.feed(content[at : at + size]) for at in range(0, len(content), size)]
     assert b"".join([*pieces, stream.feed(b"", final=True)]).replace(b"\r", b"") == b"rain\nsnow\n"
 
 
-def test_a_stream_without_a_mark_is_left_alone():
+def test_stream_without_a_bom_is_unchanged():
     stream = SavedStream()
     assert stream.feed(b"\x80\xff\r\n") == b"\x80\xff\r\n"
     assert without_mark(b"\0asm\1\0\0\0") == b"\0asm\1\0\0\0"
 
 
 @saved
-def test_policies(save, tmp_path):
+def test_policy_is_read_in_any_saved_form(save, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_bytes(save('[login]\npolicy = "allow"\ngrant = ["view"]\nlimits = { memory = "64MiB" }\n'))
     grant = PolicyFile(path).load().decide(NodeKey(bytes(32)).peer)
@@ -100,14 +100,14 @@ def test_policies(save, tmp_path):
         ("[login]\npolicy = allow # “so”", "Invalid value (at line 2, column 10)"),
     ],
 )
-def test_what_a_program_for_letters_has_typed(text, cause, tmp_path):
+def test_word_processor_characters_in_a_policy_are_named_in_the_error(text, cause, tmp_path):
     (tmp_path / "policy.toml").write_text(text)
     with pytest.raises(CommandError, match=re.escape(cause)):
         PolicyFile(tmp_path / "policy.toml").load()
 
 
 @saved
-def test_keys(save, tmp_path):
+def test_key_files_are_read_in_any_saved_form(save, tmp_path):
     key, path = ClusterKey(bytes(range(32))), tmp_path / "cluster.key"
     path.write_bytes(save(f"# our key, schlüsselfertig\n{key.show()}\n"))
     path.chmod(0o600)
@@ -118,14 +118,14 @@ def test_keys(save, tmp_path):
 
 
 @saved
-def test_certificates(save):
+def test_certificates_are_read_in_any_saved_form(save):
     """OpenSSL reads PEM files as ASCII alone; what stands between them may be in any encoding."""
     text = "# für uns\n-----BEGIN CERTIFICATE-----\nTUlJQg==\n-----END CERTIFICATE-----\n"
     assert pem(save(text), "it") == text.encode()
     assert pem(text.replace("\n", "\r").encode("latin-1"), "it") == text.encode("latin-1")
 
 
-def test_certificates_that_cannot_be_used():
+def test_non_pem_or_encrypted_certificate_is_rejected():
     with pytest.raises(NotTextError, match="it is not in PEM format"):
         pem(b"0\x82\x01", "it")
     with pytest.raises(NotTextError, match="it is protected by a password"):
@@ -133,7 +133,7 @@ def test_certificates_that_cannot_be_used():
 
 
 @saved
-async def test_modules_as_text(save, tmp_path):
+async def test_wat_has_the_same_cid_in_any_saved_form(save, tmp_path):
     text = '(module ;; 你好\n (memory (export "memory") 1) (func (export "_start")))\n'
     (tmp_path / "clean.wat").write_text(text, encoding="utf-8")
     (tmp_path / "saved.wat").write_bytes(save(text))
@@ -141,13 +141,13 @@ async def test_modules_as_text(save, tmp_path):
     assert Cid.of(clean) == Cid.of(found)
 
 
-async def test_a_module_in_another_encoding_names_the_line():
+async def test_non_utf8_wat_error_names_the_line():
     with pytest.raises(NotRunnableError, match="it is not valid UTF-8: line 2 has the byte 0xfc"):
         await program_bytes("(module\n ;; Grüße\n)".encode("latin-1"))
 
 
 @saved
-def test_packages(save, tmp_path):
+def test_dependencies_are_read_in_any_saved_form(save, tmp_path):
     """Of a script's head, a requirements file, and a project: each says `shapes`."""
     script = tmp_path / "app.py"
     script.write_bytes(save('# /// script\n# dependencies = ["shapes"]\n# ///\nimport shapes\n'))
@@ -164,14 +164,14 @@ def test_packages(save, tmp_path):
         assert declared(folder).source == folder / name
 
 
-def test_python_reads_no_utf_16_and_is_given_none(tmp_path):
+def test_utf16_python_source_is_converted_to_utf8(tmp_path):
     script = tmp_path / "app.py"
     script.write_bytes("print('你好')\n".encode("utf-16"))
     assert collect(script)[MAIN] == "print('你好')\n".encode()
 
 
 @pytest.mark.parametrize("mark", [b"", codecs.BOM_UTF8])
-def test_a_key_is_imported_as_it_was_saved(ww, tmp_path, mark):
+def test_key_is_imported_from_any_saved_form(ww, tmp_path, mark):
     shown = ClusterKey(bytes(range(32))).show()
     path = tmp_path / "cluster.key"
     done = ww(

@@ -1,4 +1,4 @@
-"""Sizes and durations as people write them."""
+"""Parsing and formatting of sizes and durations."""
 
 import pytest
 from hypothesis import given
@@ -25,19 +25,19 @@ from wetware.base.units import format_duration, format_size, parse_duration, par
         ("1TiB", 2**40),
     ],
 )
-def test_a_size_is_read(text, size):
+def test_size_is_parsed(text, size):
     assert parse_size(text) == size
 
 
 @pytest.mark.parametrize(
     "text", ["", "MiB", "-1", "1e6", "10 apples", "1,5MB", "64MiBs", "nan", "1..5k", "٣"]
 )
-def test_what_is_no_size_says_what_one_looks_like(text):
+def test_invalid_size_error_gives_an_example(text):
     with pytest.raises(ValueError, match="64MiB"):
         parse_size(text)
 
 
-def test_a_size_beyond_any_machine_is_refused():
+def test_huge_size_is_rejected():
     with pytest.raises(ValueError, match="too large"):
         parse_size("99999999999TiB")
 
@@ -60,30 +60,30 @@ def test_a_size_beyond_any_machine_is_refused():
         ("1 hour, 2 minutes", 3720),
     ],
 )
-def test_a_duration_is_read(text, seconds):
+def test_duration_is_parsed(text, seconds):
     assert parse_duration(text) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(
     "text", ["", "s", "-1s", "10 secs and more", "1m30", "five", "1s!", "inf", "1,5s", "1e3"]
 )
-def test_what_is_no_duration_says_what_one_looks_like(text):
+def test_invalid_duration_error_gives_an_example(text):
     with pytest.raises(ValueError, match="1m30s"):
         parse_duration(text)
 
 
-def test_a_duration_beyond_any_life_is_refused():
+def test_huge_duration_is_rejected():
     with pytest.raises(ValueError, match="too long"):
         parse_duration("99999999d")
 
 
 @given(st.integers(0, 2**62))
-def test_a_size_comes_back_from_its_text_within_rounding(size):
+def test_size_round_trips_within_rounding(size):
     assert parse_size(format_size(size)) == pytest.approx(size, rel=0.05)
 
 
 @given(st.text(max_size=12))
-def test_any_text_is_read_or_refused(text):
+def test_arbitrary_text_parses_or_raises_value_error(text):
     for parse in (parse_size, parse_duration):
         try:
             assert parse(text) >= 0
@@ -102,11 +102,11 @@ def test_any_text_is_read_or_refused(text):
         (2**40, "1 TiB"),
     ],
 )
-def test_a_size_is_written(size, text):
+def test_size_is_formatted(size, text):
     assert format_size(size) == text
 
 
-def test_a_size_just_below_a_unit_is_written_in_the_next():
+def test_size_just_below_a_unit_rounds_up_to_it():
     assert format_size(2**20 - 1) == "1 MiB"
 
 
@@ -114,5 +114,5 @@ def test_a_size_just_below_a_unit_is_written_in_the_next():
     ("seconds", "text"),
     [(85e-6, "85 us"), (0.0123, "12.3 ms"), (4.54, "4.5 s"), (125, "2 m 5 s"), (7320, "2 h 2 m")],
 )
-def test_a_duration_is_written(seconds, text):
+def test_duration_is_formatted(seconds, text):
     assert format_duration(seconds) == text

@@ -1,7 +1,8 @@
-"""The official tests of WASI preview 1 (WebAssembly/wasi-testsuite), which are no part of this project.
+"""Runs the official WASI preview 1 tests (WebAssembly/wasi-testsuite), which are not part of this project.
 
-WASI_TESTSUITE names a folder with built ones, each with its `.json` beside it: `wasm32-wasip1/` has modules,
-`wasm32-wasip2/` the same as components of WASI 0.2. What passes in wasmtime alone passes here.
+WASI_TESTSUITE names a folder of built tests, each next to its `.json` file. `wasm32-wasip1/` contains
+modules, and `wasm32-wasip2/` the same tests as WASI 0.2 components. Every test that passes in plain wasmtime
+must pass here.
 """
 
 import json
@@ -67,7 +68,7 @@ def judged(done, spec):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", found())
-def test_what_passes_in_wasmtime_alone_passes_here(ww, tmp_path, path):
+def test_wasi_test_passes_if_it_passes_in_plain_wasmtime(ww, tmp_path, path):
     described = path.with_suffix(".json")
     spec = json.loads(described.read_text()) if described.exists() else {}
     roots = ["", ""]

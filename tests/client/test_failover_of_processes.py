@@ -1,4 +1,4 @@
-"""Processes of real nodes: watched over real connections, and started elsewhere when one dies."""
+"""Processes on real nodes are monitored over real connections and restarted elsewhere when a node dies."""
 
 import asyncio
 import signal
@@ -17,7 +17,7 @@ from wetware.process.reasons import Exited, Linked, NodeLost, Shutdown
 
 
 @pytest.mark.slow
-async def test_restarted_on_another_node(tmp_path):
+async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path):
     """Three real nodes; one is killed. What ran there runs elsewhere; who was linked or waited is told."""
     async with started(tmp_path, "role=entry", "role=worker", "role=worker") as (nodes, client):
         entry = RemoteNode(client.session)
@@ -48,7 +48,7 @@ async def test_restarted_on_another_node(tmp_path):
             assert (await second.info()).state in ("waiting", "running", "runnable")
 
 
-async def test_a_node_that_leaves_in_good_order_says_so(tmp_path):
+async def test_graceful_node_exit_reports_shutdown(tmp_path):
     async with started(tmp_path, "role=entry", "role=leaver") as (nodes, client):
         seen = Seen(RemoteNode(client.session))
         far = await seen.at(nodes[1].peer)
@@ -96,7 +96,7 @@ class Ran:
         self.node, self.reason = node, None
 
 
-async def test_the_next_one_is_asked_when_one_cannot_be_reached():
+async def test_spawn_falls_back_when_a_node_is_unreachable():
     nodes = Nodes(a=BrokenError("asleep"), b=None, c=None)
     roaming = Roaming(nodes, b"")
     assert (await roaming()).node.peer == "b"
@@ -113,7 +113,7 @@ async def test_the_next_one_is_asked_when_one_cannot_be_reached():
     assert (await roaming()).node.peer == "a"  # the one that failed longest ago
 
 
-async def test_many_are_spread():
+async def test_sequential_starts_are_spread_evenly():
     nodes = Nodes(a=None, b=None, c=None)
     many = [await Roaming(nodes, b"")() for _ in range(7)]
     assert sorted(Counter(process.node.peer for process in many).values()) == [2, 2, 3]
@@ -127,7 +127,7 @@ async def test_simultaneous_starts_are_spread():
     assert +nodes.placed() == {"a": 3, "b": 3, "c": 3}
 
 
-async def test_nobody_runs_it():
+async def test_spawn_fails_when_no_node_is_reachable_or_matches():
     nodes = Nodes(a=BrokenError("asleep"), b=BrokenError("gone"))
     with pytest.raises(BrokenError, match="could not run on any of 2 nodes: a: asleep; b: gone"):
         await Roaming(nodes, b"")()
@@ -135,7 +135,7 @@ async def test_nobody_runs_it():
         await Roaming(nodes, b"", where=["kind=other"])()
 
 
-async def test_what_every_node_would_refuse():
+async def test_invalid_program_is_not_retried_on_other_nodes():
     nodes = Nodes(a=RemoteError("it is no program"), b=None)
     with pytest.raises(RemoteError, match="no program"):
         await Roaming(nodes, b"")()

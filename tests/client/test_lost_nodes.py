@@ -1,4 +1,4 @@
-"""Nodes that are frozen, stopped or killed: one error, and another node for what is safe to ask twice."""
+"""Frozen, stopped or killed nodes raise one kind of error, and idempotent calls fail over."""
 
 import asyncio
 import signal
@@ -24,7 +24,7 @@ async def running(node):
 
 
 @pytest.mark.slow
-async def test_a_frozen_node_is_lost_with_the_cluster(tmp_path):
+async def test_frozen_node_is_dropped_when_the_cluster_declares_it_dead(tmp_path):
     """Long before the connection's own patience ends; and a node that stops is left at once.
 
     A pool has runs under way all the time, and none is lost.
@@ -62,7 +62,7 @@ async def test_a_frozen_node_is_lost_with_the_cluster(tmp_path):
         assert await (await client.reached()).ps() == []
 
 
-async def test_an_executor_that_starts_nothing_any_more():
+async def test_draining_node_reports_that_the_process_was_not_started():
     """What was not begun is told from what may have happened."""
     async with Cluster() as cluster:
         client = await cluster.client()

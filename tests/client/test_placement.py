@@ -1,4 +1,4 @@
-"""On which nodes things are placed."""
+"""Choosing nodes for processes."""
 
 from collections import Counter
 
@@ -28,7 +28,7 @@ def names(nodes):
     return [node.host for node in nodes]
 
 
-def test_matching():
+def test_conditions_select_matching_nodes():
     assert names(matching(NODES, [])) == ["anna", "bert", "carl"]
     assert names(matching(NODES, ["gpu=yes"])) == ["anna", "bert"]
     assert names(matching(NODES, ["gpu=yes", "disk=b*"])) == ["bert"]
@@ -37,7 +37,7 @@ def test_matching():
     assert names(matching(NODES, ["peer=12D3KooWb"])) == ["bert"]
 
 
-def test_no_node_fits():
+def test_no_matching_node_raises():
     with pytest.raises(NoNodeError, match="none of the 2 remaining candidates has disk=small"):
         matching(NODES, ["gpu=yes", "disk=small"])
     with pytest.raises(NoNodeError):
@@ -50,7 +50,7 @@ def test_no_node_fits():
             matching(NODES, [text])
 
 
-def test_here():
+def test_here_finds_a_node_by_unique_peer_id_suffix():
     assert here(NODES, "12D3KooWa").host == "anna"
     assert here(NODES, "Wa").host == "anna"
     for wrong in ("", "zz", "12D3KooW"):
@@ -60,12 +60,12 @@ def test_here():
         here([Candidate("xx1"), Candidate("yy1")], "1")
 
 
-def test_least_loaded():
+def test_least_loaded_counts_pending_placements():
     assert least_loaded(NODES).host == "carl"
     assert least_loaded(NODES, {"12D3KooWc": 1}).host == "bert"
 
 
-def test_where_the_data_lies():
+def test_placement_prefers_nodes_that_have_the_data():
     assert least_loaded(NODES, missing={"12D3KooWc": 1.0, "12D3KooWb": 0.5, "12D3KooWa": 0.0}).host == "bert"
     assert least_loaded(NODES, missing={"12D3KooWc": 1.0, "12D3KooWb": 1.0}).host == "carl"
     same = [Candidate(name) for name in "abc"]
@@ -73,7 +73,7 @@ def test_where_the_data_lies():
     assert [node.peer for node in spread(same, 4, missing=far)] == ["c", "a", "b", "c"]
 
 
-def test_unknown_loads():
+def test_unknown_load_counts_as_average():
     unknown = [Candidate("z"), Candidate("y", meta=("ww.load=nan", "ww.load=-1", "ww.load=1e9"))]
     assert [node.load for node in unknown] == [None, None]
     assert least_loaded(unknown).peer == "y"
@@ -81,13 +81,13 @@ def test_unknown_loads():
     assert least_loaded([*unknown, NODES[0], NODES[1]]).host == "bert"
 
 
-def test_the_same_choice_each_time():
+def test_placement_is_deterministic():
     same = [Candidate(name) for name in "cab"]
     assert [least_loaded(order).peer for order in (same, same[::-1])] == ["a", "a"]
     assert [node.peer for node in spread(same, 4)] == ["a", "b", "c", "a"]
 
 
-def test_spread_counts_what_was_placed():
+def test_spread_counts_earlier_placements():
     assert names(spread(NODES, 4)) == ["carl", "bert", "anna", "carl"]
     assert names(spread(NODES, 3, {"12D3KooWc": 5, "12D3KooWb": 1})) == ["anna", "bert", "anna"]
     assert spread(NODES, 0) == []

@@ -1,4 +1,4 @@
-"""A provider keeps its capability in the store of every node, and takes nothing from others by accident."""
+"""A provider registers its capability in every node's store, and never replaces another provider's entry."""
 
 import asyncio
 
@@ -74,7 +74,7 @@ async def nodes():
         store.close()
 
 
-async def test_every_node_has_it_while_it_is_provided(nodes):
+async def test_every_node_has_the_capability_while_it_is_provided(nodes):
     one = Provider("http", Thing())
     await one.update(nodes, nodes.servers)
     first = {"http": (1, "live")}
@@ -93,7 +93,7 @@ async def test_every_node_has_it_while_it_is_provided(nodes):
     assert nodes.held() == {"a": {}, "b": {}, "c": {}}
 
 
-async def test_a_node_that_dies_and_comes_back(nodes):
+async def test_capability_is_registered_again_when_a_node_returns(nodes):
     one = Provider("http", Thing())
     await one.update(nodes, nodes.servers)
     del nodes.stores["b"]
@@ -107,7 +107,7 @@ async def test_a_node_that_dies_and_comes_back(nodes):
     assert nodes.held()["b"] == {"http": (1, "live")}
 
 
-async def test_another_connection_after_a_lost_one(nodes):
+async def test_provider_replaces_its_own_entries_after_reconnecting(nodes):
     """The entries of the old one may still be seen as live; they are this provider's own."""
     one = Provider("http", Thing())
     await one.update(nodes, nodes.servers)
@@ -120,7 +120,7 @@ async def test_another_connection_after_a_lost_one(nodes):
     assert nodes.held() == {"a": {}, "b": {}}
 
 
-async def test_a_silent_node_delays_no_other(nodes, monkeypatch):
+async def test_unresponsive_node_does_not_delay_the_others(nodes, monkeypatch):
     monkeypatch.setattr(provider, "ROUND", 0.01)
     nodes.silent["b"] = asyncio.Event()
     nodes.start("c")
@@ -133,7 +133,7 @@ async def test_a_silent_node_delays_no_other(nodes, monkeypatch):
     assert nodes.held() == {"a": {}, "b": {}, "c": {}}, "also where it was about to be put"
 
 
-async def test_two_providers_of_one_name(nodes):
+async def test_second_provider_of_a_name_waits_for_the_first_to_leave(nodes):
     one, other = Provider("http", Thing()), Provider("http", Thing())
     await one.update(nodes, nodes.servers)
     await other.update(nodes, nodes.servers)

@@ -1,4 +1,4 @@
-"""Clients whose node is killed: they go on through another one, and say what may have happened."""
+"""Clients fail over when their node is killed, and report calls whose outcome is unknown."""
 
 import asyncio
 import contextlib
@@ -34,7 +34,7 @@ async def lose(node):
     await node.process.wait()
 
 
-async def test_goes_on_through_another_node(tmp_path):
+async def test_client_fails_over_to_another_node(tmp_path):
     async with several(tmp_path, 2) as cluster:
         client, lost = cluster.client, cluster.nodes[0]
         assert (await client.reached()).peer == lost.peer
@@ -51,7 +51,7 @@ async def test_goes_on_through_another_node(tmp_path):
         assert process.pid in {info.pid for info in await client.repeat(lambda node: node.ps())}
 
 
-async def test_what_the_variables_say_of_ww_holds_for_connect(tmp_path, monkeypatch):
+async def test_connect_honors_ww_environment_variables(tmp_path, monkeypatch):
     monkeypatch.setenv("WW_NS", "mine")
     monkeypatch.setenv("WW_DATA", str(tmp_path / "data"))
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path / "run"))
@@ -71,7 +71,7 @@ async def test_what_the_variables_say_of_ww_holds_for_connect(tmp_path, monkeypa
             await connect().__aenter__()
 
 
-async def test_a_call_under_way_may_have_happened(tmp_path):
+async def test_in_flight_call_raises_outcome_unknown(tmp_path):
     async with several(tmp_path, 1) as cluster:
         node = await cluster.client.reached()
         cid = (await node.spawn(SLEEP)).cid
@@ -91,7 +91,7 @@ async def test_a_call_under_way_may_have_happened(tmp_path):
         assert not isinstance(late.value, OutcomeUnknownError)  # it was never sent
 
 
-async def test_finds_detached_processes_again(tmp_path):
+async def test_detached_process_is_found_again_after_failover(tmp_path):
     """The node between is lost while one waits, follows the output, and kills."""
     async with several(tmp_path, 3) as cluster:
         client = cluster.client
@@ -108,7 +108,7 @@ async def test_finds_detached_processes_again(tmp_path):
         assert await log == (0, b"", True)
 
 
-async def test_a_way_of_its_own(tmp_path, monkeypatch):
+async def test_client_connects_directly_and_falls_back_to_relaying(tmp_path, monkeypatch):
     """Another node is still there when the first one is lost; one that cannot be reached leads through it."""
     async with several(tmp_path, 2) as cluster:
         client, (first, second) = cluster.client, cluster.nodes
@@ -134,7 +134,7 @@ async def test_a_way_of_its_own(tmp_path, monkeypatch):
             await through[0].ps()
 
 
-async def test_a_process_is_lost_with_its_own_node(tmp_path):
+async def test_process_is_lost_when_its_own_node_dies(tmp_path):
     async with several(tmp_path, 2) as cluster:
         client, home = cluster.client, cluster.nodes[0]
         spawned = await (await client.reached()).spawn(SLEEP, detached=True)
@@ -147,7 +147,7 @@ async def test_a_process_is_lost_with_its_own_node(tmp_path):
             await process.kill()
 
 
-async def test_a_number_that_is_used_again_is_another_process(tmp_path):
+async def test_reused_pid_is_not_mistaken_for_the_old_process(tmp_path):
     async with several(tmp_path, 2) as cluster:
         client = cluster.client
         far = await client.at(cluster.nodes[1].peer)
@@ -158,7 +158,7 @@ async def test_a_number_that_is_used_again_is_another_process(tmp_path):
             await process.monitor()
 
 
-async def test_says_when_there_is_no_other_node(tmp_path):
+async def test_failover_without_another_node_raises_unreachable(tmp_path):
     async with several(tmp_path, 1) as cluster:
         client, [node] = cluster.client, cluster.nodes
         runtime = RuntimeDirectory(tmp_path / "run")
@@ -171,14 +171,14 @@ async def test_says_when_there_is_no_other_node(tmp_path):
                 await bound.nodes()
 
 
-async def test_a_name_of_a_process_has_the_whole_peer_id(tmp_path):
+async def test_process_name_requires_the_full_peer_id(tmp_path):
     async with asyncio.timeout(CAP), started(tmp_path, "n=0") as (_, client):
         for name in ("x@y", "7", "7@k3fWq9"):
             with pytest.raises(LocalError):
                 await client.process(name)
 
 
-def test_addresses_of_members_that_a_client_can_use():
+def test_member_addresses_are_filtered_and_bounded():
     meta = [
         "gpu=yes",
         *("ww.addr=127.0.0.1:1", "ww.addr=10.0.0.7:2", "ww.addr=[fd00::7]:3"),

@@ -1,4 +1,4 @@
-"""Processes on another node: what can be done to them, and what becomes of them when nobody holds them."""
+"""Processes on another node: operations on them, and their lifetime when no client holds them."""
 
 import asyncio
 import gc
@@ -41,7 +41,7 @@ async def there(cluster):
 
 
 # --- the verbs ---
-async def test_a_process_from_spawn_to_end(there):
+async def test_remote_process_reports_exit_code_and_info(there):
     process = await there.spawn(EXIT_7, args=["a", "b"], name="seven")
     assert await process.wait() == 7
     assert await process.monitor() == Exited(7)
@@ -51,7 +51,7 @@ async def test_a_process_from_spawn_to_end(there):
     assert await there.ps() == []
 
 
-async def test_kill_pause_and_resume(there):
+async def test_remote_process_can_be_paused_resumed_and_killed(there):
     process = await there.spawn(SLEEP)
     await process.pause(force=True)
     assert (await process.info()).state == "paused"
@@ -63,14 +63,14 @@ async def test_kill_pause_and_resume(there):
     assert await process.monitor() == Killed()
 
 
-async def test_leaving_the_block_of_a_process_ends_it(there, here):
+async def test_leaving_the_context_manager_kills_the_process(there, here):
     async with await there.spawn(SLEEP) as process:
         assert here.find(process.pid)
     assert process.reason == Killed()
     assert here.ps() == []
 
 
-async def test_no_child_of_a_process_that_has_ended(there, here):
+async def test_spawn_under_an_ended_parent_fails(there, here):
     parent = await there.spawn(EXIT_7)
     await parent.wait()
     with pytest.raises((RemoteError, BrokenError), match=f"process {parent.pid} has ended"):
@@ -78,7 +78,7 @@ async def test_no_child_of_a_process_that_has_ended(there, here):
     assert here.ps() == []
 
 
-async def test_the_arguments_of_the_original(there, c_program):
+async def test_numbered_spawn_prepends_pid_ppid_and_cid_to_arguments(there, c_program):
     """Behind pid, parent and CID; the name is only shown."""
     program = c_program("env_args").read_bytes()
     process = await there.spawn(program, name="crawler", args=["a"], numbered=True, stdout="pipe")
@@ -90,13 +90,13 @@ async def test_the_arguments_of_the_original(there, c_program):
     assert (await process.info()).name == "crawler"
 
 
-async def test_a_view_that_was_not_granted_cannot_be_handed_on(there, here):
+async def test_ungranted_view_cannot_be_delegated(there, here):
     with pytest.raises(LocalError, match="cannot grant a view"):
         await there.spawn(SLEEP, view=True)
     assert here.ps() == []
 
 
-async def test_an_operating_system_process_of_its_own(there, here):
+async def test_remote_process_can_be_isolated(there, here):
     process = await there.spawn(SLEEP, isolation="process")
     assert here.find(process.pid).isolated
     assert not here.find((await there.spawn(SLEEP)).pid).isolated
@@ -104,7 +104,7 @@ async def test_an_operating_system_process_of_its_own(there, here):
         await there.spawn(SLEEP, isolation="yes")
 
 
-async def test_a_node_that_isolates_nothing_is_refused(there, here, monkeypatch):
+async def test_isolation_on_an_older_node_is_refused(there, here, monkeypatch):
     """As of an older version, which does not know what it is asked for."""
     spawn = ExecutorFacade.spawn
 
@@ -117,7 +117,7 @@ async def test_a_node_that_isolates_nothing_is_refused(there, here, monkeypatch)
     await until(lambda: not here.ps())
 
 
-async def test_a_limit_that_an_older_node_does_not_know(there, here, monkeypatch):
+async def test_limit_unknown_to_an_older_node_is_refused(there, here, monkeypatch):
     async def unknown(self, *, context):
         raise UnimplementedError("ended")
 
@@ -128,14 +128,14 @@ async def test_a_limit_that_an_older_node_does_not_know(there, here, monkeypatch
     await there.spawn(SLEEP, limits=Limits(cpu=9))
 
 
-async def test_a_budget_for_a_subtree(there):
+async def test_total_limits_apply_to_a_subtree(there):
     process = await there.spawn(SLEEP, limits=Limits(total_processes=2, total_memory=1 << 20, total_cpu=9))
     child = await there.spawn(SLEEP, parent=process)
     with pytest.raises(LimitError, match="2 of 2"):
         await there.spawn(SLEEP, parent=child)
 
 
-async def test_streams(there, c_program):
+async def test_remote_stdin_and_stdout_stream_data(there, c_program):
     process = await there.spawn(c_program("cat"), stdin="pipe", stdout="capture")
     await process.stdin.write(b"one\ntwo")
     await process.stdin.write_eof()
@@ -148,7 +148,7 @@ async def test_streams(there, c_program):
         await process.stderr.read(1)
 
 
-async def test_a_pipe_loses_nothing(there, c_program):
+async def test_piped_output_is_delivered_completely(there, c_program):
     total = 5_000_000
     process = await there.spawn(c_program("flood"), args=[str(total)], stdout="pipe")
     assert len(await process.stdout.read()) == total
@@ -161,7 +161,7 @@ async def test_a_pipe_loses_nothing(there, c_program):
         await there.spawn(c_program("flood"), args=["1"], stdout="pipe", detached=True)
 
 
-async def test_a_live_process_is_found_by_its_number(there):
+async def test_live_process_is_found_by_pid(there):
     process = await there.spawn(SLEEP)
     found = await there.find(process.pid)
     assert (found.pid, found.cid) == (process.pid, process.cid)
@@ -172,7 +172,7 @@ async def test_a_live_process_is_found_by_its_number(there):
             await there.find(nobody)
 
 
-async def test_links_of_one_node(there):
+async def test_link_and_unlink_work_within_one_node(there):
     one, two = await there.spawn(SLEEP), await there.spawn(SLEEP)
     three = await there.spawn(SLEEP, link=two)
     await one.link(two)
@@ -183,7 +183,7 @@ async def test_links_of_one_node(there):
     assert await two.monitor() == Killed()
 
 
-async def test_a_parent_on_the_same_node(there):
+async def test_killing_a_parent_kills_its_child(there):
     parent = await there.spawn(SLEEP)
     child = await there.spawn(SLEEP, parent=parent)
     assert (await child.info()).ppid == parent.pid
@@ -191,7 +191,7 @@ async def test_a_parent_on_the_same_node(there):
     assert await child.monitor() == Killed(by=parent.pid)
 
 
-async def test_a_parent_of_another_node(there, here):
+async def test_ppid_from_a_remote_caller_is_not_trusted(there, here):
     """A number that a caller from elsewhere names may be one of its own node: it is never believed."""
     stranger = await here.spawn(SLEEP)
     bytecode = wat_to_wasm(SLEEP)
@@ -202,7 +202,7 @@ async def test_a_parent_of_another_node(there, here):
         assert (await process.info()).info.ppid == 1
 
 
-async def test_what_cannot_be(there):
+async def test_invalid_spawn_arguments_leave_no_process(there):
     with pytest.raises(LocalError, match="stdin"):
         await there.spawn(SLEEP, stdin="inherit")
     with pytest.raises(LocalError, match="output"):
@@ -228,7 +228,7 @@ async def test_what_cannot_be(there):
     assert await there.ps() == []
 
 
-async def test_limits_beyond_the_nodes_are_refused(there):
+async def test_limits_above_the_node_maximum_are_refused(there):
     """And not lowered in silence."""
     with pytest.raises(LimitError, match="at most, and not 1 GiB"):
         await there.spawn(EXIT_7, limits=Limits(memory=1 << 30))
@@ -238,7 +238,7 @@ async def test_limits_beyond_the_nodes_are_refused(there):
     assert await process.monitor() == Limit("deadline", 0.01, 0.01)
 
 
-def test_no_argument_is_lost_on_the_way():
+def test_every_spawn_argument_has_a_wire_field():
     """One that has no form of its own in `spawn/wire.py` is sent as the field of its name."""
     assert [
         name
@@ -248,20 +248,20 @@ def test_no_argument_is_lost_on_the_way():
 
 
 # --- the program ---
-async def test_a_program_travels_once(there, here):
+async def test_uploaded_program_can_be_spawned_by_cid(there, here):
     cid = (await there.spawn(EXIT_7)).cid
     assert cid == Cid.of(wat_to_wasm(EXIT_7))
     assert here.bytecode.has(cid)
     assert await (await there.spawn(cid)).wait() == 7  # by its name alone
 
 
-async def test_a_big_program_travels_in_pieces(there, here):
+async def test_large_program_is_uploaded_in_chunks(there, here):
     big = wat_to_wasm(EXIT_7) + b"\0\xff\xff\xff\x01\x01x" + bytes((1 << 22) - 1 - 2)
     assert await (await there.spawn(big)).wait() == 7
     assert here.bytecode.has(Cid.of(big))
 
 
-async def test_a_program_that_is_prepared(there, here):
+async def test_prepare_uploads_and_compiles_a_program(there, here):
     await there.prepare(EXIT_7)
     cid = Cid.of(wat_to_wasm(EXIT_7))
     assert here.bytecode.has(cid)
@@ -279,7 +279,7 @@ async def test_a_program_that_is_prepared(there, here):
 
 # --- ends ---
 @pytest.mark.parametrize("detached", [False, True])
-async def test_a_cancelled_spawn_leaves_nothing(there, here, detached):
+async def test_cancelled_spawn_leaves_no_process(there, here, detached):
     """At whatever point it is cancelled; the session is held on."""
     running = await there.spawn(SLEEP)
     started = 0
@@ -299,7 +299,7 @@ async def test_a_cancelled_spawn_leaves_nothing(there, here, detached):
     await until(lambda: [row.pid for row in here.ps()] == [running.pid])
 
 
-async def test_many_wait_once(cluster, there, here):
+async def test_concurrent_waiters_share_one_monitor(cluster, there, here):
     process = await there.spawn(SLEEP)
     waits = [asyncio.ensure_future(process.wait()) for _ in range(50)]
     monitors = [asyncio.ensure_future(process.monitor()) for _ in range(50)]
@@ -314,7 +314,7 @@ async def test_many_wait_once(cluster, there, here):
     assert await asyncio.gather(*monitors) == [Killed()] * 50
 
 
-async def test_a_monitor_that_nobody_waits_for_is_taken_back(there, here):
+async def test_cancelled_monitor_is_removed_from_the_node(there, here):
     process = await there.spawn(SLEEP)
     wait = asyncio.ensure_future(process.monitor())
     entry = here.find(process.pid).entry
@@ -323,7 +323,7 @@ async def test_a_monitor_that_nobody_waits_for_is_taken_back(there, here):
     await until(lambda: not entry.monitors)
 
 
-async def test_a_lost_node_is_an_end(cluster):
+async def test_lost_node_ends_waits_with_node_lost(cluster):
     client = await cluster.client()
     process = await client.node.spawn(SLEEP, stdout="capture")
     monitor, wait = asyncio.ensure_future(process.monitor()), asyncio.ensure_future(process.wait())
@@ -339,7 +339,7 @@ async def test_a_lost_node_is_an_end(cluster):
 
 
 @pytest.mark.parametrize("first", ["prepare", "spawn"])
-async def test_a_program_that_is_being_compiled_is_waited_for(there, here, monkeypatch, first):
+async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, first):
     """For as long as its node answers other questions, which it has `timeout` seconds for."""
     loader, asked, find = here.guests.loader, asyncio.Event(), ExecutorFacade.find
     compile_core = loader._core
@@ -361,7 +361,7 @@ async def test_a_program_that_is_being_compiled_is_waited_for(there, here, monke
     assert asked.is_set()
 
 
-async def test_the_end_of_a_short_run_comes_with_its_start(there, here, monkeypatch):
+async def test_short_run_returns_its_result_with_the_spawn_reply(there, here, monkeypatch):
     monkeypatch.setattr(executor_capability, "SOON", CAP)
     ended = await there.spawn_run(EXIT_7, stdout="pipe")
     assert (ended.info.reason, ended.output, ended.errors) == (Exited(7), b"", b"")
@@ -371,7 +371,7 @@ async def test_the_end_of_a_short_run_comes_with_its_start(there, here, monkeypa
     assert await process.monitor() == Killed()
 
 
-async def test_a_run_that_is_given_up_while_it_starts(there, here, monkeypatch):
+async def test_run_cancelled_during_startup_leaves_no_process(there, here, monkeypatch):
     answered = asyncio.Event()
 
     async def not_soon(_process):
@@ -388,7 +388,7 @@ async def test_a_run_that_is_given_up_while_it_starts(there, here, monkeypatch):
     await until(lambda: not here.ps())
 
 
-async def test_a_node_that_does_not_answer(there):
+async def test_unresponsive_node_times_out(there):
     there.timeout = 0.01
 
     async def never():
@@ -399,7 +399,7 @@ async def test_a_node_that_does_not_answer(there):
 
 
 # --- nothing is orphaned ---
-async def test_a_lost_client_leaves_nothing(cluster, here):
+async def test_lost_client_kills_all_but_detached_processes(cluster, here):
     """An abrupt end lets go of everything; what was spawned as detached lives on."""
     client = await cluster.client()
     kept = [await client.node.spawn(SLEEP) for _ in range(3)]
@@ -412,7 +412,7 @@ async def test_a_lost_client_leaves_nothing(cluster, here):
     assert [row.pid for row in here.ps()] == [detached.pid]
 
 
-async def test_a_process_does_not_hold_itself(cluster, here):
+async def test_process_does_not_keep_itself_alive_through_its_executor(cluster, here):
     """It was handed the executor through which it was spawned, which keeps alive what was."""
     accepts = b"""(import "wasi_snapshot_preview1" "sock_accept" (func (param i32 i32 i32) (result i32)))"""
     talks = SLEEP.replace(b"(memory", accepts + b"(memory", 1)  # so it keeps its session
@@ -423,7 +423,7 @@ async def test_a_process_does_not_hold_itself(cluster, here):
         assert await process.monitor() == Killed()
 
 
-async def test_a_process_is_held_by_its_session_or_by_itself(cluster, here):
+async def test_process_lives_while_its_session_or_capability_is_held(cluster, here):
     client = await cluster.client()
     held = await client.node.spawn(SLEEP)
     forgotten = here.find((await client.node.spawn(SLEEP)).pid)
@@ -442,7 +442,7 @@ async def test_a_process_is_held_by_its_session_or_by_itself(cluster, here):
     await until(lambda: not here.ps())
 
 
-async def test_what_a_session_does_not_own(cluster, here):
+async def test_found_process_survives_the_session_that_found_it(cluster, here):
     """A process that was only found is not the finder's, and ends with nobody who merely looked at it."""
     stranger = await here.spawn(SLEEP)
     client = await cluster.client()
@@ -452,7 +452,7 @@ async def test_what_a_session_does_not_own(cluster, here):
     assert [row.pid for row in here.ps()] == [stranger.pid]
 
 
-async def test_a_narrowed_executor(cluster, here, there):
+async def test_narrowed_executor_sees_only_its_own_processes(cluster, here, there):
     stranger = await there.spawn(SLEEP)
     narrowed = (await there.executor.narrowed()).executor
     session = Session.new(exec=narrowed)
@@ -467,7 +467,7 @@ async def test_a_narrowed_executor(cluster, here, there):
         await mine.capability.link_local(other=stranger.pid)
 
 
-async def test_the_limits_of_an_account(cluster, here):
+async def test_account_limits_cap_process_limits(cluster, here):
     cluster.members[0].limits = AccountLimits(memory=1 << 20, children=3, deadline=600, cpu=60.5, output=5000)
     client = (await cluster.client()).node
     most = Limits(memory=1 << 20, children=3, deadline=600, cpu=60.5, output=5000)
@@ -492,7 +492,7 @@ async def test_the_limits_of_an_account(cluster, here):
     assert here.find((await client.spawn(SLEEP)).pid).fiber.limits == replace(Limits(), descriptors=64)
 
 
-async def test_how_many_processes_an_account_may_have(cluster, here):
+async def test_account_process_limit_counts_all_sessions_and_descendants(cluster, here):
     """All its sessions together, with what its processes spawn, detached or not."""
     cluster.members[0].limits = AccountLimits(processes=2)
     one, two = [(await cluster.client()).node for _ in range(2)]
@@ -519,7 +519,7 @@ async def test_how_many_processes_an_account_may_have(cluster, here):
     await again.spawn(SLEEP)
 
 
-async def test_what_was_detached_is_revoked_too(cluster, here):
+async def test_revocation_kills_detached_processes(cluster, here):
     """Whether or not a session is left of those that have spawned it."""
     client = await cluster.client()
     process = await client.node.spawn(SLEEP, detached=True)
@@ -537,7 +537,7 @@ async def test_what_was_detached_is_revoked_too(cluster, here):
     assert await below.monitor() == Killed(process.pid)
 
 
-async def test_revoked(cluster, here):
+async def test_revocation_kills_only_the_processes_of_that_account(cluster, here):
     client = await cluster.client()
     process = await client.node.spawn(SLEEP)
     inner = type(client.node)(Session.new(exec=(await client.node.executor.narrowed()).executor))

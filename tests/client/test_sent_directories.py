@@ -1,4 +1,4 @@
-"""Directories that programs on other nodes are given: sent there once, and only what is missing."""
+"""Directories for programs on other nodes are uploaded once, and only their missing parts."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ async def run(node, program, *words, **dirs):
     return code, (await process.stdout.read()).decode().strip()
 
 
-async def test_a_program_reads_it(tmp_path, data, c_program):
+async def test_remote_program_reads_an_uploaded_directory_read_only(tmp_path, data, c_program):
     files = c_program("files")
     async with blob_nodes(tmp_path, 1) as world:
         there = await world.client()
@@ -50,7 +50,7 @@ async def test_a_program_reads_it(tmp_path, data, c_program):
             await there.spawn(SLEEP, dirs={"/data": data / "a.txt"})
 
 
-async def test_sent_once(tmp_path, data):
+async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
     """Three nodes have it, and this program has sent each byte once."""
     async with blob_nodes(tmp_path, 3) as world:
         nodes = [await world.client(number) for number in range(3)]
@@ -70,7 +70,7 @@ async def test_sent_once(tmp_path, data):
         assert await again.missing(nodes[0]) == 7 / again.blob.manifest.size
 
 
-async def test_sent_once_at_a_time(tmp_path, monkeypatch):
+async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):
     """Three nodes that get it together follow each other, and this program still sends each byte once."""
     monkeypatch.setattr("wetware.services.blobs.transfer.GRACE", CAP)  # however busy this machine is
     large = write_files(tmp_path / "data", {"large": os.urandom(24_000_000)})
@@ -84,7 +84,7 @@ async def test_sent_once_at_a_time(tmp_path, monkeypatch):
         assert sum(map(len, read)) == sent.blob.manifest.size
 
 
-async def test_nodes_that_do_not_know_each_other(tmp_path, data):
+async def test_unconnected_nodes_each_get_the_directory_from_the_client(tmp_path, data):
     """They get nothing from each other, and so each gets it from here."""
     policy = Policy("allow", Grant(frozenset({"exec", "blobs"})))
     async with blob_nodes(tmp_path, 2, policy=policy) as world:
@@ -94,7 +94,7 @@ async def test_nodes_that_do_not_know_each_other(tmp_path, data):
             assert (await world.store(number)).cids() == [sent.blob.cid]
 
 
-async def test_it_goes_where_its_files_are(tmp_path, data):
+async def test_process_is_placed_on_the_node_that_has_its_files(tmp_path, data):
     async with blob_nodes(tmp_path, 3) as world:
         seen = Seen(await world.client())
         peers = [str(cluster.me) for cluster in world.clusters]
@@ -111,7 +111,7 @@ async def test_it_goes_where_its_files_are(tmp_path, data):
             await process.kill()
 
 
-async def test_it_stays_while_a_program_has_it(tmp_path, data):
+async def test_directory_cannot_be_removed_while_a_program_uses_it(tmp_path, data):
     async with blob_nodes(tmp_path, 1) as world:
         there, store = await world.client(), await world.store()
         process = await there.spawn(SLEEP, dirs=[Dir(data, "/data")], detached=True)
@@ -130,7 +130,7 @@ async def test_it_stays_while_a_program_has_it(tmp_path, data):
         await until(removed)
 
 
-async def test_who_may_not(tmp_path, data):
+async def test_upload_requires_the_blobs_grant(tmp_path, data):
     for names, message in (({"exec"}, "holds no blobs"), ({"exec", "blobs:read"}, "permits to read")):
         policy = Policy("allow", Grant(frozenset(names)))
         async with blob_nodes(tmp_path / str(len(names)), 1, policy=policy) as world:

@@ -1,4 +1,4 @@
-"""What a supervisor decides: transcripts, and random lives against the rules."""
+"""Supervisor decisions, checked with transcripts and random histories."""
 
 import os
 import random
@@ -15,18 +15,18 @@ TRANSCRIPTS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", TRANSCRIPTS, ids=lambda path: path.stem)
-def test_transcript(path):
+def test_transcript_matches_recorded_output(path):
     now = replay(path)
     if os.environ.get("WW_REWRITE"):
         path.write_text(now)
     assert now == path.read_text()
 
 
-def test_there_are_transcripts():
+def test_all_transcripts_are_found():
     assert len(TRANSCRIPTS) == 7
 
 
-def test_what_cannot_be():
+def test_invalid_settings_and_events_are_rejected():
     for wrong in (
         lambda: Supervision({}, strategy="all-for-nothing"),
         lambda: Supervision({"a": "sometimes"}),
@@ -41,7 +41,7 @@ def test_what_cannot_be():
         core.ended("a", 0, normal=True, why="")
 
 
-def test_delays():
+def test_restart_delay_doubles_up_to_the_maximum():
     backoff = Backoff(first=1, most=100)
     assert [backoff.delay(n) for n in (0, 1, 2, 3, 8, 9, 10, 10_000)] == [0, 0, 1, 2, 64, 100, 100, 100]
 
@@ -110,7 +110,7 @@ class Life:
 
 
 @pytest.mark.parametrize("seed", range(200))
-def test_random_lives(seed):
+def test_random_histories_satisfy_supervision_invariants(seed):
     life = Life(seed)
     life.do(life.core.begin(0.0))
     for _ in range(life.rng.randrange(200)):
@@ -164,7 +164,7 @@ def calls(work):
 
 
 @pytest.mark.parametrize("strategy", ["one-for-one", "one-for-all", "rest-for-one"])
-def test_many_children(strategy):
+def test_cost_is_linear_in_the_number_of_children(strategy):
     """To start and to stop ten times as many takes about ten times as long."""
 
     def life(number):

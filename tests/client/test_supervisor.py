@@ -1,4 +1,4 @@
-"""Supervisors of real processes: here, and on nodes that are lost."""
+"""Supervisors of real processes, on the local node and on nodes that fail."""
 
 import asyncio
 
@@ -29,7 +29,7 @@ async def running(supervisor, name, but=None):
     return supervisor.running[name]
 
 
-async def test_a_child_is_started_again(node):
+async def test_killed_child_is_restarted_alone(node):
     async with Supervisor([sleeper(node, "a"), sleeper(node, "b")]) as supervisor:
         await supervisor.ready()
         a, b = supervisor.running["a"], supervisor.running["b"]
@@ -40,7 +40,7 @@ async def test_a_child_is_started_again(node):
     assert node.ps() == []
 
 
-async def test_the_others_with_it(node):
+async def test_rest_for_one_restarts_later_children(node):
     children = [sleeper(node, name) for name in "abc"]
     async with Supervisor(children, strategy="rest-for-one") as supervisor:
         await supervisor.ready()
@@ -53,7 +53,7 @@ async def test_the_others_with_it(node):
         assert await c.monitor() == Killed()
 
 
-async def test_leaving_stops_everything(node):
+async def test_exit_stops_children_in_reverse_order(node):
     stopped = []
     children = [sleeper(node, name) for name in "abc"]
 
@@ -72,13 +72,13 @@ async def test_leaving_stops_everything(node):
     assert node.ps() == []
 
 
-async def test_leaving_before_anything_runs(node):
+async def test_exit_before_children_start_leaves_no_process(node):
     async with Supervisor([sleeper(node, "a")]):
         pass
     assert node.ps() == []
 
 
-async def test_cancelling_stops_everything(node):
+async def test_cancellation_stops_all_children(node):
     async def supervise():
         async with Supervisor([sleeper(node, name) for name in "abc"]) as supervisor:
             await supervisor.wait()
@@ -91,7 +91,7 @@ async def test_cancelling_stops_everything(node):
     assert node.ps() == []
 
 
-async def test_it_gives_up(node):
+async def test_exceeding_the_restart_limit_raises_gave_up(node):
     children = [sleeper(node, "steady"), Child("a", lambda: node.spawn(EXIT_7))]
     async with Supervisor(children, intensity=5, period=CAP, backoff=Backoff(0, 0)) as supervisor:
         with pytest.raises(
@@ -101,7 +101,7 @@ async def test_it_gives_up(node):
         assert node.ps() == []
 
 
-async def test_work_that_is_done(node):
+async def test_wait_returns_when_no_child_needs_a_restart(node):
     once = [Child("done", lambda: node.spawn(b'(module (func (export "_start")))'), restart="transient")]
     once.append(Child("failed", lambda: node.spawn(EXIT_7), restart="temporary"))
     async with Supervisor(once) as supervisor:
@@ -110,7 +110,7 @@ async def test_work_that_is_done(node):
     assert supervisor.running == {}
 
 
-async def test_what_cannot_be_started(node):
+async def test_failed_starts_are_reported_and_retried(node):
     tries = []
 
     async def broken():
@@ -126,7 +126,7 @@ async def test_what_cannot_be_started(node):
     assert len(tries) == 4
 
 
-async def test_one_that_is_slow_to_start_is_stopped_when_it_runs(node):
+async def test_slow_starting_child_is_stopped_once_it_runs(node):
     gate = asyncio.Event()
 
     async def slow():
@@ -138,7 +138,7 @@ async def test_one_that_is_slow_to_start_is_stopped_when_it_runs(node):
     assert node.ps() == []
 
 
-async def test_wrong_use(node):
+async def test_duplicate_names_and_misuse_raise_local_error(node):
     with pytest.raises(LocalError, match="same name"):
         Supervisor([sleeper(node, "a"), sleeper(node, "a")])
     supervisor = Supervisor([])
@@ -152,7 +152,7 @@ async def test_wrong_use(node):
 
 
 # --- on other nodes ---
-async def test_remote_children():
+async def test_one_for_all_restarts_remote_children():
     async with asyncio.timeout(CAP), Cluster(2) as cluster:
         there = [(await cluster.client(number)).node for number in range(2)]
         children = [
@@ -167,7 +167,7 @@ async def test_remote_children():
         await until(lambda: not any(node.ps() for node in cluster.nodes))
 
 
-async def test_a_child_whose_node_is_lost():
+async def test_child_on_a_lost_node_restarts_elsewhere():
     """It is started again elsewhere; the connection to the first one is gone."""
     async with asyncio.timeout(CAP), Cluster(2) as cluster:
         clients = [await cluster.client(number) for number in range(2)]
@@ -187,7 +187,7 @@ async def test_a_child_whose_node_is_lost():
 
 
 # --- ready ---
-async def test_ready_is_when_all_run(node):
+async def test_ready_waits_for_all_children(node):
     gate, tries = asyncio.Event(), []
 
     async def late():
@@ -212,7 +212,7 @@ async def test_ready_is_when_all_run(node):
         assert {"late", "last"} <= set(supervisor.running)
 
 
-async def test_a_mistake_in_a_start_is_told(node):
+async def test_programming_error_in_a_start_function_is_raised(node):
     async def wrong():
         return node.unheard_of
 
@@ -225,7 +225,7 @@ async def test_a_mistake_in_a_start_is_told(node):
                 await supervisor.ready()
 
 
-async def test_ready_raises_when_it_gives_up(node):
+async def test_ready_raises_when_the_supervisor_gives_up(node):
     async def broken():
         raise BrokenError("nobody is there")
 
@@ -235,7 +235,7 @@ async def test_ready_raises_when_it_gives_up(node):
 
 
 # --- supervisors below supervisors ---
-async def test_a_supervisor_below_a_supervisor(node):
+async def test_supervisors_can_be_nested(node):
     teams = []
 
     async def team():
@@ -255,7 +255,7 @@ async def test_a_supervisor_below_a_supervisor(node):
     await teams[1].wait()
 
 
-async def test_a_supervisor_without_work_has_ended_well(node):
+async def test_empty_nested_supervisor_exits_normally(node):
     async def team():
         return Supervisor([])
 
@@ -265,7 +265,7 @@ async def test_a_supervisor_without_work_has_ended_well(node):
     assert said[-1] == "team exited with code 0"
 
 
-async def test_a_listener_that_fails_harms_nobody(node):
+async def test_failing_event_listener_does_not_stop_the_supervisor(node):
     def listen(_text):
         raise ValueError("mine")
 

@@ -15,7 +15,7 @@ from wetware.errors import LocalError
         ("dns:53", Address("dns", 53)),
     ],
 )
-def test_addresses(text, address):
+def test_address_parses_and_formats(text, address):
     assert parse_address(text) == address
     assert parse_address(str(address)) == address
 
@@ -29,7 +29,7 @@ def test_addresses(text, address):
         ("h:7", Address("h", 7)),
     ],
 )
-def test_with_a_default_port(text, address):
+def test_default_port_is_applied(text, address):
     assert parse_address(text, default_port=5) == address
 
 
@@ -38,12 +38,12 @@ def test_with_a_default_port(text, address):
     ["", ":", "host", "host:", ":1", "host:port", "host:65536", "host:-1", "::1", "[::1:1", "[]:1", "a b:1",
      "http://h:1", "h:\uff11", "h\n:1", "x" * 300 + ":1"],
 )  # fmt: skip
-def test_what_is_none(text):
+def test_invalid_address_is_rejected(text):
     with pytest.raises(LocalError, match="invalid address"):
         parse_address(text)
 
 
-def test_what_an_address_is():
+def test_loopback_wildcard_and_numeric_addresses_are_classified():
     assert is_loopback("127.9.9.9")
     assert is_loopback("::1")
     assert is_loopback("localhost")

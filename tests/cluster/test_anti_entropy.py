@@ -1,4 +1,4 @@
-"""Hashes of the members, by part."""
+"""Per-bucket hashes of the member list."""
 
 from heartbeats import peer
 from hypothesis import given
@@ -15,7 +15,7 @@ def parts(members):
 
 
 @given(st.dictionaries(st.integers(0, 200), st.integers(0, 3), max_size=20), st.randoms())
-def test_the_hashes_are_of_the_members_alone(members, chance):
+def test_hashes_depend_only_on_current_members(members, chance):
     """Whatever came and went before, and in which order."""
     made = Parts()
     steps = [(n, e) for n in members for e in range(4)] + [(n, 9) for n in range(5)]
@@ -32,7 +32,7 @@ def test_the_hashes_are_of_the_members_alone(members, chance):
     assert made.members(range(BUCKETS)) == {peer(n): e for n, e in members.items()}
 
 
-def test_what_differs_is_found():
+def test_differing_buckets_are_found():
     one, two = parts({1: 1, 2: 1, 70: 1}), parts({1: 1, 2: 2})
     assert set(one.differing(two.hashes)) == {bucket_of(peer(2)), bucket_of(peer(70))}
     assert one.differing(one.hashes) == []

@@ -1,4 +1,4 @@
-"""Every parser of bytes and text from outside: whatever comes, an error of ours or a value, nothing else."""
+"""Fuzzing of every parser of untrusted input: each returns a value or raises a library error."""
 
 import random
 
@@ -121,7 +121,7 @@ def fuzz(name, data):
 
 
 @pytest.mark.parametrize("name", PARSERS)
-def test_good_input_is_taken(name):
+def test_valid_input_is_accepted(name):
     parse, good = PARSERS[name]
     for content in good:
         parse(content)
@@ -130,7 +130,7 @@ def test_good_input_is_taken(name):
 @pytest.mark.parametrize("name", PARSERS)
 @settings(max_examples=60, deadline=None)
 @given(data=st.data())
-def test_any_input_is_taken_or_refused(name, data):
+def test_fuzzed_input_parses_or_raises_a_library_error(name, data):
     fuzz(name, data)
 
 
@@ -138,7 +138,7 @@ def test_any_input_is_taken_or_refused(name, data):
 @pytest.mark.parametrize("name", PARSERS)
 @settings(max_examples=5000, deadline=None)
 @given(data=st.data())
-def test_much_more_input(name, data):
+def test_long_fuzz_run_parses_or_raises_a_library_error(name, data):
     fuzz(name, data)
 
 
@@ -149,7 +149,7 @@ def test_messages_round_trip(message):
     assert (incoming.sender, incoming.message, incoming.forged) == (OTHER.peer, message, 0)
 
 
-def test_what_is_not_signed_is_left_out():
+def test_forged_entries_are_dropped_and_counted():
     good = VOICES[OTHER.peer].beat(2, 5, 9000)
     forged = type(good)(OTHER.peer, 2, 6, signed=good.signed[:-1] + bytes([good.signed[-1] ^ 1]))
     death = VOICES[OTHER.peer].obituary(THIRD.peer, 1, 9)
@@ -160,7 +160,7 @@ def test_what_is_not_signed_is_left_out():
     assert incoming.message == News(((good, 0.0),), (death,))
 
 
-def test_what_is_known_is_not_checked(monkeypatch):
+def test_known_heartbeats_skip_signature_checks(monkeypatch):
     """A flood of what was heard already costs no signature checks."""
     made = core()
     old = VOICES[OTHER.peer].beat(1, 1, 10_000)
@@ -172,7 +172,7 @@ def test_what_is_known_is_not_checked(monkeypatch):
     assert checked == []
 
 
-def test_messages_have_a_size():
+def test_oversized_messages_are_rejected():
     with pytest.raises(WetwareError, match="too long"):
         read_gossip(bytes(1 << 20), core())
     bomb = pack(bytes(8 << 20))  # sixteen thousand times smaller than what it stands for

@@ -1,4 +1,4 @@
-"""The key that the nodes of a cluster share."""
+"""The shared cluster key."""
 
 import copy
 import pickle
@@ -12,7 +12,7 @@ A, B = ClusterKey(bytes(range(32))), ClusterKey(bytes(range(1, 33)))
 N1, N2 = bytes(24), bytes(range(24))
 
 
-def test_sealed_bytes_open_with_the_key_alone():
+def test_sealed_bytes_open_only_with_the_key():
     sealed = KeyRing([A]).seal("gossip", b"hello", N1)
     assert b"hello" not in sealed
     assert len(sealed) == 5 + OVERHEAD
@@ -29,13 +29,13 @@ def test_sealed_bytes_open_with_the_key_alone():
             KeyRing([A]).open("gossip", sealed[:short])
 
 
-def test_a_seal_is_for_a_purpose():
+def test_seal_is_bound_to_its_purpose():
     sealed = KeyRing([A]).seal("gossip", b"hello", N1)
     with pytest.raises(SealError):
         KeyRing([A]).open("discovery", sealed)
 
 
-def test_equal_content_differs_sealed():
+def test_different_nonces_give_different_ciphertexts():
     ring = KeyRing([A])
     one, two = ring.seal("gossip", b"hello", N1), ring.seal("gossip", b"hello", N2)
     assert one[-21:] != two[-21:]
@@ -43,7 +43,7 @@ def test_equal_content_differs_sealed():
         ring.seal("gossip", b"", bytes(12))
 
 
-def test_rotation():
+def test_rings_interoperate_at_each_rotation_step():
     old, both, reversed_, new = KeyRing([A]), KeyRing([A, B]), KeyRing([B, A]), KeyRing([B])
     for sender, receiver in [
         (old, both),
@@ -61,7 +61,7 @@ def test_rotation():
         KeyRing([])
 
 
-def test_the_key_as_text():
+def test_key_text_round_trips_and_invalid_text_is_rejected():
     shown = A.show()
     assert ClusterKey.parse(shown) == A
     assert ClusterKey.parse(f" {shown}\n") == A
@@ -78,7 +78,7 @@ def test_the_key_as_text():
         assert not wrong or wrong[4:] not in str(caught.value) or len(wrong) < 6
 
 
-def test_the_key_hides_itself():
+def test_key_is_hidden_from_repr_pickle_and_copy():
     secret = bytes(range(32))
     shown = repr(A) + str(A)
     assert "hidden" in shown
@@ -88,13 +88,13 @@ def test_the_key_hides_itself():
             leak(A)
 
 
-def test_purposes_differ():
+def test_derived_keys_differ_by_purpose():
     assert A.derive("ca") != A.derive("gossip")
     assert A.derive("ca", b"1") != A.derive("ca", b"2")
     assert A.id != B.id
 
 
-def test_an_answer_under_the_same_key():
+def test_reply_uses_the_key_of_the_request():
     ring = KeyRing([A, B])
     assert ring.like(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
     assert ring.like(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)

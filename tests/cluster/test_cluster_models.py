@@ -1,4 +1,4 @@
-"""The routing table and its queries, held to naive ones on generated histories."""
+"""The routing table and its queries, compared with naive models on generated histories."""
 
 from heartbeats import beat, peer
 from hypothesis import given, settings
@@ -102,7 +102,7 @@ def naive_query(beats, selector, constraints, reverse):
         max_size=40,
     )
 )
-def test_the_table_is_the_naive_one(steps):
+def test_table_matches_the_naive_model(steps):
     table, naive, now = Table(max_records=4), NaiveTable(4), 0.0
     kept = []
     for step in steps:
@@ -138,7 +138,7 @@ def test_the_table_is_the_naive_one(steps):
     st.lists(st.one_of(st.builds(Limit, st.integers(1, 5)), st.builds(To, INDICES)), max_size=3),
     st.booleans(),
 )
-def test_queries_are_the_naive_ones(beats, selector, constraints, reverse):
+def test_queries_match_the_naive_model(beats, selector, constraints, reverse):
     table = Table()
     for new in beats:
         table.upsert(new, 0)

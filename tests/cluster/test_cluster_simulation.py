@@ -1,4 +1,4 @@
-"""The membership in simulated time. A case is its seed: `WW_SEED=7 pytest -k histories` plays it again."""
+"""Membership in simulated time. A seed determines a case: `WW_SEED=7 pytest -k histories` replays it."""
 
 import os
 import random
@@ -72,17 +72,17 @@ def history(seed):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_histories(seed):
+def test_random_histories_converge(seed):
     history(seed)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", MORE)
-def test_more_histories(seed):
+def test_more_random_histories_converge(seed):
     history(seed)
 
 
-def test_a_seed_is_a_history():
+def test_same_seed_replays_the_same_history():
     def play():
         world = World(3, loss=0.1)
         for number in range(5):
@@ -96,7 +96,7 @@ def test_a_seed_is_a_history():
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_one_way_cut_off(seed):
+def test_one_way_partition_removes_only_the_cut_off_node(seed):
     """One node hears nobody: it loses all others, which may lose that one, and none of each other."""
     world = World(seed)
     peers = [world.start(number) for number in range(10)]
@@ -111,7 +111,7 @@ def test_one_way_cut_off(seed):
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_one_broken_link_removes_nobody(seed):
+def test_one_broken_link_removes_no_member(seed):
     """Two nodes do not reach each other, and everybody else does: the others vouch for both."""
     world = World(seed, loss=0.05)
     peers = [world.start(number) for number in range(6)]
@@ -124,7 +124,7 @@ def test_one_broken_link_removes_nobody(seed):
     assert world.agree()
 
 
-def test_clock_behind_at_restart():
+def test_restart_with_a_clock_set_back_gets_a_higher_epoch():
     """A node whose clock has jumped back starts with an epoch below its last one."""
     world = World(1)
     peers = [world.start(number, epoch=1000) for number in range(5)]
@@ -137,7 +137,7 @@ def test_clock_behind_at_restart():
     assert [event.epoch for event in told] == [1001]
 
 
-def test_everybody_stalls_at_once():
+def test_simultaneous_stall_of_all_nodes_removes_no_member():
     """The machine sleeps for an hour with all nodes on it: nobody is removed by anybody."""
     world = World(2)
     peers = [world.start(number) for number in range(8)]
@@ -149,7 +149,7 @@ def test_everybody_stalls_at_once():
     assert world.agree()
 
 
-def test_a_long_stall_is_a_death_that_heals():
+def test_long_stall_removes_the_node_until_it_recovers():
     world = World(3)
     peers = [world.start(number) for number in range(5)]
     world.until(world.agree, 5)
@@ -160,7 +160,7 @@ def test_a_long_stall_is_a_death_that_heals():
     assert {event.peer for _, _, event in world.removals()} == {peers[1]}
 
 
-def test_five_minutes_of_stalls_without_a_removal():
+def test_stalls_below_the_threshold_remove_no_member():
     """Every node stalls again and again, up to the threshold of dead_after - interval - a tick's worth."""
     world = World(4, loss=0.02)
     peers = [world.start(number) for number in range(8)]
@@ -202,18 +202,18 @@ def overload(seed, count, cost, seconds):
 
 
 @pytest.mark.parametrize(("count", "cost"), [(3, 0.1), (10, 0.05), (20, 0.05)])
-def test_overload_removes_nobody(count, cost):
+def test_overload_removes_no_member(count, cost):
     overload(count, count, cost, 60)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(10))
-def test_long_overload_removes_nobody(seed):
+def test_long_overload_removes_no_member(seed):
     chance = random.Random(seed)
     overload(seed, chance.randint(10, 50), chance.uniform(0.02, 0.08), 600)
 
 
-def test_one_late_node_among_others():
+def test_slow_node_gets_extra_time_without_delaying_failure_detection():
     """It is given time, and nobody else is; and who is in time is not held up by it."""
     world = World(8)
     peers = [world.start(number) for number in range(10)]
@@ -227,7 +227,7 @@ def test_one_late_node_among_others():
     world.until(lambda: all(peers[5] not in world.sees(peer) for peer in others - {peers[3]}), 5)
 
 
-def test_taking_leave():
+def test_graceful_leave_spreads_quickly():
     world = World(5)
     peers = [world.start(number) for number in range(12)]
     world.until(world.agree, 5)
@@ -263,7 +263,7 @@ def big(seed, count, seconds):
     return sum(cost.values()), died, joined
 
 
-def test_a_hundred_nodes():
+def test_100_nodes_stay_within_cost_and_latency_bounds():
     cost, died, joined = big(1, 100, 20)
     assert cost < 25
     assert died <= 5
@@ -272,7 +272,7 @@ def test_a_hundred_nodes():
 
 @pytest.mark.nightly
 @pytest.mark.timeout(600)
-def test_a_thousand_nodes():
+def test_1000_nodes_stay_within_cost_and_latency_bounds():
     cost, died, joined = big(1, 1000, 10)
     assert cost < 40
     assert died <= 5

@@ -1,14 +1,19 @@
-"""Plays transcripts: what nodes see and say, in simulated time, in a form that a person can read.
+"""Replays readable transcripts of membership events in simulated time.
 
-A file is a paragraph of `#` lines, then blocks: commands, `----`, what comes of them. The commands:
+A file starts with a paragraph of `#` lines. Each following block has commands, `----`, and the expected
+output. The commands are:
 
-    cluster SEED            a new, empty cluster          start N [epoch=E]     node N; it calls node 0
-    crash N, leave N        its end                       freeze N SECONDS      its machine stops
-    cut A,B C,D [one-way]   between these nodes           heal
-    slow A,B SECONDS        what a message costs them     lag         who says that it runs late, and how late
-    run SECONDS             the events of that time       table N               whom N sees
+- `cluster SEED`: create an empty cluster.
+- `start N [epoch=E]`: start node N, which contacts node 0.
+- `crash N`, `leave N`: stop node N abruptly or gracefully.
+- `freeze N SECONDS`: suspend the machine of node N.
+- `cut A,B C,D [one-way]`, `heal`: partition these nodes, or end the partition.
+- `slow A,B SECONDS`: set the time that these nodes need per message.
+- `lag`: print the nodes that report lag, and how much.
+- `run SECONDS`: advance time and print the events.
+- `table N`: print the members that node N sees.
 
-WW_REWRITE=1 writes the expectations anew.
+WW_REWRITE=1 rewrites the expected output.
 """
 
 import os
@@ -88,7 +93,7 @@ class Player:
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_transcript(path):
+def test_transcript_matches_recorded_output(path):
     head, *blocks = path.read_text().strip().split("\n\n")
     assert all(line.startswith("#") for line in head.splitlines()), "a transcript says what it shows"
     player, played = Player(), []
@@ -101,5 +106,5 @@ def test_transcript(path):
     assert text == path.read_text()
 
 
-def test_there_are_transcripts():
+def test_transcripts_are_found():
     assert len(FILES) >= 6

@@ -1,4 +1,4 @@
-"""Datagrams: what counts, what counts once, and what not at all."""
+"""Sealed datagrams: sessions, replay protection and rejection of foreign traffic."""
 
 import random
 from itertools import count
@@ -37,7 +37,7 @@ def pair():
     return anna, bert
 
 
-def test_first_contact():
+def test_greeting_is_stateless_and_its_reply_establishes_a_session():
     """A greeting changes nothing at whoever hears it; the answer is as long, and leads to messages."""
     anna, bert = end(ANNA, 11), end(BERT, 22)
     greeting = anna.greeting(nonce())
@@ -51,7 +51,7 @@ def test_first_contact():
     assert anna.receive(bert.message(ANNA, b"hello too", nonce())) == Heard(BERT, b"hello too")
 
 
-def test_replays(pair):
+def test_replayed_datagram_is_dropped_but_reordering_is_allowed(pair):
     anna, bert = pair
     first, second = (anna.message(BERT, text, nonce()) for text in (b"one", b"two"))
     assert bert.receive(second).message == b"two"
@@ -61,7 +61,7 @@ def test_replays(pair):
     assert bert.replayed == 2
 
 
-def test_what_was_said_to_an_earlier_start(pair):
+def test_datagram_for_an_earlier_incarnation_is_not_delivered(pair):
     """A recording of what was said to a node's earlier start, or to another node, is not heard."""
     anna = pair[0]
     recorded = anna.message(BERT, b"BERT, listen", nonce())
@@ -76,7 +76,7 @@ def test_what_was_said_to_an_earlier_start(pair):
     assert again.receive(anna.message(BERT, b"now", nonce())).message == b"now"
 
 
-def test_a_recorded_greeting_does_not_bring_back_an_earlier_start(pair):
+def test_replayed_greeting_does_not_restore_an_old_session(pair):
     anna, bert = pair
     asked = bert.receive(anna.greeting(nonce()))
     old = bert.reply(asked, nonce())
@@ -87,7 +87,7 @@ def test_a_recorded_greeting_does_not_bring_back_an_earlier_start(pair):
     assert again.receive(anna.message(BERT, b"still there", nonce())).message == b"still there"
 
 
-def test_others_do_not_open_it(pair):
+def test_other_key_or_namespace_cannot_open_a_datagram(pair):
     anna, _ = pair
     sealed = anna.message(BERT, b"secret", nonce())
     for stranger in (
@@ -99,12 +99,12 @@ def test_others_do_not_open_it(pair):
     assert b"secret" not in sealed
 
 
-def test_ones_own_are_not_heard(pair):
+def test_own_datagrams_are_ignored(pair):
     anna, _ = pair
     assert anna.receive(anna.greeting(nonce())) is None
 
 
-def test_a_rotation_goes_unnoticed(pair):
+def test_messages_are_delivered_throughout_a_key_rotation(pair):
     anna, bert = pair
     old, new = RING.keys[0], ClusterKey(b"n" * 32)
     for ring in (KeyRing([old, new]), KeyRing([new, old]), KeyRing([new])):
@@ -115,11 +115,11 @@ def test_a_rotation_goes_unnoticed(pair):
 
 
 @pytest.mark.parametrize("size", [0, 1, HEAD_BYTES - 1, MAX_DATAGRAM + 1])
-def test_sizes(pair, size):
+def test_zero_filled_datagram_of_any_size_is_dropped(pair, size):
     assert pair[1].receive(bytes(size)) is None
 
 
-def test_any_bytes(pair):
+def test_corrupted_datagrams_are_dropped(pair):
     anna, bert = pair
     chance = random.Random(3)
     for _ in range(3000):
@@ -132,7 +132,7 @@ def test_any_bytes(pair):
         assert bert.receive(bytes(datagram)) is None
 
 
-def test_the_window():
+def test_replay_window_matches_an_unbounded_set():
     """Against a set that remembers everything."""
     chance = random.Random(9)
     for _ in range(200):
@@ -148,14 +148,14 @@ def test_the_window():
                 seen.add(counter)
 
 
-def test_the_window_at_the_end_of_numbers():
+def test_replay_window_handles_the_maximum_counter():
     window = Window()
     assert window.take((1 << 64) - 1)
     assert not window.take(0)
     assert not window.take((1 << 64) - 1)
 
 
-def test_what_is_kept_is_bounded(monkeypatch):
+def test_session_and_window_tables_are_bounded(monkeypatch):
     monkeypatch.setattr("wetware.cluster.core.datagrams._MAX_WINDOWS", 10)
     bert = end(BERT, 22)
     for session in range(1, 50):
@@ -164,7 +164,7 @@ def test_what_is_kept_is_bounded(monkeypatch):
     assert len(bert._sessions) <= 10
 
 
-def test_a_budget():
+def test_budget_enforces_rate_and_burst():
     budget = Budget(rate=2, burst=3)
     assert [budget.take(0.0) for _ in range(4)] == [True, True, True, False]
     assert budget.take(0.5)

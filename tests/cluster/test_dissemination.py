@@ -1,4 +1,4 @@
-"""Dissemination: changes at once and some times, mere heartbeats gathered and once."""
+"""Dissemination: changes are sent at once and repeated, and plain heartbeats are batched and sent once."""
 
 from heartbeats import beat, peer
 
@@ -26,7 +26,7 @@ def told(messages):
     )
 
 
-def test_changes_go_out_some_times():
+def test_change_is_repeated_for_the_urgent_rounds():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(1, 5)), Tombstones(9)
     assert not rumours.is_due(1.0)
     rumours.changed(beat(1, 5))
@@ -36,7 +36,7 @@ def test_changes_go_out_some_times():
     assert not rumours.is_due(1.0)
 
 
-def test_a_change_is_told_as_it_is_known_then():
+def test_change_is_sent_with_the_latest_heartbeat():
     """What joined and said something newer since goes out with the newer heartbeat."""
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
     rumours.changed(beat(1, 5))
@@ -44,7 +44,7 @@ def test_a_change_is_told_as_it_is_known_then():
     assert told(rumours.round(table, Tombstones(9), 2.5, at=2.5, gather=0.5)) == ([(A, 6, 0.5)], [])
 
 
-def test_mere_heartbeats_are_gathered():
+def test_plain_heartbeats_are_batched():
     rumours, table = Dissemination(0.0), heard(beat(1, 5), beat(2, 7))
     rumours.round(table, Tombstones(9), 1.0, at=1.0, gather=0.5)
     rumours.renewed(Record(beat(1, 5), 1.0))
@@ -59,7 +59,7 @@ def test_mere_heartbeats_are_gathered():
     assert not rumours.is_due(9.0)
 
 
-def test_nothing_twice():
+def test_heartbeat_is_not_forwarded_twice():
     rumours = Dissemination(0.0)
     assert not rumours.has_passed_on(beat(1, 1))
     rumours.renewed(Record(beat(1, 5), 0.0))
@@ -73,7 +73,7 @@ def test_nothing_twice():
     assert not rumours.has_passed_on(beat(1, 1))
 
 
-def test_obituaries():
+def test_obituary_is_repeated_until_refuted():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(2)), Tombstones(9)
     tombstones.bury(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
     rumours.died(A)
@@ -85,7 +85,7 @@ def test_obituaries():
     assert not rumours.is_due(1.0)
 
 
-def test_of_the_dead_nothing_is_told():
+def test_forgotten_node_is_not_gossiped():
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
     rumours.changed(beat(1, 5))
     rumours.renewed(Record(beat(1, 6), 0.0))

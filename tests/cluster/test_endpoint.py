@@ -1,4 +1,4 @@
-"""Where a node listens, and what others are told."""
+"""The addresses that a node listens on and advertises."""
 
 import socket
 
@@ -27,7 +27,7 @@ def bound():
         sock.close()
 
 
-async def test_every_address_of_this_machine(bound, monkeypatch):
+async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypatch):
     endpoint = await bound(None)
     assert endpoint.address.is_wildcard
     monkeypatch.setattr(module, "_ELSEWHERE", ())
@@ -42,7 +42,7 @@ async def test_every_address_of_this_machine(bound, monkeypatch):
         assert [str(address) for address in endpoint.told()] == [f"[fd00::1]:{endpoint.address.port}"]
 
 
-async def test_a_name_of_this_machine_that_means_itself_alone(bound, monkeypatch, caplog):
+async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, monkeypatch, caplog):
     """As /etc/hosts has it on many machines: others would be told an address that is their own."""
 
     async def addresses(host, port):
@@ -53,7 +53,7 @@ async def test_a_name_of_this_machine_that_means_itself_alone(bound, monkeypatch
     assert "--advertise: anna resolves to 127.0.1.1 on this machine" in caplog.text
 
 
-async def test_a_name_with_several_addresses(bound, monkeypatch):
+async def test_advertised_name_prefers_its_non_loopback_address(bound, monkeypatch):
     async def addresses(host, port):
         hosts = ["127.0.0.1"] if host == "127.0.0.1" else ["127.0.1.1", "10.0.0.7"]
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (found, port or 0)) for found in hosts]
@@ -63,14 +63,14 @@ async def test_a_name_with_several_addresses(bound, monkeypatch):
     assert endpoint.told() == [Address("10.0.0.7", 5)]
 
 
-def test_addresses_of_one_link_keep_their_interface():
+def test_link_local_address_keeps_its_scope_id():
     assert str(address_of(("fe80::1", 7, 0, 3))) == "[fe80::1%3]:7"
     assert parse_address("[fe80::1%3]:7") == address_of(("fe80::1", 7, 0, 3))
     assert address_of(("fd00::1", 7, 0, 0)) == Address("fd00::1", 7)
     assert address_of(("10.0.0.1", 7)) == Address("10.0.0.1", 7)
 
 
-def test_networks_that_come_are_joined(monkeypatch):
+def test_multicast_joins_interfaces_as_they_appear(monkeypatch):
     there, joined = [], []
     monkeypatch.setattr("wetware.cluster.net.multicast.interfaces", lambda: list(there))
     monkeypatch.setattr(Group, "_join", lambda _self, interface: joined.append(interface))

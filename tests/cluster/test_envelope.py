@@ -10,12 +10,12 @@ USE = Use("ww.test", b"\xde\xea")
 KEY = NodeKey(bytes(range(32)))
 
 
-def test_an_envelope_opens():
+def test_sealed_envelope_opens_with_signer_and_payload():
     for payload in (b"", b"x", b"x" * 127, b"x" * 128, b"x" * MAX_PAYLOAD):
         assert open_envelope(seal(KEY, USE, payload), USE) == Opened(KEY.peer, payload)
 
 
-def test_the_form_is_libp2ps():
+def test_encoding_matches_libp2p():
     """The fields by hand: 1 key, 2 type, 3 payload, 5 signature over the three parts behind their lengths."""
     sealed = seal(KEY, USE, b"hello")
     head = b"\x0a\x24" + KEY.peer.encoded_key + b"\x12\x02\xde\xea" + b"\x1a\x05hello" + b"\x2a\x40"
@@ -23,7 +23,7 @@ def test_the_form_is_libp2ps():
     KEY.peer.verify_raw(sealed[-64:], b"\x07ww.test" + b"\x02\xde\xea" + b"\x05hello")
 
 
-def test_an_envelope_opens_for_its_use_alone():
+def test_envelope_for_another_domain_or_type_is_rejected():
     sealed = seal(KEY, USE, b"hello")
     with pytest.raises(EnvelopeError, match="did not sign"):
         open_envelope(sealed, Use("ww.other", b"\xde\xea"))
@@ -31,7 +31,7 @@ def test_an_envelope_opens_for_its_use_alone():
         open_envelope(sealed, Use("ww.test", b"\xde\xeb"))
 
 
-def test_every_changed_bit_is_seen():
+def test_any_flipped_bit_is_detected():
     sealed = seal(KEY, USE, b"hello")
     for at in range(len(sealed)):
         for bit in range(8):
@@ -41,7 +41,7 @@ def test_every_changed_bit_is_seen():
                 open_envelope(bytes(changed), USE)
 
 
-def test_one_encoding():
+def test_noncanonical_encodings_are_rejected():
     sealed = seal(KEY, USE, b"hello")
     long_length = sealed.replace(b"\x1a\x05hello", b"\x1a\x85\x00hello")
     unknown = sealed[:-66] + b"\x22\x00" + sealed[-66:]
@@ -51,7 +51,7 @@ def test_one_encoding():
             open_envelope(wrong, USE)
 
 
-def test_a_payload_has_a_size():
+def test_oversized_payload_is_rejected():
     with pytest.raises(LimitError) as caught:
         seal(KEY, USE, b"x" * (MAX_PAYLOAD + 1))
     assert (caught.value.limit, caught.value.allowed) == ("payload", MAX_PAYLOAD)

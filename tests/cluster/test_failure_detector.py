@@ -1,4 +1,4 @@
-"""Silence, suspicion, death."""
+"""The failure detector: silent nodes become suspected, then dead."""
 
 import pytest
 from heartbeats import peer
@@ -9,7 +9,7 @@ from wetware.errors import LocalError
 A, B = peer(1), peer(2)
 
 
-def test_silence():
+def test_silent_node_is_suspected_then_declared_dead():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     assert detector.advance(2.4) == Findings()
@@ -21,7 +21,7 @@ def test_silence():
     assert detector.watched == frozenset()
 
 
-def test_a_late_tick_suspects_first():
+def test_late_tick_suspects_before_declaring_dead():
     """However late, suspicion comes before death: there is always a moment to ask around."""
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
@@ -29,7 +29,7 @@ def test_a_late_tick_suspects_first():
     assert detector.advance(100.1) == Findings(dead=(A,))
 
 
-def test_heard_again():
+def test_new_heartbeat_clears_suspicion():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.advance(3)
@@ -40,7 +40,7 @@ def test_heard_again():
     assert detector.advance(6.2) == Findings(suspected=(A,))
 
 
-def test_late_news():
+def test_old_heartbeat_delays_death_without_clearing_suspicion():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.advance(2.6)
@@ -52,7 +52,7 @@ def test_late_news():
     assert not detector.heard(B, 5, 5)  # not watched
 
 
-def test_a_lost_connection_is_ground_for_suspicion():
+def test_lost_connection_starts_suspicion():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 10)
     assert detector.suspect(A, 10)
@@ -62,7 +62,7 @@ def test_a_lost_connection_is_ground_for_suspicion():
     assert detector.advance(11.5) == Findings(dead=(A,))
 
 
-def test_watching_twice_is_watching_once():
+def test_watch_and_unwatch_are_idempotent():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.watch(A, 2)
@@ -72,13 +72,13 @@ def test_watching_twice_is_watching_once():
     assert detector.advance(5) == Findings()
 
 
-def test_thresholds_in_order():
+def test_invalid_thresholds_are_rejected():
     for wrong in ((0, 1), (2, 2), (3, 2), (-1, 1)):
         with pytest.raises(LocalError):
             Detector(*wrong)
 
 
-def test_one_that_runs_late():
+def test_lagging_node_gets_longer_timeouts():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.watch(B, 0, lag=1)  # as its heartbeat says
@@ -97,7 +97,7 @@ def test_one_that_runs_late():
     assert detector.advance(24.7) == Findings(dead=(A,))
 
 
-def test_lateness_may_be_told_with_old_news():
+def test_lag_in_an_old_heartbeat_still_extends_timeouts():
     """What a node says of itself counts though the moment of it is past."""
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)

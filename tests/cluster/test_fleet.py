@@ -1,4 +1,4 @@
-"""Nodes as processes of the operating system, and `ww` as their user runs it."""
+"""Nodes as OS processes, driven through the `ww` command."""
 
 import contextlib
 import json
@@ -27,7 +27,7 @@ def processes(fleet, *words):
 
 
 # --- the main job ---
-def test_three_nodes_run_a_program_each(fleet):
+def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
     """Through one of them: output and exit code come back, `ww ps` shows all, the end is clean."""
     nodes = fleet.start_many(3, "--meta", "lab=x")
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer for node in nodes}
@@ -52,7 +52,7 @@ def test_three_nodes_run_a_program_each(fleet):
         assert node.stop() == 0
 
 
-def test_the_demo():
+def test_demo_runs_and_cleans_up():
     """As `make.py demo` ends; it shows what it does, and leaves nothing behind."""
     done = subprocess.run(
         [sys.executable, EXAMPLES / "cluster" / "three_nodes.py"],
@@ -68,7 +68,7 @@ def test_the_demo():
     assert done.stdout.endswith("all three have ended in order\n")
 
 
-def test_what_is_done_to_processes(fleet):
+def test_pause_resume_top_kill_and_wait_work_remotely(fleet):
     one, other = fleet.start_many(2)
     name = fleet.ww("cluster", "run", "-d", "--on", other.short, SPIN, code=0).stdout.decode().strip()
     pid = name.partition("@")[0]
@@ -87,7 +87,7 @@ def test_what_is_done_to_processes(fleet):
     assert one.peer != other.peer
 
 
-def test_names_that_mean_nothing_or_too_much(fleet):
+def test_unknown_and_ambiguous_names_are_reported(fleet):
     nodes = fleet.start_many(2, "--meta", "name=same")
     done = fleet.ww("kill", "7", code=127)
     assert b"no node of the cluster has a process 7" in done.stderr
@@ -104,7 +104,7 @@ def test_names_that_mean_nothing_or_too_much(fleet):
     assert len(processes(fleet)) == 2
 
 
-def test_programs_that_are_none(fleet, tmp_path):
+def test_missing_and_invalid_programs_are_reported(fleet, tmp_path):
     fleet.start()
     junk = tmp_path / "junk.wasm"
     junk.write_bytes(b"\0asm\1\0\0\0 and nothing that makes sense")
@@ -122,7 +122,7 @@ def test_programs_that_are_none(fleet, tmp_path):
     assert process["reason"]["which"] == "deadline"
 
 
-def test_programs_of_the_original(fleet, c_program):
+def test_original_option_prepends_pid_ppid_and_cid(fleet, c_program):
     """They are told who they are before their arguments."""
     program = c_program("env_args")
     fleet.start("--compile-time", "5m", "--compile-memory", "3GiB")
@@ -131,7 +131,7 @@ def test_programs_of_the_original(fleet, c_program):
     assert arguments == ["2", "1", str(Cid.of(program.read_bytes())), "a"]
 
 
-def test_a_policy_bounds_what_an_account_may_use(fleet, tmp_path):
+def test_policy_limits_are_enforced_for_an_account(fleet, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_text(
         '[login]\npolicy = "allow"\ngrant = "all"\n'
@@ -149,7 +149,7 @@ def test_a_policy_bounds_what_an_account_may_use(fleet, tmp_path):
     fleet.ww("cluster", "run", HELLO, code=0)
 
 
-def test_input_output_and_exit_codes(fleet, wat_program):
+def test_stdio_and_exit_codes_reach_the_remote_client(fleet, wat_program):
     _, other = fleet.start_many(2)
     there = ("cluster", "run", "--on", other.short)
     done = fleet.ww(*there, "--stdin", wat_program("cat"), stdin=b"a\nb\n" * 50_000)
@@ -164,7 +164,7 @@ def test_input_output_and_exit_codes(fleet, wat_program):
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
-def test_an_interrupt_kills_there(fleet, number, code):
+def test_interrupt_kills_the_remote_process(fleet, number, code):
     _, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, SPIN)
     until(lambda: processes(fleet))
@@ -173,7 +173,7 @@ def test_an_interrupt_kills_there(fleet, number, code):
     until(lambda: not processes(fleet))
 
 
-def test_a_command_that_is_killed_leaves_nothing(fleet):
+def test_killed_command_leaves_no_remote_process(fleet):
     _, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, SPIN)
     until(lambda: processes(fleet))
@@ -182,7 +182,7 @@ def test_a_command_that_is_killed_leaves_nothing(fleet):
     until(lambda: not processes(fleet))
 
 
-def test_publish_and_subscribe(fleet):
+def test_published_messages_reach_a_subscriber_on_another_node(fleet):
     """From the shell, at different nodes: lines of stdin, bytes that are no text, an end after so many."""
     one, other = fleet.start_many(2)
     hearing = fleet.command("cluster", "subscribe", "--json", "--count", "5", "--peer", one.address, "news")
@@ -198,7 +198,7 @@ def test_publish_and_subscribe(fleet):
     assert {(message["node"], message["lost"]) for message in heard} == {(other.peer, 0)}
 
 
-def test_a_program_keeps_files_in_a_volume(fleet, tmp_path, c_program):
+def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
     """One that was named when the node was started: nobody else's files, and read-only unless it says so."""
     (tmp_path / "kept").mkdir()
     node = fleet.start("--volume", f"kept={tmp_path / 'kept'}")
@@ -222,7 +222,7 @@ def test_a_program_keeps_files_in_a_volume(fleet, tmp_path, c_program):
 
 
 # --- nodes that end ---
-def test_the_death_of_a_node_is_an_end(fleet):
+def test_node_death_ends_its_processes_as_lost(fleet):
     """What ran there counts as lost, at once; the others find the node dead."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
@@ -235,7 +235,7 @@ def test_the_death_of_a_node_is_an_end(fleet):
     assert [row["peer"] for row in fleet.ask("ls", "--peer", one.address)["nodes"]] == [one.peer]
 
 
-def test_a_frozen_node_is_told_of(fleet):
+def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
     """`ww ps` names it on stderr and in the exit code, until the membership finds it; thawed, it is back."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
@@ -255,7 +255,7 @@ def test_a_frozen_node_is_told_of(fleet):
     assert other.stop() == 0
 
 
-def test_a_node_is_started_anew_with_its_key(fleet, tmp_path):
+def test_restarted_node_keeps_its_peer_id(fleet, tmp_path):
     one = fleet.start()
     data = ("--data", str(tmp_path / "node"))
     other = fleet.start(*data)
@@ -269,7 +269,7 @@ def test_a_node_is_started_anew_with_its_key(fleet, tmp_path):
     until(lambda: fleet.ww(*there, HELLO).returncode == 0)
 
 
-def test_draining_tells_those_who_wait(fleet):
+def test_stopping_a_node_notifies_waiting_clients(fleet):
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
     until(lambda: processes(fleet))
@@ -280,7 +280,7 @@ def test_draining_tells_those_who_wait(fleet):
     assert one.event("left", peer=other.peer)["why"] == "left"
 
 
-def test_no_node(fleet):
+def test_no_reachable_node_is_reported_with_a_hint(fleet):
     done = fleet.ww("ps", "--timeout", "1s", code=1)
     assert b"start one with `ww start`" in done.stderr
     done = fleet.ww("ps", "--peer", "127.0.0.1:1", "--timeout", "1s", code=1)
@@ -298,7 +298,7 @@ def test_ten_nodes_see_each_other(fleet):
 
 
 @pytest.mark.nightly
-def test_fifty_nodes_in_one_machine(fleet):
+def test_fifty_nodes_converge_and_remove_only_killed_nodes(fleet):
     """They see each other, run something, and lose some: all miss those, and nobody misses anybody else."""
     nodes = fleet.start_many(50)
     assert len(fleet.ask("ls", "--timeout", "60s")["nodes"]) == 50
@@ -323,7 +323,7 @@ def shared_key(fleet):
     return ("--listen", "127.0.0.1:0", "--no-multicast")
 
 
-def test_a_node_with_another_key_gets_nowhere(fleet, tmp_path):
+def test_node_with_another_key_cannot_join(fleet, tmp_path):
     """It neither joins nor is told anything, whichever side dials; nor does its client."""
     node = fleet.start(*shared_key(fleet))
     home = {"WW_RUNTIME": str(tmp_path / "foreign-run"), "WW_DATA": str(tmp_path / "foreign")}
@@ -338,7 +338,7 @@ def test_a_node_with_another_key_gets_nowhere(fleet, tmp_path):
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer, victim.peer}
 
 
-def test_noise_and_floods(fleet):
+def test_junk_traffic_does_not_disturb_the_cluster(fleet):
     """Junk on the stream and the datagram port, again and again: the cluster works, and nobody is removed."""
     nodes = fleet.start_many(2)
     host, _, port = nodes[0].address.rpartition(":")
@@ -370,7 +370,7 @@ def test_noise_and_floods(fleet):
         assert len(node.told("joined")) <= 1  # the other one, and nobody else
 
 
-def test_open_streams_do_not_fill_a_node(fleet):
+def test_idle_connections_do_not_block_members(fleet):
     """Strangers that connect and say nothing are dropped; a member gets in all the while."""
     node = fleet.start()
     host, _, port = node.address.rpartition(":")
@@ -415,7 +415,7 @@ def test_replayed_datagrams_change_nothing(fleet):
 
 
 @pytest.mark.nightly
-def test_ten_minutes_of_full_load_remove_nobody(fleet):
+def test_ten_minutes_of_full_load_remove_no_member(fleet):
     """Every processor is busy, with guests of the nodes and with others: no node is missed for a moment."""
     nodes = fleet.start_many(8)
     others = [

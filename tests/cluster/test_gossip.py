@@ -1,4 +1,4 @@
-"""The membership core, message by message; the whole of it is `test_cluster_simulation.py`'s."""
+"""The membership core, message by message. `test_cluster_simulation.py` tests whole clusters."""
 
 import random
 
@@ -53,14 +53,14 @@ def sent(out, kind):
     return [(s.to, s.message) for s in out if isinstance(s, Send) and isinstance(s.message, kind)]
 
 
-def test_a_node_sees_itself():
+def test_node_is_always_in_its_own_table():
     made = core()
     assert [record.beat.peer for record in made.table] == [ME]
     wait(made, 60)
     assert ME in made.table
 
 
-def test_late_rumours_revive_nobody():
+def test_stale_heartbeat_does_not_revive_a_dead_node():
     made = core(1, 2, 3)
     for second in range(1, 6):
         for other in (2, 3):
@@ -82,7 +82,7 @@ def test_late_rumours_revive_nobody():
     assert events(made.receive(peer(2), News(((beat(1, 1, epoch=2), 5.0),)), 6.2), Joined)
 
 
-def test_an_obituary_of_the_living_is_refuted():
+def test_obituary_of_a_live_node_is_refuted():
     made = core(1, 2)
     before = made.table.get(ME).beat.seq
     out = made.receive(peer(1), News(obituaries=(Obituary(ME, 1, before, peer(1)),)), 0.5)
@@ -95,7 +95,7 @@ def test_an_obituary_of_the_living_is_refuted():
     assert [m.beats[0][0].version for _, m in sent(out, News)] == [(1, 5)]
 
 
-def test_whose_obituary_counts():
+def test_obituary_counts_only_from_an_observer_or_the_node_itself():
     made = core(*range(1, 40))
     for by, counts in [(peer(39), False), (peer(99), False), (peer(3), True)]:
         out = made.receive(peer(3), News(obituaries=(Obituary(peer(2), 1, 5, by),), spread=True), 0.5)
@@ -105,7 +105,7 @@ def test_whose_obituary_counts():
     assert [event.why for event in events(out, Left)] == ["left"]
 
 
-def test_later_obituaries_reach_those_who_heard_more():
+def test_obituary_with_a_newer_version_is_forwarded_once():
     """Observers lose different last heartbeats; the first obituary must not be the last that spreads."""
     made = core(1, 2, 3)
     made.receive(peer(2), News(obituaries=(Obituary(peer(1), 1, 5, peer(2)),), spread=True), 0.5)
@@ -117,7 +117,7 @@ def test_later_obituaries_reach_those_who_heard_more():
     assert again == []
 
 
-def test_who_has_heard_more_sees_for_itself():
+def test_node_with_a_newer_heartbeat_than_the_obituary_probes_directly():
     """A node that is no observer has a newer heartbeat than the observers, and an old one."""
     made = core(*range(1, 40))
     for tick in range(30):
@@ -133,7 +133,7 @@ def test_who_has_heard_more_sees_for_itself():
     assert peer(2) in made.table
 
 
-def test_an_observer_passes_on_what_it_has_newer():
+def test_observer_forwards_an_old_rumor_once():
     """Else the rumour ends at the observers, most of a small cluster; and once, or it never ends."""
     made = core(1, 2, 3)
     wait(made, 1)
@@ -150,7 +150,7 @@ def test_an_observer_passes_on_what_it_has_newer():
     assert old not in [b for beats in passed_on for b, _ in beats]
 
 
-def test_two_nodes_with_one_key_are_told():
+def test_duplicate_key_emits_superseded():
     made = core(1)
     told = []
     for epoch in (5, 10, 20):
@@ -160,7 +160,7 @@ def test_two_nodes_with_one_key_are_told():
     assert events(old, Superseded) == []
 
 
-def test_a_lost_connection_asks_at_once():
+def test_lost_connection_triggers_probes_immediately():
     made = core(1, 2, 3, 4, 5)
     out = made.connection_lost(peer(1), 0.2)
     assert events(out, Suspected) == [Suspected(peer(1))]
@@ -173,7 +173,7 @@ def test_a_lost_connection_asks_at_once():
     assert made.detector.suspects == frozenset()
 
 
-def test_probes():
+def test_probe_is_answered_or_relayed():
     made = core(1, 2)
     # about me: a beat, to who asks and to who wants to know
     out = made.receive(peer(1), Probe(ME, (1, 1), peer(2)), 1.0)
@@ -190,7 +190,7 @@ def test_probes():
     assert made.receive(peer(1), Probe(peer(2), (1, 9), peer(7)), 1.1) == []
 
 
-def test_what_others_ask_for_is_bounded():
+def test_work_caused_by_probe_requests_is_bounded():
     made = core(*range(1, 40))
     seqs = made._own.seq
     for n in range(1000):
@@ -202,7 +202,7 @@ def test_what_others_ask_for_is_bounded():
     assert len(made._inquiries) <= MAX_ASKED_FOR * 16
 
 
-def test_bounded_table_and_tombs():
+def test_table_and_tombstones_are_bounded():
     made = core(table=Table(max_records=10))
     for n in range(100, 300):
         made.receive(peer(n), News(((beat(n), 0.0),), spread=True), 0.1)
@@ -214,7 +214,7 @@ def test_bounded_table_and_tombs():
     assert ME in made.table
 
 
-def test_messages_are_bounded():
+def test_message_sizes_are_bounded():
     made = core(*range(100, 900))
     out = made.receive(peer(100), Digest((0,) * BUCKETS), 0.1)
     ((_, known),) = sent(out, Known)
@@ -239,7 +239,7 @@ def test_messages_are_bounded():
         News(obituaries=(Obituary(peer(9), 1, 1, peer(8)), Obituary(ME, 9, 9, ME))),
     ],
 )
-def test_nonsense_does_no_harm(message):
+def test_nonsensical_messages_do_not_change_membership(message):
     made = core(1)
     made.receive(peer(1), message, 0.1)
     wait(made, 1)
@@ -247,7 +247,7 @@ def test_nonsense_does_no_harm(message):
     assert made.epoch == 1
 
 
-def test_what_is_worth_checking():
+def test_is_news_filters_already_known_heartbeats():
     made = core(1)
     assert made.is_news(beat(1, 6))
     assert made.is_news(beat(2, 1))
@@ -258,7 +258,7 @@ def test_what_is_worth_checking():
     assert made.is_news(beat(50, 1, epoch=2))
 
 
-def test_settings_that_would_flap():
+def test_settings_that_would_flap_are_rejected():
     for wrong in ({"interval": 4.0}, {"interval": 0}, {"ttl": 2.0}, {"suspect_after": 1.5}, {"tick": 0.3}):
         with pytest.raises(LocalError):
             Settings(**wrong)

@@ -1,4 +1,4 @@
-"""The hello: who is let in, and what everybody else learns."""
+"""The cluster-key handshake: which peers are admitted, and what other peers can learn."""
 
 import random
 
@@ -33,7 +33,7 @@ def answered(ring=RING, ns="ww", challenge=MINE, me=BERT, peer=ANNA):
     return answer(ring, ns, challenge, End(me, 8), peer, NONCE)
 
 
-def test_both_ends_know_each_other():
+def test_handshake_identifies_both_ends():
     said = said_hello()
     assert len(said) == HELLO_BYTES
     assert open_hello(RING, "ww", CHALLENGE, said) == (End(ANNA, 7), MINE)
@@ -51,12 +51,12 @@ def test_an_unauthenticated_peer_learns_nothing():
     assert CHALLENGE not in said_hello()
 
 
-def test_a_recorded_hello():
+def test_replayed_hello_is_rejected():
     with pytest.raises(HandshakeError, match="does not match the challenge"):
         open_hello(RING, "ww", b"d" * CHALLENGE_BYTES, said_hello())
 
 
-def test_a_relayed_hello_lets_nobody_in():
+def test_relayed_hello_does_not_admit_the_relay():
     """A rogue in the middle can pass on what it hears, and each end then expects the other's key in TLS."""
     who, challenge = open_hello(RING, "ww", CHALLENGE, said_hello())
     assert who.peer == ANNA  # not the rogue that has passed it on
@@ -66,7 +66,7 @@ def test_a_relayed_hello_lets_nobody_in():
         open_answer(RING, "ww", MINE, ROGUE, reply)
 
 
-def test_an_answer_is_no_hello():
+def test_reflected_message_is_rejected():
     """What one side says cannot be given back to it as the other's."""
     with pytest.raises(HandshakeError):
         open_hello(RING, "ww", MINE, answered())
@@ -74,12 +74,12 @@ def test_an_answer_is_no_hello():
         open_answer(RING, "ww", CHALLENGE, ANNA, said_hello())
 
 
-def test_a_recorded_answer():
+def test_replayed_answer_is_rejected():
     with pytest.raises(HandshakeError, match="does not match the hello"):
         open_answer(RING, "ww", b"d" * CHALLENGE_BYTES, ANNA, answered())
 
 
-def test_any_bytes():
+def test_random_bytes_raise_handshake_error():
     chance = random.Random(5)
     whole, reply = said_hello(), answered()
     for _ in range(2000):

@@ -28,7 +28,7 @@ class Way:
         return self.name
 
 
-async def test_the_next_is_tried_when_one_is_slow_or_fails():
+async def test_next_address_is_tried_when_one_is_slow_or_fails():
     ways = [Way(name) for name in "abc"]
     late, failures = [], []
     ways[0].error = BrokenError("broken")
@@ -46,7 +46,7 @@ async def test_the_next_is_tried_when_one_is_slow_or_fails():
     assert late == []
 
 
-async def test_two_at_the_same_time():
+async def test_simultaneous_success_discards_the_loser():
     ways = [Way(name) for name in "ab"]
     late = []
     task = asyncio.ensure_future(race(ways, discard=late.append, failed=lambda error: None))
@@ -57,7 +57,7 @@ async def test_two_at_the_same_time():
         assert {await task, *late} == {"a", "b"}
 
 
-async def test_all_fail_or_none_is_there():
+async def test_race_returns_none_when_all_fail_or_there_are_no_addresses():
     ways = [Way(name) for name in "ab"]
     failures = []
     for way in ways:
@@ -68,7 +68,7 @@ async def test_all_fail_or_none_is_there():
     assert await race([], discard=print, failed=failures.append) is None
 
 
-async def test_who_is_cancelled_leaves_nothing():
+async def test_cancellation_cancels_pending_attempts():
     way = Way("a")
     task = asyncio.ensure_future(race([way], discard=print, failed=print))
     async with asyncio.timeout(CAP):

@@ -1,4 +1,4 @@
-"""Heartbeats: what they hold, their signature, their form."""
+"""Heartbeats: contents, signature and encoding."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def signed_as(key=KEY, use=module.HEARTBEAT, **fields):
     return seal(key, use, pack(frame(Wire.new(**fields))))
 
 
-def test_round_trip():
+def test_signed_heartbeat_round_trips():
     made = sign_heartbeat(KEY, **FIELDS)
     read = read_heartbeat(made.signed).verify()
     assert read == made
@@ -35,19 +35,19 @@ def test_round_trip():
     assert [read.value(key) for key in ("a", "b", "c", "d", "")] == ["1", "2", "", "", ""]
 
 
-def test_the_originals_fields_keep_their_places():
+def test_original_fields_keep_their_offsets():
     """A reader that knows only ttl, server, host and meta reads them: the new fields stand behind."""
     payload = unpack(pack(frame(Wire.new(ttl=1, server=2, host="h", meta=["k=v"], epoch=3, seq=4))))
     words = [int.from_bytes(payload[at : at + 8], "little") for at in range(0, len(payload), 8)]
     assert words[2:6] == [1, 2, 3, 4]  # segment table and root pointer, then the data section
 
 
-def test_versions():
+def test_versions_order_by_epoch_then_sequence():
     versions = [sign_heartbeat(KEY, epoch=e, seq=s).version for e, s in [(1, 9), (2, 0), (2, 1)]]
     assert versions == sorted(versions)
 
 
-def test_what_a_heartbeat_may_hold():
+def test_invalid_or_oversized_fields_are_rejected():
     for wrong in (
         {"meta": ["x"]},
         {"meta": ["=x"]},
@@ -70,12 +70,12 @@ def test_what_a_heartbeat_may_hold():
         sign_heartbeat(KEY, epoch=1, seq=1, meta=[f"{n}=" + "xyz" * 80 for n in range(20)])
 
 
-def test_times_to_live_from_others():
+def test_received_ttl_is_clamped():
     for ttl, held in [(0, DEFAULT_TTL), (1, MIN_TTL), (2**32 - 1, MAX_TTL), (5000, 5000)]:
         assert read_heartbeat(signed_as(ttl=ttl)).claimed.ttl == held
 
 
-def test_a_heartbeat_is_signed_as_one():
+def test_signature_for_another_use_is_rejected():
     other = NodeKey(bytes(32))
     for wrong in (signed_as(use=Use("ww.auth", b"\xde\xeb")), signed_as(key=other)[:-64] + signed_as()[-64:]):
         with pytest.raises(HeartbeatError, match="did not sign"):
@@ -87,6 +87,6 @@ def test_a_heartbeat_is_signed_as_one():
         read_heartbeat(seal(KEY, module.HEARTBEAT, b"\xff" * 100))
 
 
-def test_beats_do_not_grow():
+def test_heartbeat_size_does_not_grow_with_the_sequence_number():
     sizes = {len(sign_heartbeat(KEY, **{**FIELDS, "seq": 100 + n}).signed) for n in range(100)}
     assert len(sizes) == 1

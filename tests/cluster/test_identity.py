@@ -46,14 +46,14 @@ PUBLISHED = [
 
 
 @pytest.mark.parametrize(("secret", "public", "message", "signature"), RFC_8032)
-def test_known_signatures(secret, public, message, signature):
+def test_signatures_match_known_vectors(secret, public, message, signature):
     key = NodeKey(bytes.fromhex(secret))
     assert key.peer.public_key.hex() == public
     assert key.sign_raw(bytes.fromhex(message)).hex() == signature
     key.peer.verify_raw(bytes.fromhex(signature), bytes.fromhex(message))
 
 
-def test_known_peer_ids():
+def test_peer_ids_match_known_vectors():
     key = NodeKey(bytes.fromhex(SPEC_PRIVATE)[4:36])
     assert key.peer.encoded_key.hex() == SPEC_PUBLIC
     assert key.peer.binary.hex() == "0024" + SPEC_PUBLIC
@@ -64,7 +64,7 @@ def test_known_peer_ids():
         assert peer.binary[:6].hex() == "002408011220"
 
 
-def test_peer_ids_compare():
+def test_peer_ids_sort_hash_and_pickle():
     peers = sorted(ephemeral_key().peer for _ in range(50))
     assert [str(p) for p in peers] == sorted(str(p) for p in peers)
     assert all(str(p).startswith("12D3KooW") for p in peers)
@@ -89,12 +89,12 @@ def test_peer_ids_compare():
         "ü",
     ],
 )
-def test_what_is_no_peer_id(text):
+def test_invalid_peer_id_is_rejected(text):
     with pytest.raises(LocalError, match="invalid peer id"):
         PeerId.parse(text)
 
 
-def test_a_signature_belongs_to_its_domain():
+def test_signature_is_bound_to_its_domain():
     key, other = ephemeral_key(), ephemeral_key()
     signature = key.sign("ww.one", b"a", b"bc")
     key.peer.verify(signature, "ww.one", b"a", b"bc")
@@ -110,12 +110,12 @@ def test_a_signature_belongs_to_its_domain():
         key.peer.verify(signature[:-1], "ww.one", b"a", b"bc")
 
 
-def test_a_point_that_is_no_key_verifies_nothing():
+def test_invalid_public_key_fails_verification():
     with pytest.raises(SignatureError):
         PeerId.of_public_key(b"\xff" * 32).verify(bytes(64), "ww.one", b"")
 
 
-def test_a_key_hides_its_secret():
+def test_secret_key_is_hidden_from_repr_pickle_and_copy():
     seed = bytes(range(32))
     key = NodeKey(seed)
     shown = repr(key) + str(key) + f"{key}"
@@ -133,18 +133,18 @@ def test_base58_round_trip(data):
 
 
 @given(st.text(alphabet="123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz", max_size=60))
-def test_base58_has_one_spelling(text):
+def test_base58_encoding_is_canonical(text):
     assert b58encode(b58decode(text)) == text
 
 
-def test_known_base58():
+def test_base58_matches_known_vectors():
     # the examples of the draft
     assert b58encode(b"Hello World!") == "2NEpo7TZRRrLZSi2U"
     assert b58encode(bytes.fromhex("0000287fb4cd")) == "11233QC4"
 
 
 # --- the file ---
-def test_first_start_makes_a_private_file(tmp_path):
+def test_first_start_creates_a_private_key_file(tmp_path):
     path = tmp_path / "home" / "keys" / "node.pem"
     old = os.umask(0)
     try:
@@ -158,7 +158,7 @@ def test_first_start_makes_a_private_file(tmp_path):
     assert ephemeral_key().peer != ephemeral_key().peer
 
 
-def test_an_open_key_is_refused(tmp_path):
+def test_key_accessible_to_others_is_rejected(tmp_path):
     path = tmp_path / "keys" / "node.pem"
     load_or_create_key(path)
     path.chmod(0o640)
@@ -170,7 +170,7 @@ def test_an_open_key_is_refused(tmp_path):
         load_or_create_key(path)
 
 
-def test_what_is_no_key_is_refused(tmp_path):
+def test_invalid_key_file_is_rejected(tmp_path):
     from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
@@ -192,7 +192,7 @@ def test_what_is_no_key_is_refused(tmp_path):
         private_directory(directory / "file")
 
 
-def test_two_first_starts_share_one_key(tmp_path):
+def test_concurrent_first_starts_share_one_key(tmp_path):
     path = tmp_path / "keys" / "node.pem"
     peers = []
     threads = [threading.Thread(target=lambda: peers.append(load_or_create_key(path).peer)) for _ in range(8)]

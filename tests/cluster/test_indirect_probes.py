@@ -1,4 +1,4 @@
-"""Inquiries: suspects are asked about again; who waits for news is told once, and is one of few."""
+"""Indirect probes: suspects are probed again, and a bounded set of requesters is notified once."""
 
 from heartbeats import peer
 
@@ -7,7 +7,7 @@ from wetware.cluster.core.indirect_probes import MAX_ASKED_FOR, Inquiries
 A, B, C = peer(1), peer(2), peer(3)
 
 
-def test_suspects_are_asked_again():
+def test_suspects_are_probed_again_after_the_interval():
     inquiries = Inquiries(4)
     assert inquiries.due({A}, 9.0) == []
     inquiries.asked(A, 1.0)
@@ -22,7 +22,7 @@ def test_suspects_are_asked_again():
     assert inquiries.due({B}, 3.0) == []
 
 
-def test_who_waits_is_told_once():
+def test_requester_is_notified_once():
     inquiries = Inquiries(4)
     assert inquiries.wait(A, B, 2.0)
     assert inquiries.wait(A, C, 1.0)
@@ -34,7 +34,7 @@ def test_who_waits_is_told_once():
     assert inquiries.answered(A, 1.5) == []
 
 
-def test_what_waits_is_bounded():
+def test_pending_requests_are_bounded():
     inquiries = Inquiries(4)
     took = [inquiries.wait(peer(n), peer(1000 + m), 1.0) for n in range(300) for m in range(6)]
     assert took.count(True) == len(inquiries) == MAX_ASKED_FOR * 4

@@ -1,4 +1,4 @@
-"""Where keys are kept."""
+"""Locations and files of keys."""
 
 from pathlib import Path
 
@@ -11,7 +11,7 @@ from wetware.errors import LocalError
 ONE, TWO = ClusterKey(b"1" * 32), ClusterKey(b"2" * 32)
 
 
-def test_where_they_are():
+def test_paths_follow_environment_variables():
     assert data_path({"WW_DATA": "/a", "XDG_DATA_HOME": "/b"}) == Path("/a")
     assert data_path({"XDG_DATA_HOME": "/b"}) == Path("/b/wetware")
     assert data_path({"XDG_DATA_HOME": "relative"}) == data_path({})
@@ -20,7 +20,7 @@ def test_where_they_are():
     assert cluster_key_path({"WW_DATA": "/a", "WW_CLUSTER_KEY": "/k"}) == Path("/k")
 
 
-def test_without_a_home(monkeypatch):
+def test_missing_home_directory_requires_ww_data(monkeypatch):
     def nobody():
         raise RuntimeError
 
@@ -30,14 +30,14 @@ def test_without_a_home(monkeypatch):
     assert data_path({"WW_DATA": "/a"}) == Path("/a")
 
 
-def test_the_account_is_made_once(tmp_path, monkeypatch):
+def test_account_key_is_created_once(tmp_path, monkeypatch):
     monkeypatch.setenv("WW_DATA", str(tmp_path / "data"))
     peer = account_key().peer
     assert account_key().peer == peer
     assert (tmp_path / "data" / "account.key").stat().st_mode & 0o777 == 0o600
 
 
-def test_a_ring_is_kept(tmp_path):
+def test_key_ring_is_saved_privately_and_reloaded(tmp_path):
     path = tmp_path / "keys" / "cluster.key"
     assert save_ring(path, KeyRing([ONE, TWO]), replace=False)
     assert load_ring(path).keys == (ONE, TWO)
@@ -61,7 +61,7 @@ def test_a_ring_is_kept(tmp_path):
         (b"#" * 70_000, "too large"),
     ],
 )
-def test_what_is_no_ring(tmp_path, content, story):
+def test_invalid_ring_file_is_rejected_without_leaking_keys(tmp_path, content, story):
     path = tmp_path / "cluster.key"
     path.write_bytes(content)
     path.chmod(0o600)
@@ -70,7 +70,7 @@ def test_what_is_no_ring(tmp_path, content, story):
     assert ONE.show() not in str(caught.value)
 
 
-def test_a_ring_that_others_could_read(tmp_path):
+def test_world_readable_or_missing_ring_file_is_rejected(tmp_path):
     path = tmp_path / "cluster.key"
     path.write_text(ONE.show())
     path.chmod(0o644)

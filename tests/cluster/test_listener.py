@@ -1,4 +1,4 @@
-"""The listener and those who come to it, over loopback."""
+"""The listener and its clients, over loopback."""
 
 import asyncio
 import random
@@ -19,7 +19,7 @@ from wetware.errors import BrokenError
 ANNA, BERT = key(1), key(2)
 
 
-async def test_two_ends_come_together():
+async def test_dial_and_accept_identify_both_ends():
     async with open_door() as (_, address, came):
         mine = await dial(address, Tls(BERT), RING, "ww", instance=5, expected=ANNA.peer)
         theirs = await came_in(came)
@@ -35,7 +35,7 @@ async def test_two_ends_come_together():
         theirs.transport.abort()
 
 
-async def test_many_at_once():
+async def test_concurrent_handshakes_identify_each_peer():
     """Each is taken for whom it is, though handshakes wait for each other."""
     async with open_door(max_handshakes=2) as (_, address, came):
         keys = [key(number) for number in range(10, 40)]
@@ -46,7 +46,7 @@ async def test_many_at_once():
             end.transport.abort()
 
 
-async def test_the_answer_comes_under_the_same_key():
+async def test_client_with_any_key_of_the_ring_is_admitted():
     """Who has one of the listener's keys comes in, whichever it is."""
     one, two = RING.keys[0], OTHER_RING.keys[0]
     async with open_door(ring=KeyRing([one, two])) as (_, address, came):
@@ -75,7 +75,7 @@ async def test_an_unauthenticated_peer_learns_nothing(said):
         assert listener._unauthenticated == {}
 
 
-async def test_a_right_hello_and_then_no_tls():
+async def test_valid_hello_without_tls_is_not_admitted():
     async with open_door() as (_, address, came):
         async with raw(address) as (reader, writer):
             challenge = await reader.readexactly(CHALLENGE_BYTES)
@@ -86,7 +86,7 @@ async def test_a_right_hello_and_then_no_tls():
         assert came.empty()
 
 
-async def test_a_hello_in_pieces():
+async def test_fragmented_hello_is_accepted():
     async with open_door() as (_, address, _), raw(address) as (reader, writer):
         challenge = await reader.readexactly(CHALLENGE_BYTES)
         said = hello(RING, "ww", challenge, bytes(24), End(BERT.peer, 1), secrets.token_bytes(24))
@@ -98,7 +98,7 @@ async def test_a_hello_in_pieces():
             assert await reader.readexactly(100)
 
 
-async def test_unauthenticated_peers_put_each_other_out():
+async def test_unauthenticated_connections_evict_each_other():
     """However many stand there, one who has the key comes in."""
     async with open_door(max_unauthenticated=5) as (listener, address, came):
         strangers = [await asyncio.open_connection(address.host, address.port) for _ in range(20)]
@@ -116,7 +116,7 @@ async def test_unauthenticated_peers_put_each_other_out():
             writer.close()
 
 
-async def test_a_stranger_who_says_nothing_is_put_out(monkeypatch):
+async def test_silent_connection_times_out(monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.listener.HELLO_TIMEOUT", 0.05)
     async with open_door() as (listener, address, _), raw(address) as (reader, _):
         await reader.readexactly(CHALLENGE_BYTES)
@@ -124,7 +124,7 @@ async def test_a_stranger_who_says_nothing_is_put_out(monkeypatch):
         assert listener.refused == 1
 
 
-async def test_what_a_caller_is_told():
+async def test_dial_errors_name_the_cause():
     tls = Tls(BERT)
     async with open_door() as (_, address, _):
         with pytest.raises(
@@ -139,7 +139,7 @@ async def test_what_a_caller_is_told():
         await dial(address, tls, RING, "ww")
 
 
-async def test_callers_of_what_is_no_node(monkeypatch):
+async def test_dialing_a_non_node_raises_unreachable(monkeypatch):
     async def silent(reader, writer):
         await reader.read()
 
@@ -163,7 +163,7 @@ async def test_callers_of_what_is_no_node(monkeypatch):
                 await dial(Address("127.0.0.1", port), Tls(BERT), RING, "ww")
 
 
-async def test_a_rogue_in_between_gets_nowhere():
+async def test_man_in_the_middle_fails_the_tls_handshake():
     """It passes on what both say, and then has to show its own key in TLS."""
     rogue = key(9)
     from wetware.cluster.net.secure_connection import secure
@@ -193,7 +193,7 @@ async def test_a_rogue_in_between_gets_nowhere():
 
 
 @pytest.mark.nightly
-async def test_any_bytes_at_the_door():
+async def test_random_bytes_are_rejected():
     chance = random.Random(11)
     async with open_door() as (listener, address, came):
         for _ in range(500):
@@ -219,7 +219,7 @@ async def test_any_bytes_at_the_door():
         assert not listener._unauthenticated
 
 
-async def test_a_challenge_that_comes_before_it_is_asked_for():
+async def test_challenge_received_early_is_buffered():
     """Some event loops cannot be kept from reading at the beginning."""
     read = []
     transport = SimpleNamespace(pause_reading=lambda: read.append("paused"), resume_reading=lambda: None)

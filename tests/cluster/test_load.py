@@ -7,7 +7,7 @@ from wetware.cluster.core.load import MAX_LOAD, STEP, coarse_load
 
 
 @given(st.lists(st.floats(-1, 1000), min_size=1))
-def test_a_coarse_load_moves_slowly(loads):
+def test_published_load_is_quantized_with_hysteresis(loads):
     told = None
     for load in loads:
         before, told = told, coarse_load(load, told)

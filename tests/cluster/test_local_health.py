@@ -1,11 +1,11 @@
-"""Time as a node itself lived it, and when it runs late by habit."""
+"""A node's local clock, which discounts its own stalls, and its measure of sustained lag."""
 
 import pytest
 
 from wetware.cluster.core.local_health import MAX_LAG, WINDOW_INTERVALS, Clock, LocalHealth
 
 
-def test_a_stall_of_ones_own_is_no_silence():
+def test_clock_discounts_own_stalls_and_backward_jumps():
     clock = Clock(0.5)
     assert clock.read(1000.0) == 1000.0
     assert clock.read(1000.4) == pytest.approx(1000.4)
@@ -16,7 +16,7 @@ def test_a_stall_of_ones_own_is_no_silence():
     assert clock.read(1e9) == pytest.approx(1001.7)
 
 
-def test_slow_time():
+def test_clock_runs_slower_under_lag():
     clock = Clock(0.5)
     clock.read(0.0)
     clock.lag = 3
@@ -36,7 +36,7 @@ def play(lateness, gaps):
     return lags
 
 
-def test_lag_is_a_habit():
+def test_only_repeated_lateness_counts_as_lag():
     lags = play(LocalHealth(0.1, 1.0), [0.1, 0.3, 3600, 0.1, 0.34, 0.1])
     assert lags == [0] * 6  # one stall, and what is no lateness
     lags = play(LocalHealth(0.1, 1.0), [0.5, 0.5, 0.1, 2.0, 0.1, 3.0, 0.1])
@@ -44,7 +44,7 @@ def test_lag_is_a_habit():
     assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MAX_LAG, MAX_LAG]
 
 
-def test_lag_passes():
+def test_lag_decays_after_a_window_of_timely_ticks():
     """With time in which the work was done in time; however long that takes, nothing else is no habit."""
     lateness = LocalHealth(0.1, 1.0)
     assert play(lateness, [2.0, 2.0, 1.0])[-1] == 3
@@ -58,7 +58,7 @@ def test_lateness_is_measured_in_intervals():
     assert lags == [0, 2, 2]
 
 
-def test_jumps_back_are_nothing():
+def test_backward_clock_jumps_are_ignored():
     lateness = LocalHealth(0.1, 1.0)
     assert lateness.read(1000.0) == 1000.0
     assert lateness.read(1e6) == 1e6

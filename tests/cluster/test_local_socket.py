@@ -1,4 +1,4 @@
-"""The shorter way between processes of one user on one machine."""
+"""The Unix socket shortcut between processes of one user on one machine."""
 
 import os
 import socket
@@ -18,7 +18,7 @@ ANNA, BERT, ROGUE = key(1), key(2), key(3)
 pytestmark = pytest.mark.skipif(not hasattr(socket, "SO_PEERCRED"), reason="Linux tells who is there")
 
 
-async def test_both_ends_are_known():
+async def test_local_socket_authenticates_both_ends():
     """The keys are proven as over TCP, and what follows is as it is."""
     async with open_door() as (_, address, came), Vat() as vat:
         mine = await dial(address, Tls(BERT), RING, "ww", expected=ANNA.peer)
@@ -33,7 +33,7 @@ async def test_both_ends_are_known():
         assert (channel.local, channel.remote) == (BERT.peer, ANNA.peer)
 
 
-async def test_what_comes_with_the_handshake():
+async def test_data_sent_right_after_the_handshake_is_delivered():
     """The end that connects may speak before the other one has seen that the handshake is complete."""
     async with open_door() as (_, address, came):
         mine = await dial(address, Tls(BERT), RING, "ww")
@@ -45,13 +45,13 @@ async def test_what_comes_with_the_handshake():
         assert ear.heard == b"hello"
 
 
-async def test_another_one_is_refused():
+async def test_unexpected_peer_is_refused():
     async with open_door() as (_, address, _):
         with pytest.raises(WrongPeerError):
             await dial(address, Tls(BERT), RING, "ww", expected=ROGUE.peer)
 
 
-async def test_another_user(monkeypatch):
+async def test_other_user_falls_back_to_tcp(monkeypatch):
     """Whose socket it is makes no difference to who comes to the port."""
     async with open_door() as (listener, address, came):
         monkeypatch.setattr(local_socket.os, "geteuid", lambda: os.getuid() + 1)
@@ -73,7 +73,7 @@ def _without_asking(address):
     return found
 
 
-async def test_a_name_that_is_taken():
+async def test_taken_socket_name_disables_only_the_shortcut():
     """The port serves all the same."""
     with socket.socket() as port, socket.socket(socket.AF_UNIX) as squatter:
         port.bind(("127.0.0.1", 0))
@@ -91,7 +91,7 @@ async def test_a_name_that_is_taken():
         ("127.0.0.2", "127.0.0.2", True),
     ],
 )
-def test_names(bound, dialled, there):
+def test_socket_is_found_only_for_a_matching_address(bound, dialled, there):
     with socket.socket() as port:
         port.bind((bound, 0))
         with listen_locally(port) as local:

@@ -1,4 +1,4 @@
-"""Login: what is accepted, and every attack on it that is not."""
+"""Login: valid logins succeed, and attacks are rejected."""
 
 import pytest
 
@@ -31,7 +31,7 @@ def begin(node=NODE, account=ACCOUNT, nonce=NONCE, now=0.0):
     return Login(channel(node, account), nonce, now)
 
 
-def test_login():
+def test_signed_challenge_logs_in_the_account():
     login = begin()
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(login.challenge)
     assert login.finish(signed, 1.0) == ACCOUNT.peer
@@ -50,7 +50,7 @@ def test_a_relayed_challenge_is_not_signed():
         at_node.finish(signed, 1.0)
 
 
-def test_somebody_between_is_seen():
+def test_man_in_the_middle_is_detected():
     """The rogue terminates both channels; even one that could pass for both peers shows its own TLS key."""
     to_rogue = Channel(ACCOUNT.peer, NODE.peer, tls(ACCOUNT), tls(ROGUE))
     from_rogue = Channel(NODE.peer, ACCOUNT.peer, tls(NODE), tls(ROGUE))
@@ -59,7 +59,7 @@ def test_somebody_between_is_seen():
         AccountSigner(ACCOUNT, to_rogue).sign(login.challenge)
 
 
-def test_attacks():
+def test_wrong_signer_nonce_or_channel_is_rejected():
     good = begin()
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(good.challenge)
 
@@ -87,7 +87,7 @@ def test_attacks():
     assert good.finish(signed, 1.0) == ACCOUNT.peer
 
 
-def test_single_use():
+def test_challenge_is_single_use():
     login = begin()
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(login.challenge)
     login.finish(signed, 1.0)
@@ -101,7 +101,7 @@ def test_single_use():
         login.finish(signed, 1.0)
 
 
-def test_expiry():
+def test_challenge_expires():
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(begin().challenge)
     assert begin().finish(signed, 4.999) == ACCOUNT.peer
     with pytest.raises(LoginError, match="has expired"):
@@ -109,7 +109,7 @@ def test_expiry():
 
 
 @pytest.mark.parametrize("size", [0, 1, 15, 17, 32, 1000])
-def test_nonce_sizes(size):
+def test_wrong_nonce_size_is_rejected(size):
     with pytest.raises(LocalError, match="16 bytes"):
         begin(nonce=bytes(size))
     challenge = frame(
@@ -125,19 +125,19 @@ def test_nonce_sizes(size):
         AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(challenge)
 
 
-def test_a_challenge_for_another_account():
+def test_challenge_for_another_account_is_not_signed():
     with pytest.raises(LoginError, match="another account"):
         AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(begin(NODE, ROGUE).challenge)
 
 
-def test_the_originals_bare_nonce_is_not_signed():
+def test_bare_nonce_is_not_signed():
     """Sixteen bytes name no channel: they are what can be relayed."""
     for challenge in (NONCE, b"", b"\xff" * 16, bytes(5000)):
         with pytest.raises(LoginError):
             AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(challenge)
 
 
-def test_a_signer_signs_once():
+def test_signer_is_single_use():
     signer = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE))
     with pytest.raises(LoginError):
         signer.sign(b"malformed login challenge")  # nothing was signed: it may still be asked

@@ -1,4 +1,4 @@
-"""`ww` when the node dies through which it has reached the cluster."""
+"""`ww` when its entry node into the cluster dies."""
 
 import pytest
 from node_fleet import HELLO, SPIN, finish, until
@@ -17,7 +17,7 @@ def speaks_and_stays(tmp_path):
 
 
 @pytest.mark.slow
-def test_commands_go_on_through_another_node(fleet, speaks_and_stays):
+def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
     """`ww logs --follow` and `ww wait` go on with a detached process, and `ww cluster run` with its own."""
     entry, home = fleet.start_many(2)
     on_home = ("cluster", "run", "--on", home.short)
@@ -41,7 +41,7 @@ def test_commands_go_on_through_another_node(fleet, speaks_and_stays):
     assert (line, finish(follows)) == (b"hello, world\n", (0, "", ""))  # each byte once
 
 
-def test_the_loss_of_the_process_itself_is_told(fleet, speaks_and_stays):
+def test_loss_of_the_process_node_is_reported(fleet, speaks_and_stays):
     home, other = fleet.start_many(2)
     there = ("--on", home.short, "--detach", speaks_and_stays)
     name = fleet.ww("cluster", "run", *there, code=0).stdout.decode().strip()
@@ -53,7 +53,7 @@ def test_the_loss_of_the_process_itself_is_told(fleet, speaks_and_stays):
     assert f"the node of 2@{home.peer} is down or unreachable, so the process may be lost" in errors
 
 
-def test_a_process_is_lost_with_the_node_between():
+def test_loss_of_a_relaying_node_is_reported_with_a_hint():
     """The user is told which node that was, and what helps; not where the process's own node was lost."""
     home = NodeRow("home", 7, "anna")
     said = [

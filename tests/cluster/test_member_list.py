@@ -1,4 +1,4 @@
-"""The member list: table, ring, parts, tombstones and detector never disagree, in any order of events."""
+"""The member list's table, ring, buckets, tombstones and detector stay consistent in any order of events."""
 
 import random
 
@@ -34,7 +34,7 @@ def agrees(made):
     assert made._doubted <= others
 
 
-def test_all_agree():
+def test_structures_stay_consistent_under_random_events():
     chance = random.Random(3)
     made = member_list()
     for step in range(3000):
@@ -55,7 +55,7 @@ def test_all_agree():
     assert len(made.tombstones) > 1
 
 
-def test_who_runs_late_is_watched_with_patience():
+def test_lagging_member_extends_the_detector_timeout():
     made = member_list()
     made.take(beat(40, 1, lag=3), 0.0, 0.0)
     assert made.detector.patience == 4
@@ -65,7 +65,7 @@ def test_who_runs_late_is_watched_with_patience():
     assert made.detector.patience == 1
 
 
-def test_whom_to_tell_of_deaths():
+def test_obituaries_are_returned_only_for_matching_epochs():
     made = member_list(1, 2)
     made.bury(peer(1), (1, 5), 0.0, Obituary(peer(1), 1, 5, ME))
     made.bury(peer(2), (1, 5), 0.0, None)  # no proof of it

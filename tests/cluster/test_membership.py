@@ -1,4 +1,4 @@
-"""The membership over real sockets: discovery by each way, loss, partitions, restarts, one key used twice."""
+"""Membership over real sockets: discovery, packet loss, partitions, restarts and duplicate keys."""
 
 import asyncio
 import contextlib
@@ -63,7 +63,7 @@ def cut(*groups):
     return heal
 
 
-async def test_static_peers(place):
+async def test_one_static_peer_is_enough_to_discover_all(place):
     """From any one of them the others are found."""
     first = await place.start(**alone())
     second = await place.start(**alone(peers=[first.address]))
@@ -71,7 +71,7 @@ async def test_static_peers(place):
     await all_see_all([first, second, third])
 
 
-async def test_a_static_peer_that_comes_later(place):
+async def test_static_peer_that_starts_later_is_discovered(place):
     address = Address("127.0.0.1", free_port())
     first = await place.start(**alone(peers=["localhost:1", address, "no-such-name.invalid:1"]))
     await until(lambda: len(first.discovery.resolved) == 3)
@@ -82,7 +82,7 @@ async def test_a_static_peer_that_comes_later(place):
     await until(lambda: first.discovery.resolved[address] == f"is {second.me}")
 
 
-async def test_a_name_that_stands_for_many_nodes(place, monkeypatch):
+async def test_dns_name_with_several_addresses_joins_all_nodes(place, monkeypatch):
     """Those behind a name know nobody; whoever asks for the name brings them together."""
     port = free_port()
     hosts = [f"127.0.0.{number}" for number in range(2, 14)]
@@ -96,7 +96,7 @@ async def test_a_name_that_stands_for_many_nodes(place, monkeypatch):
     await all_see_all([*behind, await place.start(**alone(peers=[f"dns:wetware.test:{port}"]))])
 
 
-async def test_a_node_at_another_address(tmp_path, place):
+async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
     """A node that comes back elsewhere with its key is the same node, at its new address."""
     key = ephemeral_key()
     first = await place.start(**alone())
@@ -111,7 +111,7 @@ async def test_a_node_at_another_address(tmp_path, place):
     assert (await first.peers.session(second.me, timeout=CAP)).local.server == second.server
 
 
-async def test_a_restart_without_leave(tmp_path, place):
+async def test_quick_restart_is_reported_without_a_removal(tmp_path, place):
     """It died unseen, and came back before it was missed: told as a restart, with no one removed."""
     key = ephemeral_key()
     first = await place.start(**alone(settings=PATIENT))
@@ -126,7 +126,7 @@ async def test_a_restart_without_leave(tmp_path, place):
     assert not any(isinstance(event, Left) for event in events)
 
 
-async def test_two_nodes_with_one_key(place, caplog):
+async def test_duplicate_node_key_is_logged(place, caplog):
     key = ephemeral_key()
     first = await place.start(**alone())
     twins = [await place.start(**alone(key=key, peers=[first.address])) for _ in range(2)]
@@ -134,7 +134,7 @@ async def test_two_nodes_with_one_key(place, caplog):
     assert f"another node uses the key of this one ({key.peer})" in caplog.text
 
 
-async def test_a_partition_heals(place):
+async def test_membership_converges_after_a_partition_heals(place):
     clusters = [await place.start(**alone())]
     clusters += [await place.start(**alone(peers=[clusters[0].address])) for _ in range(4)]
     await all_see_all(clusters)
@@ -145,7 +145,7 @@ async def test_a_partition_heals(place):
     await all_see_all(clusters)
 
 
-async def test_a_lossy_network(place):
+async def test_nodes_converge_despite_packet_loss(place):
     """With a third of all datagrams lost nodes find each other, and nobody is removed for good."""
     chance = random.Random(4)
     first = await place.start(**alone())
@@ -162,7 +162,7 @@ async def test_a_lossy_network(place):
     await all_see_all(clusters)
 
 
-async def test_a_suspect_that_is_heard_again(place):
+async def test_suspected_node_recovers_when_heard_again(place):
     first, second = await place.several(2)
     events = []
     first.membership.subscribe(events.append)
@@ -173,7 +173,7 @@ async def test_a_suspect_that_is_heard_again(place):
     await all_see_all([first, second])
 
 
-async def test_strangers_change_nothing(place):
+async def test_foreign_and_replayed_datagrams_change_nothing(place):
     """Noise, foreign keys, replays and floods: everybody still sees everybody, and nobody is removed."""
     clusters = await place.several(3)
     events = []
@@ -221,7 +221,7 @@ async def test_strangers_change_nothing(place):
     assert target.membership.member_at(stranger) is None
 
 
-async def test_a_member_that_talks_nonsense(place):
+async def test_malformed_messages_from_a_member_remove_no_member(place):
     """A holder of the key can seal anything; whatever it is, it ends nothing and removes nobody."""
     clusters = [await place.start(**alone(settings=PATIENT))]
     clusters.append(await place.start(**alone(peers=[clusters[0].address])))
@@ -250,7 +250,7 @@ async def test_a_member_that_talks_nonsense(place):
     assert len(target.members()) == 2
 
 
-async def test_the_failure_of_a_subscriber(place, caplog):
+async def test_failing_subscriber_is_logged(place, caplog):
     first = await place.start()
 
     def fail(event):
@@ -262,7 +262,7 @@ async def test_the_failure_of_a_subscriber(place, caplog):
     assert "a membership subscriber failed" in caplog.text
 
 
-async def test_ports(place):
+async def test_unusable_listen_address_is_reported(place):
     first = await place.start(**alone())
     with pytest.raises(LocalError, match=f"cannot listen on {first.address}: Address already in use"):
         await place.start(**alone(listen=first.address))
@@ -270,7 +270,7 @@ async def test_ports(place):
         await place.start(**alone(listen="192.0.2.1:0"))
 
 
-async def test_listening_everywhere(place):
+async def test_wildcard_listener_advertises_a_reachable_address(place):
     """A node that listens on all addresses tells others one that they can reach."""
     first = await place.start(**alone(listen="0.0.0.0:0"))
     second = await place.start(**alone(listen="0.0.0.0:0", peers=[Address("127.0.0.1", first.address.port)]))
@@ -281,7 +281,7 @@ async def test_listening_everywhere(place):
     assert (await second.peers.session(first.me, timeout=CAP)).local.peer == str(first.me)
 
 
-async def test_ipv6(place):
+async def test_nodes_connect_over_ipv6(place):
     if not socket.has_ipv6:
         pytest.skip("this machine has no IPv6")
     try:
@@ -293,7 +293,7 @@ async def test_ipv6(place):
     assert (await second.peers.session(first.me, timeout=CAP)).local.peer == str(first.me)
 
 
-async def test_multicast(place):
+async def test_nodes_discover_each_other_by_multicast(place):
     with contextlib.suppress(OSError):
         with multicast_socket() as group, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
             group.settimeout(1)
@@ -305,7 +305,7 @@ async def test_multicast(place):
     pytest.skip("there is no multicast on this machine")
 
 
-def test_news_fit_packets():
+def test_gossip_is_split_to_fit_packets_without_loss():
     """Whatever the heartbeats hold, each piece fits, and nothing is lost or comes twice."""
     chance = random.Random(2)
     beats, deaths = [], []
@@ -335,7 +335,7 @@ def test_news_fit_packets():
     assert len(_pieces(me, News(((large, 0.0),) * 3))) == 3
 
 
-async def test_a_quiet_node_sleeps(place):
+async def test_idle_node_is_not_woken_by_datagrams(place):
     """At rest no datagram wakes it; what happens does, and then it hears at once what comes."""
     one = await place.start(**alone(settings=PATIENT))
     other = await place.start(**alone(peers=[one.address]))
@@ -353,7 +353,7 @@ async def test_a_quiet_node_sleeps(place):
     await all_see_all([one, other, third])
 
 
-async def test_looking_rests(monkeypatch):
+async def test_discovery_sleeps_until_its_next_poll(monkeypatch):
     """Whoever looks in one place sleeps until the next look there, and is not woken for the others."""
     naps, rested = [], asyncio.Event()
 

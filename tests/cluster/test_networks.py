@@ -1,4 +1,4 @@
-"""Nodes on several hosts: a network of the test's own, whose cables can be pulled."""
+"""Nodes on several hosts of a private test network whose links can be cut."""
 
 import json
 
@@ -44,7 +44,7 @@ def lan(fleet, network):
     return list(zip(hosts, nodes, strict=True))
 
 
-def test_hosts_of_one_network_find_each_other(fleet, lan):
+def test_hosts_discover_each_other_by_multicast(fleet, lan):
     """By multicast alone; a program runs on each, started on one."""
     for host, _ in lan:
         assert names(fleet, host) == {node.peer for _, node in lan}
@@ -52,7 +52,7 @@ def test_hosts_of_one_network_find_each_other(fleet, lan):
     assert len({line.split(b":")[0] for line in done.stdout.splitlines()}) == 4
 
 
-def test_a_network_falls_apart_and_heals(fleet, lan):
+def test_cluster_splits_and_merges_with_a_network_partition(fleet, lan):
     """Both sides find the other one gone, and go on; healed, they are one cluster again."""
     (lone_host, lone), *others = lan
     lone_host.cut()
@@ -74,7 +74,7 @@ def test_a_network_falls_apart_and_heals(fleet, lan):
         assert {event["peer"] for event in node.told("left")} == {lone.peer}
 
 
-def test_a_lost_cable_ends_what_ran_behind_it(fleet, lan):
+def test_unplugged_host_fails_its_remote_run(fleet, lan):
     (host, _), (far_host, far), *_ = lan
     runtime = str(fleet.folder / host.name)
     command = ("cluster", "run", "--on", far.short, str(SPIN))
@@ -86,7 +86,7 @@ def test_a_lost_cable_ends_what_ran_behind_it(fleet, lan):
     far_host.mend()
 
 
-def test_loss_of_packets_removes_nobody(fleet, lan):
+def test_packet_loss_removes_no_member(fleet, lan):
     """A tenth of what each sends is lost, for as long as it takes to tell many beats: nobody is removed."""
     try:
         for host, _ in lan:
@@ -99,7 +99,7 @@ def test_loss_of_packets_removes_nobody(fleet, lan):
         assert node.told("left") == []
 
 
-def test_a_host_without_the_key_is_nobody(fleet, network, lan, tmp_path):
+def test_host_with_another_key_cannot_join(fleet, network, lan, tmp_path):
     """Another key, on the same network: neither side learns of the other one, named or not."""
     (stranger_host,) = network.add(1)
     other = tmp_path / "other"
@@ -117,7 +117,7 @@ def test_a_host_without_the_key_is_nobody(fleet, network, lan, tmp_path):
         assert len(node.told("joined")) == 3
 
 
-def test_a_network_that_comes_late(fleet, network):
+def test_nodes_started_before_the_network_form_a_cluster(fleet, network):
     """Nodes that start at boot, before there is a network, are one cluster once there is one."""
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(2)
@@ -130,7 +130,7 @@ def test_a_network_that_comes_late(fleet, network):
 
 
 @pytest.mark.parametrize("kind", ["of one link", "global"])
-def test_a_network_with_ipv6_alone(fleet, network, kind):
+def test_cluster_works_on_an_ipv6_only_network(fleet, network, kind):
     """Nothing is configured; programs run there, too."""
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(2)
@@ -142,7 +142,7 @@ def test_a_network_with_ipv6_alone(fleet, network, kind):
     assert done.stdout == b"hello, world\n"
 
 
-def test_a_peer_that_stays_silent(fleet, network):
+def test_unreachable_static_peer_is_logged_once_with_its_cause(fleet, network):
     """What is wrong with an address that the user named is said once, with its cause."""
     fleet.ww("cluster", "key", "create", code=0)
     (host,) = network.add(1)

@@ -1,4 +1,4 @@
-"""Connections between nodes: shared, told of when lost, cut when a node is gone."""
+"""Connections between nodes: sharing, loss notification, and closing when a node dies."""
 
 import asyncio
 import socket
@@ -32,7 +32,7 @@ def connections(cluster):
     return [(peer, c) for peer, found in cluster.peers._connections.items() for c in found]
 
 
-async def test_one_connection_is_shared(place):
+async def test_concurrent_sessions_share_one_connection(place):
     one, other = await place.several(2)
     sessions = await asyncio.gather(*(session(one, other) for _ in range(20)))
     assert all(found is sessions[0] for found in sessions)
@@ -40,14 +40,14 @@ async def test_one_connection_is_shared(place):
     assert await session(one, other) is sessions[0]
 
 
-async def test_both_dial_at_once(place):
+async def test_simultaneous_dials_both_succeed(place):
     one, other = await place.several(2)
     theirs, mine = await asyncio.gather(session(one, other), session(other, one))
     assert theirs.local.peer == str(other.me)
     assert mine.local.peer == str(one.me)
 
 
-async def test_a_late_connection_that_is_used(place, monkeypatch):
+async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkeypatch):
     """Of two that one node has dialled, the other one has taken that which came too late."""
     monkeypatch.setattr(peers, "LATE", 0.0)
     one, other = await place.several(2)
@@ -65,7 +65,7 @@ async def test_a_late_connection_that_is_used(place, monkeypatch):
     assert [found for _, found in connections(one)] == [late]
 
 
-async def test_a_node_that_cannot_be_dialled(place, monkeypatch):
+async def test_undialable_node_is_reached_over_its_own_connection(place, monkeypatch):
     """The connection that it has dialled itself serves both."""
     one, hidden = await place.several(2)
     mine = await session(hidden, one)
@@ -79,7 +79,7 @@ async def test_a_node_that_cannot_be_dialled(place, monkeypatch):
         await session(one, hidden)
 
 
-async def test_a_client_with_a_nodes_key_is_no_node(place):
+async def test_client_with_a_node_key_is_not_treated_as_that_node(place):
     """Its connection leads to no start of the node, and serves nobody else."""
     one, other = await place.several(2)
     ring = KeyRing([place.runtime.key()])
@@ -90,7 +90,7 @@ async def test_a_client_with_a_nodes_key_is_no_node(place):
     secured.transport.abort()
 
 
-async def test_one_address_of_several(place, monkeypatch):
+async def test_node_is_reached_despite_dead_addresses(place, monkeypatch):
     """A node of which some addresses are dead, or silent, is reached at the one that is not."""
     one, other = await place.several(2)
     with socket.socket() as silent:
@@ -102,19 +102,19 @@ async def test_one_address_of_several(place, monkeypatch):
     assert len(connections(one)) == 1
 
 
-async def test_no_connection_to_oneself(place):
+async def test_connecting_to_self_is_rejected(place):
     one = await place.start()
     with pytest.raises(LocalError, match="to itself"):
         await session(one, one)
 
 
-async def test_a_node_that_nobody_knows(place):
+async def test_unknown_node_is_unreachable(place):
     one = await place.start()
     with pytest.raises(UnreachableError, match="no known address"):
         await one.peers.session(ephemeral_key().peer)
 
 
-async def test_a_lost_connection_is_told(place):
+async def test_lost_connection_is_reported_on_both_ends(place):
     one, other = await place.several(2)
     await session(one, other)
     await until(lambda: connections(other))
@@ -129,7 +129,7 @@ async def test_a_lost_connection_is_told(place):
     assert len(one.members()) == len(other.members()) == 2
 
 
-async def test_a_callback_that_fails_harms_nobody(place, caplog):
+async def test_failing_callback_is_logged(place, caplog):
     one, other = await place.several(2)
     await session(one, other)
     told = []
@@ -145,7 +145,7 @@ async def test_a_callback_that_fails_harms_nobody(place, caplog):
     stop()
 
 
-async def test_a_dead_node_is_cut_off(place):
+async def test_connection_to_a_dead_node_is_closed(place):
     """Calls that wait for it fail as soon as it is found dead, though the connection stands."""
     one, other = await place.several(2)
     found = await session(one, other)
@@ -160,7 +160,7 @@ async def test_a_dead_node_is_cut_off(place):
         await found.view.lookup(selector={"all": None})
 
 
-async def test_connections_to_an_earlier_start(tmp_path, place, monkeypatch):
+async def test_restart_closes_connections_to_the_previous_incarnation(tmp_path, place, monkeypatch):
     """A node that comes back with its key has nothing of what was opened to its earlier start."""
     monkeypatch.setattr(
         "wetware.cluster.net.dialer.connect_locally", lambda address: None
@@ -187,7 +187,7 @@ async def test_connections_to_an_earlier_start(tmp_path, place, monkeypatch):
     assert not any(isinstance(event, Left) for event in events)
 
 
-async def test_one_key_holds_so_many_connections(place, monkeypatch):
+async def test_connections_per_key_are_limited(place, monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.peers.MAX_PER_PEER", 3)
     one = await place.start()
     key, ring = ephemeral_key(), KeyRing([place.runtime.key()])
@@ -203,14 +203,14 @@ async def test_one_key_holds_so_many_connections(place, monkeypatch):
         held.transport.abort()
 
 
-async def test_a_full_node_says_so_to_itself(place, monkeypatch):
+async def test_local_connection_limit_raises_limit_error(place, monkeypatch):
     one, other = await place.several(2)
     one.peers._vat.max_connections = 0
     with pytest.raises(LimitError, match="too many connections"):
         await session(one, other)
 
 
-async def test_a_rotation_of_the_key(place):
+async def test_nodes_stay_connected_throughout_a_key_rotation(place):
     """Old and new key, new and old, new alone; at each step the nodes see and reach each other."""
     old, new, wrong = (ClusterKey(bytes([n]) * 32) for n in (1, 2, 3))
     clusters = await place.several(3, ring=KeyRing([old]), listen="127.0.0.1:0", multicast=False)

@@ -1,4 +1,4 @@
-"""Who may log in, and what each account gets."""
+"""The login policy: which accounts may log in, and their grants and limits."""
 
 import pytest
 
@@ -20,12 +20,12 @@ A, B, C = (NodeKey(bytes([n]) * 32).peer for n in (1, 2, 3))
         ('name = ""', "use a unique, non-empty string"),
     ],
 )
-def test_names_and_leashes_that_are_not_understood(text, problem):
+def test_invalid_names_and_leashes_are_rejected(text, problem):
     with pytest.raises(LocalError, match=problem):
         Policy.parse(f"[accounts.{ephemeral_key().peer}]\n{text}")
 
 
-def test_names_of_accounts():
+def test_account_is_matched_by_name_or_peer_id():
     ada, bob = ephemeral_key().peer, ephemeral_key().peer
     policy = Policy.parse(f'[login]\npolicy = "allow"\ngrant = "all"\n[accounts.{ada}]\nname = "ada"')
     assert [policy.is_called(who, "ada") for who in (ada, bob)] == [True, False]
@@ -34,7 +34,7 @@ def test_names_of_accounts():
     assert [Policy.allow_all().is_called(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
-def test_only_the_accounts_named():
+def test_only_policy_admits_listed_accounts():
     policy = Policy.parse(f"""
         [login]
         policy = "only"
@@ -50,7 +50,7 @@ def test_only_the_accounts_named():
         policy.decide(C)
 
 
-def test_everybody():
+def test_allow_policy_admits_all_but_denied_accounts():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"
@@ -68,7 +68,7 @@ def test_everybody():
     assert "exec" in Policy.only([A], Grant(frozenset({"exec"}))).decide(A)
 
 
-def test_nothing_said_is_nothing_given():
+def test_default_is_to_deny_and_grant_nothing():
     for text in ("", "[login]", f'[accounts."{A}"]\ngrant = "all"'):
         with pytest.raises(LoginDeniedError):
             Policy.parse(text).decide(A)
@@ -77,7 +77,7 @@ def test_nothing_said_is_nothing_given():
         Policy().decide(A)
 
 
-def test_deny_wins():
+def test_deny_overrides_grants():
     policy = Policy.parse(f'[login]\npolicy = "deny"\ngrant = "all"\n[accounts."{A}"]\ngrant = "all"')
     with pytest.raises(LoginDeniedError):
         policy.decide(A)
@@ -86,7 +86,7 @@ def test_deny_wins():
         policy.decide(A)
 
 
-def test_limits():
+def test_account_limits_override_login_limits_and_defaults():
     """Of an account its own, else those of [login], else what does no harm."""
     policy = Policy.parse(f"""
         [login]
@@ -106,7 +106,7 @@ def test_limits():
     assert Policy.allow_all().decide(A).limits.processes is None
 
 
-def test_limits_of_the_store():
+def test_store_limits_are_parsed_per_prefix():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"
@@ -154,12 +154,12 @@ def test_limits_of_the_store():
         "a = " + "[" * 5000,
     ],
 )
-def test_what_is_not_understood(text):
+def test_invalid_policy_is_rejected(text):
     with pytest.raises(LocalError):
         Policy.parse(text)
 
 
-def test_what_nobody_can_grant():
+def test_unknown_grant_name_is_rejected_with_a_suggestion():
     """`ww start` knows all names; from Python there may be others."""
     text = '[login]\ngrant = ["veiw", "exec", "volume:kept", "volume:", "exce"]'
     with pytest.raises(
@@ -170,12 +170,12 @@ def test_what_nobody_can_grant():
     assert "volume:x" in Policy.parse('[login]\ngrant = ["volume:x"]', grants=grant_names()).default
 
 
-def test_what_can_be_granted():
+def test_all_known_grant_names_are_accepted():
     names = [f"{name}kept" if name.endswith(":") else name for name in grant_names()]
     assert Policy.parse(f"[login]\ngrant = {names}", grants=grant_names()).default.names == set(names)
 
 
-def test_limits_in_the_words_of_the_command_line():
+def test_limits_accept_sizes_and_durations_with_units():
     limits = Policy.parse(
         '[login]\nlimits = { memory = "64MiB", deadline = "1m30s", output = 5 }'
     ).default.limits

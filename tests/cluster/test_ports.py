@@ -1,4 +1,4 @@
-"""Sockets of a node, and the addresses that it tells."""
+"""A node's sockets and advertised addresses."""
 
 import socket
 
@@ -9,7 +9,7 @@ from wetware.cluster.net.endpoint import bind_pair, reachable_hosts, resolved
 from wetware.errors import LocalError
 
 
-async def test_both_have_one_port():
+async def test_tcp_and_udp_share_one_port():
     stream, datagram = await bind_pair(Address("127.0.0.1", 0))
     with stream, datagram:
         assert stream.getsockname() == datagram.getsockname()
@@ -21,7 +21,7 @@ async def test_both_have_one_port():
     datagram.close()
 
 
-async def test_another_port_where_one_of_both_is_taken(monkeypatch):
+async def test_another_port_is_tried_when_udp_is_taken(monkeypatch):
     """The system chooses a port that is free for TCP; for UDP somebody may have it."""
     taken = []
 
@@ -39,14 +39,14 @@ async def test_another_port_where_one_of_both_is_taken(monkeypatch):
         assert stream.getsockname()[1] == datagram.getsockname()[1]
 
 
-async def test_what_cannot_be_bound():
+async def test_unbindable_address_is_reported():
     with pytest.raises(LocalError, match=r"cannot listen on 192\.0\.2\.77:0"):
         await bind_pair(Address("192.0.2.77", 0))
     with pytest.raises(LocalError, match=r"cannot listen on no-such-name\.invalid:0"):
         await bind_pair(Address("no-such-name.invalid", 0))
 
 
-async def test_names_are_resolved_once():
+async def test_name_resolves_to_a_numeric_address():
     assert await resolved(Address("10.0.0.1", 5)) == Address("10.0.0.1", 5)
     found = await resolved(Address("localhost", 5))
     assert found.port == 5
@@ -56,7 +56,7 @@ async def test_names_are_resolved_once():
         await resolved(Address("no-such-name.invalid", 5))
 
 
-def test_what_others_are_told():
+def test_wildcard_expands_to_reachable_addresses():
     """Addresses that can be reached, never the wildcard; loopback only where there is nothing else."""
     for wildcard in ("0.0.0.0", "::"):
         hosts = reachable_hosts(wildcard)
@@ -68,14 +68,14 @@ def test_what_others_are_told():
         assert len(hosts) == 1 or not any(map(is_loopback, hosts))
 
 
-def test_nothing_but_loopback(monkeypatch):
+def test_loopback_is_advertised_when_there_is_no_other_address(monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.endpoint._of_interfaces", lambda family: ["127.0.0.1"])
     monkeypatch.setattr("wetware.cluster.net.endpoint._ELSEWHERE", ())
     assert reachable_hosts("0.0.0.0") == ["127.0.0.1"]
     assert reachable_hosts("0.0.0.0", ["127.0.0.1", "name.invalid"]) == ["127.0.0.1"]
 
 
-def test_many_networks(monkeypatch):
+def test_at_most_eight_addresses_are_advertised(monkeypatch):
     monkeypatch.setattr(
         "wetware.cluster.net.endpoint._of_interfaces", lambda family: [f"10.0.0.{n}" for n in range(50)] * 2
     )

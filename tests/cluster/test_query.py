@@ -1,4 +1,4 @@
-"""Queries: each defect of the original's has its test here."""
+"""Routing table queries, with a regression test for each defect of the Go implementation."""
 
 import pytest
 from heartbeats import beat, peer
@@ -35,7 +35,7 @@ def ident(number):
     return Index("id", str(peer(number)))
 
 
-def test_all_is_by_peer_id(snapshot):
+def test_all_orders_by_peer_id(snapshot):
     assert run(snapshot, All()) == [1, 2, 3, 4, 5]
     assert first(snapshot, All()).beat.peer == peer(1)
     assert first(Table().snapshot(), All()) is None
@@ -56,7 +56,7 @@ def test_meta_compares_the_nodes_entry_with_the_query(snapshot):
     assert run(snapshot, Match(meta("zone=", prefix=True))) == [1, 3, 5, 2]
 
 
-def test_a_node_is_given_once(snapshot):
+def test_node_with_several_matches_is_returned_once(snapshot):
     assert run(snapshot, Match(meta("zone=", prefix=True))).count(3) == 1
     assert run(snapshot, From(meta(""))) == [1, 3, 5, 2]
     assert run(snapshot, From(meta("")), Limit(2)) == [1, 3]
@@ -76,7 +76,7 @@ def test_peers_are_compared_as_text(snapshot):
     assert run(snapshot, Match(Index("id", "nobody"))) == []
 
 
-def test_server(snapshot):
+def test_server_index_supports_match_and_range(snapshot):
     number = (3 << 32).to_bytes(8, "big")
     assert run(snapshot, Match(Index("server", number))) == [3]
     assert run(snapshot, Match(Index("server", number[:4], prefix=True))) == [3]
@@ -88,7 +88,7 @@ def test_server(snapshot):
             Index("server", wrong)
 
 
-def test_ranges(snapshot):
+def test_from_and_to_select_inclusive_ranges(snapshot):
     assert run(snapshot, From(host("alpha"))) == [1, 3, 4, 2]
     assert run(snapshot, From(host("alpha")), To(host("alphabet"))) == [1, 3, 4]
     assert run(snapshot, From(host("alpha")), To(host("alpha"))) == [1, 3]
@@ -98,20 +98,20 @@ def test_ranges(snapshot):
     assert run(snapshot, All(), To(ident(3))) == [1, 2, 3]
 
 
-def test_a_range_past_the_end_ends(snapshot):
+def test_range_past_the_last_entry_terminates(snapshot):
     """In the original it dereferences nil."""
     assert run(snapshot, From(host("alpha")), To(host("zzz"))) == [1, 3, 4, 2]
     assert run(snapshot, From(host("zzz"))) == []
     assert run(snapshot, From(host("alpha")), To(host("")), reverse=True) == [3, 1, 5]
 
 
-def test_to_of_another_index(snapshot):
+def test_range_end_on_another_index_is_rejected(snapshot):
     for selector, end in [(All(), host("a")), (From(host("a")), meta("a=b")), (Match(host("a")), ident(1))]:
         with pytest.raises(LocalError, match="cannot end at"):
             query(snapshot, selector, [To(end)])
 
 
-def test_limits(snapshot):
+def test_smallest_limit_applies_and_limits_are_reusable(snapshot):
     limit = Limit(2)
     assert run(snapshot, All(), limit) == [1, 2]
     assert run(snapshot, All(), limit) == [1, 2]  # in the original it counts on from the last query
@@ -123,7 +123,7 @@ def test_limits(snapshot):
             query(snapshot, All(), [Limit(wrong)])
 
 
-def test_reverse(snapshot):
+def test_reverse_inverts_the_order(snapshot):
     assert run(snapshot, All(), reverse=True) == [5, 4, 3, 2, 1]
     assert run(snapshot, All(), Limit(2), reverse=True) == [5, 4]
     assert run(snapshot, Match(host("alpha")), reverse=True) == [3, 1]
@@ -134,7 +134,7 @@ def test_reverse(snapshot):
     assert run(snapshot, From(ident(4)), To(ident(2)), reverse=True) == [4, 3, 2]
 
 
-def test_what_is_no_index():
+def test_invalid_index_is_rejected():
     for kind, value in [("ttl", "1"), ("host", b"x"), ("server", "x"), ("", "")]:
         with pytest.raises(LocalError):
             Index(kind, value)

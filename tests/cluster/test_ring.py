@@ -1,4 +1,4 @@
-"""The ring: who follows whom."""
+"""The member ring: successors and predecessors."""
 
 import random
 
@@ -16,7 +16,7 @@ def ring(me, *others):
     return made
 
 
-def test_neighbours():
+def test_successors_and_predecessors_wrap_around():
     made = ring(3, 1, 2, 4, 5)
     assert made.after(2) == [peer(4), peer(5)]
     assert made.after(9) == [peer(4), peer(5), peer(1), peer(2)]
@@ -32,7 +32,7 @@ def test_neighbours():
 
 
 @given(st.sets(st.integers(0, 60), min_size=1, max_size=30), st.integers(1, 8))
-def test_who_watches_is_who_is_watched(members, count):
+def test_successor_and_predecessor_relations_agree(members, count):
     """Nodes that know the same members agree: one follows another exactly if that one precedes it."""
     rings = {me: ring(me, *(members - {me})) for me in members}
     for a in members:
@@ -42,7 +42,7 @@ def test_who_watches_is_who_is_watched(members, count):
 
 
 @given(st.integers(1, 30), st.integers(0, 8), st.integers(0, 99))
-def test_some_by_chance(size, count, seed):
+def test_random_sample_excludes_self_and_the_given_peer(size, count, seed):
     made = ring(0, *range(1, size))
     without = peer(1) if size > 1 else None
     chosen = made.some(random.Random(seed), count, without)

@@ -1,4 +1,4 @@
-"""The routing table: which heartbeat wins, when records end, snapshots, limits."""
+"""The routing table: heartbeat precedence, expiry, snapshots and limits."""
 
 import pytest
 from heartbeats import beat, peer
@@ -18,14 +18,14 @@ from wetware.errors import LimitError
         ((5, 5), (6, 0), Upserted.RESTARTED),
     ],
 )
-def test_upsert_rules(old, new, outcome):
+def test_upsert_keeps_the_newest_version(old, new, outcome):
     table = Table()
     assert table.upsert(beat(1, old[1], epoch=old[0]), 0) is Upserted.ADDED
     assert table.upsert(beat(1, new[1], epoch=new[0]), 1) is outcome
     assert table.get(peer(1)).beat.version == (new if outcome.is_news else old)
 
 
-def test_a_restart_takes_over_at_once():
+def test_newer_epoch_replaces_the_record_immediately():
     """The original rejects a rebooted host with the same key until its old record ends."""
     table = Table()
     table.upsert(beat(1, 10**18, epoch=1, server=7), 0)
@@ -33,14 +33,14 @@ def test_a_restart_takes_over_at_once():
     assert table.get(peer(1)).beat.server == 8
 
 
-def test_what_it_says_of_itself_may_change():
+def test_changed_metadata_updates_the_index():
     table = Table()
     table.upsert(beat(1, 1, meta=["a=1"]), 0)
     assert table.upsert(beat(1, 2, meta=["a=2"]), 0) is Upserted.CHANGED
     assert [key for key, _ in table.snapshot().entries("meta")] == ["a=2"]
 
 
-def test_expiry():
+def test_records_expire_after_their_ttl():
     table = Table()
     for number, ttl in ((1, 1000), (2, 2000), (3, 3000)):
         table.upsert(beat(number, ttl=ttl), 100)
@@ -51,7 +51,7 @@ def test_expiry():
     assert table.advance(200) == []
 
 
-def test_refreshed_in_time():
+def test_refreshed_record_never_expires():
     """A record with a time to live of 100 ms, refreshed every 50 ms, is never lost."""
     table = Table()
     for step in range(400):
@@ -61,14 +61,14 @@ def test_refreshed_in_time():
         assert table.advance(now + 0.049) == []
 
 
-def test_a_shorter_time_to_live_counts_from_now():
+def test_shorter_ttl_takes_effect_immediately():
     table = Table()
     table.upsert(beat(1, 1, ttl=600_000), 0)
     table.upsert(beat(1, 2, ttl=1000), 1)
     assert len(table.advance(2.5)) == 1
 
 
-def test_what_was_heard_earlier_ends_earlier():
+def test_deadline_counts_from_when_the_heartbeat_was_heard():
     table = Table()
     assert table.upsert(beat(1, ttl=10_000), 100, heard=95) is Upserted.ADDED
     assert table.get(peer(1)).deadline == 105
@@ -88,7 +88,7 @@ def test_time_does_not_run_backwards():
     assert len(table.advance(101.5)) == 2
 
 
-def test_bounded():
+def test_full_table_rejects_new_records():
     table = Table(max_records=2)
     table.upsert(beat(1), 0)
     table.upsert(beat(2), 0)
@@ -101,7 +101,7 @@ def test_bounded():
     assert table.upsert(beat(3), 0) is Upserted.ADDED
 
 
-def test_what_comes_and_goes_leaves_nothing():
+def test_expiry_queue_stays_bounded_under_churn():
     table = Table(max_records=10)
     for number in range(5000):
         table.upsert(beat(number), 0)
@@ -112,7 +112,7 @@ def test_what_comes_and_goes_leaves_nothing():
     assert len(table._due) < 100
 
 
-def test_snapshots_do_not_change():
+def test_snapshots_are_immutable():
     table = Table()
     for number in (1, 2, 3):
         table.upsert(beat(number, host="a"), 0)
@@ -129,7 +129,7 @@ def test_snapshots_do_not_change():
     assert (len(before), len(after), len(table)) == (3, 3, 0)
 
 
-def test_indices_survive_beats():
+def test_index_is_reused_while_members_are_unchanged():
     table = Table()
     for number in (1, 2, 3):
         table.upsert(beat(number), 0)
@@ -140,7 +140,7 @@ def test_indices_survive_beats():
     assert table.snapshot().entries("id") is not entries
 
 
-def test_two_nodes_may_have_one_server_number():
+def test_two_nodes_may_share_a_server_number():
     """In the original the second overwrites the first."""
     table = Table()
     table.upsert(beat(1, server=9), 0)

@@ -1,4 +1,4 @@
-"""The run-time directory: who stands in it, and who may look."""
+"""The runtime directory: node entries and access permissions."""
 
 import json
 import os
@@ -40,14 +40,14 @@ def register(directory):
         registration.close()
 
 
-def test_where_it_is():
+def test_path_follows_environment_variables():
     assert runtime_path({"WW_RUNTIME": "/a", "XDG_RUNTIME_DIR": "/b"}) == Path("/a")
     assert runtime_path({"XDG_RUNTIME_DIR": "/b"}) == Path("/b/wetware")
     assert runtime_path({"XDG_RUNTIME_DIR": "relative"}) == runtime_path({})
     assert str(runtime_path({})) in (f"/run/user/{os.getuid()}/wetware", f"/tmp/wetware-{os.getuid()}")
 
 
-def test_entries(directory, register):
+def test_entries_are_listed_per_namespace_newest_first(directory, register):
     registrations = [register(entry(1, started=1.0)), register(entry(2, started=2.0))]
     register(entry(3, ns="other"))
     assert directory.entries("ww") == [entry(2, started=2.0), entry(1, started=1.0)]
@@ -58,7 +58,7 @@ def test_entries(directory, register):
     assert directory.entries("ww") == []
 
 
-def test_stale_entries(directory):
+def test_entry_of_a_killed_node_is_removed(directory):
     """A node that was killed leaves its entry, and not its lock."""
     program = (
         "import os, sys, pathlib\n"
@@ -78,7 +78,7 @@ def test_stale_entries(directory):
     assert not left.exists()
 
 
-def test_a_node_that_comes_back_is_not_cleaned_up(directory):
+def test_entry_of_a_restarted_node_is_not_cleaned_up(directory):
     old = directory.register(entry(1, started=1.0))
     new = directory.register(entry(1, started=2.0))
     old.close()
@@ -86,7 +86,7 @@ def test_a_node_that_comes_back_is_not_cleaned_up(directory):
     new.close()
 
 
-def test_a_removed_entry_is_written_again(directory):
+def test_deleted_entry_is_rewritten_on_refresh(directory):
     registration = directory.register(entry(1))
     for path in (directory.path / "nodes").iterdir():
         path.unlink()
@@ -111,7 +111,7 @@ def test_a_removed_entry_is_written_again(directory):
         {"started": "1e999"},
     ],
 )
-def test_what_is_no_entry(directory, register, change, monkeypatch):
+def test_invalid_files_are_ignored(directory, register, change, monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.runtime_directory.is_locked", lambda file: True)
     good = json.loads(register(entry(1))._path.read_text())
     changed = {**good, **change}
@@ -123,13 +123,13 @@ def test_what_is_no_entry(directory, register, change, monkeypatch):
     assert directory.entries() == [entry(1)]
 
 
-def test_the_key_is_made_once(directory):
+def test_runtime_key_is_created_once(directory):
     first = directory.key()
     assert RuntimeDirectory(directory.path).key() == first
     assert (directory.path / "runtime.key").stat().st_mode & 0o777 == 0o600
 
 
-def test_a_cleaner_takes_everything(directory):
+def test_deleted_directory_is_restored_with_the_same_key(directory):
     """What is removed while a node runs comes back with its next look."""
     key, registration = directory.key(), directory.register(entry(1))
     shutil.rmtree(directory.path)
@@ -140,7 +140,7 @@ def test_a_cleaner_takes_everything(directory):
     registration.close()
 
 
-def test_somebody_was_faster_than_the_cleaner(directory):
+def test_key_recreated_by_another_process_is_adopted(directory):
     """All nodes then go on with the key that is there."""
     old = directory.key()
     (directory.path / "runtime.key").unlink()
@@ -148,7 +148,7 @@ def test_somebody_was_faster_than_the_cleaner(directory):
     assert directory.key() == new != old
 
 
-def test_all_shells_of_a_user_mean_one_place(monkeypatch, tmp_path):
+def test_path_is_independent_of_tmpdir_and_has_a_fallback(monkeypatch, tmp_path):
     """Whatever TMPDIR is; and one that cannot be used is no reason to fail."""
     monkeypatch.delenv("WW_RUNTIME", raising=False)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
@@ -160,7 +160,7 @@ def test_all_shells_of_a_user_mean_one_place(monkeypatch, tmp_path):
     assert RuntimeDirectory().path == places[1]
 
 
-def test_a_damaged_key(directory):
+def test_damaged_or_exposed_key_is_rejected(directory):
     path = directory.path / "runtime.key"
     path.write_bytes(b"short")
     path.chmod(0o600)
@@ -171,14 +171,14 @@ def test_a_damaged_key(directory):
         directory.key()
 
 
-def test_a_directory_that_others_may_enter(tmp_path):
+def test_directory_open_to_other_users_is_rejected(tmp_path):
     (tmp_path / "run").mkdir(mode=0o755)
     with pytest.raises(LocalError, match="open to other users"):
         RuntimeDirectory(tmp_path / "run")
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can make another user's link")
-def test_another_users_link(tmp_path):
+def test_symlink_owned_by_another_user_is_rejected(tmp_path):
     (tmp_path / "mine").mkdir(mode=0o700)
     (tmp_path / "run").symlink_to(tmp_path / "mine")
     assert RuntimeDirectory(tmp_path / "run").entries() == []  # one's own is as good as a directory

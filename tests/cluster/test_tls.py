@@ -1,4 +1,4 @@
-"""TLS by keys: who is at the other end is checked inside the handshake. Two ends in memory, no sockets."""
+"""TLS with peer keys verified during the handshake, between two in-memory endpoints."""
 
 import datetime as dt
 import ssl
@@ -58,20 +58,20 @@ def shake(client=ANNA, server=BERT, *, client_expects=BERT, server_expects=ANNA)
     ).run()
 
 
-def test_both_ends_know_each_other():
+def test_handshake_identifies_both_ends():
     client, server = shake()
     assert client.peer == BERT.peer
     assert server.peer == ANNA.peer
 
 
-def test_what_is_negotiated():
+def test_tls_13_and_alpn_are_negotiated_without_tickets():
     client, server = shake()
     assert client.version() == server.version() == "TLSv1.3"
     assert client.selected_alpn_protocol() == "ww/1"
     assert server.context.num_tickets == 0
 
 
-def test_reading_to_the_end():
+def test_all_data_is_read_regardless_of_chunking():
     """Whatever the pieces are in which it comes."""
     handshake = Handshake(
         Tls(ANNA).context(BERT.peer, server=False), Tls(BERT).context(ANNA.peer, server=True)
@@ -104,7 +104,7 @@ def test_the_wrong_peer_is_refused():
         shake(client=ROGUE)
 
 
-def test_a_client_that_is_deceived_shows_nothing():
+def test_client_aborts_before_sending_its_certificate_to_a_wrong_server():
     """It ends the handshake before its own certificate has left it."""
     client = Tls(ANNA).context(BERT.peer, server=False)
     handshake = Handshake(client, Tls(ROGUE).context(ANNA.peer, server=True))
@@ -124,12 +124,12 @@ def plain(pem, path, *, server, verify=ssl.CERT_REQUIRED):
     return context
 
 
-def test_who_shows_no_certificate(tmp_path):
+def test_client_without_a_certificate_is_refused(tmp_path):
     with pytest.raises(ssl.SSLError):
         Handshake(plain(b"", tmp_path / "x", server=False), Tls(BERT).context(ANNA.peer, server=True)).run()
 
 
-def test_anothers_certificate_is_of_no_use(tmp_path):
+def test_certificate_does_not_load_without_its_private_key(tmp_path):
     """The certificate is no secret; it does not load without its key."""
     mine, theirs = node_pem(ROGUE), node_pem(ANNA)
     mixed = mine[: mine.index(b"-----BEGIN CERT")] + theirs[theirs.index(b"-----BEGIN CERT") :]
@@ -145,7 +145,7 @@ def self_made(private, subject="x"):
     return builder.public_key(private.public_key())
 
 
-def test_a_certificate_that_the_null_authority_did_not_sign(tmp_path):
+def test_certificate_not_signed_by_the_null_authority_is_refused(tmp_path):
     private = ANNA.private_key()
     certificate = self_made(private).sign(private, None)
     pem = private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
@@ -154,7 +154,7 @@ def test_a_certificate_that_the_null_authority_did_not_sign(tmp_path):
         Handshake(client, Tls(BERT).context(ANNA.peer, server=True)).run()
 
 
-def test_certificates_of_other_kinds():
+def test_non_ed25519_or_malformed_certificate_is_rejected():
     private = ec.generate_private_key(ec.SECP256R1())
     from cryptography.hazmat.primitives.hashes import SHA256
 
@@ -166,12 +166,12 @@ def test_certificates_of_other_kinds():
             peer_of_certificate(junk)
 
 
-def test_the_hash_of_a_key():
+def test_key_hash_is_the_sha256_of_the_spki():
     der = ANNA.private_key().public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     assert key_hash(ANNA.peer) == sha256(der).digest()
 
 
-def test_certificates_are_strictly_formed():
+def test_certificates_pass_strict_checks_and_never_expire():
     """As RFC 5280 and OpenSSL's strict checks want them, and valid whatever the clock says."""
     pem = node_pem(ANNA)
     certificate = x509.load_pem_x509_certificate(pem[pem.index(b"-----BEGIN CERT") :])
@@ -184,5 +184,5 @@ def test_certificates_are_strictly_formed():
     Handshake(context, other).run()
 
 
-def test_nothing_of_the_key_is_shown():
+def test_repr_hides_the_key():
     assert "hidden" in repr(Tls(ANNA))

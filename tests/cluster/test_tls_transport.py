@@ -1,4 +1,4 @@
-"""TLS over a transport: two ends in memory, whose bytes the test carries from one to the other."""
+"""The TLS transport, between two in-memory endpoints whose bytes the test forwards."""
 
 import asyncio
 
@@ -98,7 +98,7 @@ async def met(**options):
 
 
 @pytest.mark.parametrize("piece", [1, 7, 1 << 20])
-async def test_both_ways(piece):
+async def test_data_flows_encrypted_both_ways_in_any_chunking(piece):
     """Whatever the pieces are in which it comes."""
     pair, one, other = await met()
     pair.ends[0].write(b"hello")
@@ -109,7 +109,7 @@ async def test_both_ways(piece):
     assert b"hello" not in pair.wires[0].said
 
 
-async def test_more_than_a_record():
+async def test_write_larger_than_a_tls_record_is_delivered():
     pair, _, other = await met()
     content = bytes(range(256)) * 1000
     pair.ends[0].write(memoryview(content))
@@ -117,7 +117,7 @@ async def test_more_than_a_record():
     assert other.heard == content
 
 
-async def test_a_buffer_that_grows():
+async def test_buffered_protocol_can_resize_its_buffer():
     """None of its views is held when the next one is asked for."""
 
     class Growing(asyncio.BufferedProtocol):
@@ -140,7 +140,7 @@ async def test_a_buffer_that_grows():
     assert growing.heard[: growing.size] == bytes(range(256)) * 1000
 
 
-async def test_what_comes_early_waits():
+async def test_data_received_before_set_protocol_is_buffered():
     pair = Pair()
     assert await pair.agree() == [None, None]
     pair.ends[0].write(b"early")
@@ -151,7 +151,7 @@ async def test_what_comes_early_waits():
     assert ear.heard == b"early"
 
 
-async def test_what_nobody_reads_is_bounded():
+async def test_unread_data_pauses_reading():
     pair = Pair()
     assert await pair.agree() == [None, None]
     for _ in range(5):
@@ -165,7 +165,7 @@ async def test_what_nobody_reads_is_bounded():
     assert pair.wires[1].reads
 
 
-async def test_a_pause():
+async def test_paused_reading_delays_data_until_resumed():
     pair, _, other = await met()
     pair.ends[1].pause_reading()
     pair.ends[0].write(b"later")
@@ -175,7 +175,7 @@ async def test_a_pause():
     assert other.heard == b"later"
 
 
-async def test_the_last_bytes_arrive():
+async def test_data_written_before_eof_is_delivered():
     """The other end reads all of it, and is told that this was the end."""
     pair, one, other = await met()
     pair.ends[0].write(b"last words")
@@ -189,7 +189,7 @@ async def test_the_last_bytes_arrive():
     assert not one.heard
 
 
-async def test_a_changed_byte_ends_the_connection():
+async def test_tampered_byte_closes_the_connection():
     pair, one, other = await met()
     pair.ends[0].write(b"a payment of 10")
     pair.carry(change=8)
@@ -199,7 +199,7 @@ async def test_a_changed_byte_ends_the_connection():
     assert isinstance(one.lost, OSError)  # it is told
 
 
-async def test_another_one_is_refused():
+async def test_unexpected_peer_is_refused():
     for who in ({"client": ROGUE}, {"server": ROGUE}):
         pair = Pair(**who)
         shaking = asyncio.ensure_future(pair.agree())

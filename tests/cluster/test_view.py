@@ -48,7 +48,7 @@ async def servers(view, selector=ALL, constraints=()):
     return [record[1] // 10 for record in handler.records]
 
 
-async def test_lookup(world):
+async def test_lookup_returns_the_matching_record_or_nothing(world):
     _, view = world
     found = (await view.lookup(selector={"match": host("a")})).result
     assert (found.just.peer, found.just.server, found.just.seq) == (str(peer(2)), 20, 7)
@@ -58,7 +58,7 @@ async def test_lookup(world):
     assert (await view.lookup(selector={"match": host("zzz")})).result.which == "nothing"
 
 
-async def test_iter_gives_all_in_order(world):
+async def test_iter_returns_matching_records_in_order(world):
     _, view = world
     assert await servers(view) == [1, 2, 3, 4, 5]
     assert await servers(view, {"match": host("a")}) == [2, 4]
@@ -68,14 +68,14 @@ async def test_iter_gives_all_in_order(world):
     assert await servers(view, {"match": {"peer": str(peer(5))}}) == [5]
 
 
-async def test_constraints_are_read(world):
+async def test_iter_applies_constraints(world):
     _, view = world
     assert await servers(view, constraints=[{"limit": 2}]) == [1, 2]
     assert await servers(view, constraints=[{"to": {"peer": str(peer(3))}}]) == [1, 2, 3]
     assert await servers(view, constraints=[{"to": {"peer": str(peer(3))}}, {"limit": 2}]) == [1, 2]
 
 
-async def test_reverse(world):
+async def test_reversed_view_inverts_the_order(world):
     _, view = world
     back = (await view.reverse()).view
     assert await servers(back) == [5, 4, 3, 2, 1]
@@ -84,7 +84,7 @@ async def test_reverse(world):
     assert await servers(back.reverse().view) == [1, 2, 3, 4, 5]
 
 
-async def test_snapshot(world):
+async def test_snapshot_view_ignores_later_changes(world):
     table, view = world
     fixed = (await view.snapshot()).view
     table.upsert(beat(9, server=90), 0)
@@ -94,7 +94,7 @@ async def test_snapshot(world):
     assert await servers(view) == [2, 3, 4, 5, 9]
 
 
-async def test_an_iteration_sees_one_state(world):
+async def test_iteration_is_isolated_from_concurrent_changes(world):
     table, view = world
 
     class Changing(Collect):
@@ -109,7 +109,7 @@ async def test_an_iteration_sees_one_state(world):
     assert await servers(view) == []
 
 
-async def test_a_wrong_query_sends_nothing(world):
+async def test_invalid_query_fails_without_sending_records(world):
     _, view = world
     handler = Collect()
     for selector, constraints, message in [
@@ -127,7 +127,7 @@ async def test_a_wrong_query_sends_nothing(world):
     assert handler.records == []
 
 
-async def test_a_failing_handler_ends_the_call(world):
+async def test_failing_handler_fails_the_call(world):
     _, view = world
 
     class Failing(Collect):
@@ -138,7 +138,7 @@ async def test_a_failing_handler_ends_the_call(world):
         await view.iter(handler=Failing(), selector=ALL)
 
 
-async def test_a_slow_handler_is_waited_for():
+async def test_slow_handler_applies_backpressure():
     """No more than a window of the stream is under way, whatever the size of the table."""
     async with asyncio.timeout(60):
         table = Table()

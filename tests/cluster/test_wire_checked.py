@@ -1,4 +1,4 @@
-"""Heartbeats that were checked are not read again, and nothing else passes for one."""
+"""The cache of verified heartbeats skips repeated checks and matches only identical bytes."""
 
 import random
 
@@ -20,7 +20,7 @@ def said(beat, *, spread=True):
     return write_gossip(THIRD.peer, News(((beat, 0.0),), spread=spread))
 
 
-def test_a_rumour_is_checked_once(monkeypatch):
+def test_repeated_heartbeat_is_verified_once(monkeypatch):
     made, checked, verified = core(), Checked(), []
     verify = type(OTHER.peer).verify_raw
     monkeypatch.setattr(
@@ -36,7 +36,7 @@ def test_a_rumour_is_checked_once(monkeypatch):
     assert made.table.get(OTHER.peer).beat == beat
 
 
-def test_what_was_changed_is_read_anew():
+def test_modified_heartbeat_is_verified_again():
     made, checked = core(), Checked()
     beat = KeyVoice(OTHER, server=2, host="h").beat(5, 1, 10_000)
     read_gossip(said(beat), made, checked)
@@ -49,7 +49,7 @@ def test_what_was_changed_is_read_anew():
         assert incoming.message.beats == ()
 
 
-def test_it_is_bounded():
+def test_cache_evicts_the_oldest_entries():
     checked = Checked(most=3)
     voice = KeyVoice(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(6)]
@@ -58,7 +58,7 @@ def test_it_is_bounded():
     assert [checked.get(beat.signed) for beat in beats] == [None] * 3 + beats[3:]
 
 
-def test_a_small_cluster_keeps_few():
+def test_cache_size_follows_the_cluster_size():
     """A node of three once grew for an hour, until it had kept 4096 heartbeats."""
     checked = Checked()
     voice = KeyVoice(OTHER, server=2, host="h")

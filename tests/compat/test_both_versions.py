@@ -1,6 +1,6 @@
-"""Nodes of an earlier version and of today are one cluster, for users of both; so are members of a group.
+"""Old and current nodes form one cluster for old and current clients, and one Raft group.
 
-Everything is tried with each version of `versions.FORMATS`.
+Every test runs with each version in `versions.FORMATS`.
 """
 
 import asyncio
@@ -86,7 +86,7 @@ def keys_of(value):
     return {*value, *inside}
 
 
-def test_programs_that_read_json_find_its_keys(cluster, tmp_path):
+def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
     """Each command, of each version, against the same cluster."""
     users, nodes = cluster
     peer = ["--peer", nodes["today"].address]
@@ -111,7 +111,7 @@ def test_programs_that_read_json_find_its_keys(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("user", ["before", "today"])
-def test_processes_are_linked_and_topics_shared(trees, cluster, user):
+def test_links_and_topics_work_across_versions(trees, cluster, user):
     users, nodes = cluster
     addresses = [node.address for node in nodes.values()]
     done = subprocess.run(
@@ -130,7 +130,7 @@ def test_processes_are_linked_and_topics_shared(trees, cluster, user):
     ]
 
 
-def test_nodes_keep_one_store(trees, tmp_path):
+def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path):
     """Each of three nodes with data directories is stopped, and started again from the other version."""
     if not (trees["before"] / "src/wetware/schema/store.capnp").exists():
         pytest.skip("the version has no store")
@@ -191,7 +191,7 @@ def member(tree, folder, number):
 
 
 @pytest.mark.parametrize("more", ["before", "today"])
-async def test_members_of_a_group_replicate_to_each_other(trees, tmp_path, more):
+async def test_raft_members_replicate_across_versions(trees, tmp_path, more):
     """The leader is killed, and comes back from the other version, until each member has been of both."""
     versions = {1: "before", 2: "today", 3: more}
     other = {"before": "today", "today": "before"}

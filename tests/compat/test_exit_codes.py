@@ -1,4 +1,4 @@
-"""`ww` ends with what commit 6cadd7c documents, for each way to end; `test_both_versions.py` has 137."""
+"""`ww` keeps the exit codes documented at commit 6cadd7c. `test_both_versions.py` covers 137."""
 
 import signal
 import subprocess
@@ -31,7 +31,7 @@ PROGRAMS = {
     ],
     ids=lambda value: str(value) if isinstance(value, int) else "",
 )
-def test_ends(tmp_path, code, words):
+def test_exit_codes_are_unchanged(tmp_path, code, words):
     for name, text in PROGRAMS.items():
         (tmp_path / name).write_text(text)
     command = [sys.executable, "-P", "-c", START, *map(str, words)]
@@ -41,7 +41,7 @@ def test_ends(tmp_path, code, words):
 
 
 @pytest.mark.parametrize(("sent", "code"), [("SIGHUP", 129), ("SIGINT", 130), ("SIGTERM", 143)])
-def test_signals(tmp_path, sent, code):
+def test_signal_exit_codes_are_unchanged(tmp_path, sent, code):
     talks = tmp_path / "talks.wat"  # it says that it runs, and goes on for ever
     talks.write_text(
         """(module

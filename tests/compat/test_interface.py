@@ -1,8 +1,8 @@
-"""Programs written against an earlier version find what its documents name: names, arguments, flags, schemas.
+"""The documented names, arguments, flags and schemas of earlier versions still exist.
 
-The files `interface_v*.json` say what the commits of `versions.FORMATS` offered; `collect.py`
-says, in a process of its own, what became of it. What has moved may warn (DeprecationWarning); what is new is
-nobody's loss.
+The `interface_v*.json` files record the interface at each commit in `versions.FORMATS`. `collect.py` collects
+the current interface in a separate process. Moved names may emit a DeprecationWarning, and additions are
+allowed.
 """
 
 import json
@@ -77,7 +77,7 @@ def lost_arguments(before, after):
     return lost
 
 
-def test_what_counts_as_a_lost_argument():
+def test_lost_arguments_detects_incompatible_signatures():
     assert lost_arguments("a, b=, *, c, d=", "a, b=, new=, *, d=, c, e=") == []
     assert lost_arguments("a, *, c=", "a, c=") == []
     assert lost_arguments("a, *, c=", "a>x, *, c>y=") == []
@@ -157,7 +157,7 @@ def test_documented_modules_can_be_imported(today):
     assert today["modules"].keys() == {module for _, module in everything("names")}
 
 
-def test_a_moved_module_tells_where_it_is():
+def test_moved_module_warns_with_its_new_location():
     """And the warning names the line of whoever imports it."""
     done = subprocess.run(
         [sys.executable, "-W", "always", "-c", "\nimport wetware.services.remote"],
@@ -173,7 +173,7 @@ def test_a_moved_module_tells_where_it_is():
 
 
 @pytest.mark.parametrize(("version", "module"), everything("names"))
-def test_documented_names_are_what_they_were(today, version, module):
+def test_documented_names_are_compatible(today, version, module):
     lost = [
         f"{module}.{name}: {one}"
         for name, was in BEFORE[version]["names"][module].items()
@@ -182,12 +182,12 @@ def test_documented_names_are_what_they_were(today, version, module):
     assert not lost, "\n".join(lost)
 
 
-def test_a_renamed_setting_is_taken():
+def test_renamed_setting_is_accepted():
     assert [Options(spares=value).spares for value in (True, False)] == [True, False]
 
 
 @pytest.mark.parametrize(("version", "command"), everything("commands"))
-def test_commands_take_what_they_took(today, version, command):
+def test_commands_accept_all_earlier_options(today, version, command):
     assert command in today["commands"], f"there is no `{command}`"
     before, now = BEFORE[version]["commands"][command], today["commands"][command]
     lost = []
@@ -212,7 +212,7 @@ def test_commands_take_what_they_took(today, version, command):
     assert not lost, "\n".join(lost)
 
 
-def test_exit_codes_have_their_numbers(today, before):
+def test_exit_codes_keep_their_meanings(today, before):
     for number, meaning in before["exit codes"]["ww"].items():
         now = today["exit codes"]["ww"].get(number, "nothing")
         assert now.partition(":")[0] == meaning.partition(":")[0], (
@@ -220,13 +220,13 @@ def test_exit_codes_have_their_numbers(today, before):
         )
 
 
-def test_ends_of_processes_answer_what_they_did(today, before):
+def test_exit_reasons_keep_their_codes_and_json(today, before):
     for was, now in zip(before["exit codes"]["ends"], today["exit codes"]["ends"], strict=True):
         assert (was["wait"], was["exit"]) == (now["wait"], now["exit"]), was["json"]
         assert was["json"].items() <= now["json"].items()
 
 
-def test_schemas_keep_ids_names_and_places(today, before):
+def test_schemas_keep_ids_names_and_offsets(today, before):
     lost = []
     for number, was in before["schemas"].items():
         now = today["schemas"].get(number)
@@ -241,6 +241,6 @@ def test_schemas_keep_ids_names_and_places(today, before):
     assert not lost, "\n".join(lost)
 
 
-def test_the_go_sdk_declares_what_it_did(today, before):
+def test_go_sdk_keeps_all_earlier_declarations(today, before):
     lost = [line for line in before["go"] if line not in today["go"]]
     assert not lost, "sdk/go no longer has\n" + "\n".join(lost)

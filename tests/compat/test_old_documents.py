@@ -1,6 +1,6 @@
-"""What documents and examples of earlier versions show works, as do the projects that their `ww new` made.
+"""The documented programs, examples and `ww new` projects of earlier versions still work.
 
-All is read from checkouts of the commits in `versions.FORMATS`, and runs with today's code.
+They are read from checkouts of the commits in `versions.FORMATS`, and run with the current code.
 """
 
 import importlib.util
@@ -82,7 +82,7 @@ def test_examples_run(before, run, words):
     run(sys.executable, before / "examples" / words[0], *words[1:])
 
 
-def test_a_python_guest_that_supervises(run):
+def test_old_python_supervisor_example_runs(run):
     said = run("ww", "run", "--grant", "executor", "examples/python/supervisor").splitlines()
     assert said[0] == "primes: [25, 168, 669]"
     assert said[-1] == "still there: ['one']"
@@ -105,7 +105,7 @@ def test_projects_are_built_and_tested(before, run, tmp_path, language):
 
 
 @pytest.mark.nightly
-def test_a_go_guest_that_supervises(run, tmp_path):
+def test_old_go_supervisor_example_runs(run, tmp_path):
     program = tmp_path / "supervisor.wasm"
     run("ww", "build", "examples/go/supervisor", "--output", program)
     said = run("ww", "run", "--memory", "1GiB", "--grant", "executor", program).splitlines()

@@ -1,7 +1,7 @@
-"""Programs that were built with earlier versions run, and so does what their schema generators wrote.
+"""Programs built with earlier versions still run, as do their generated schema modules.
 
-Their sources are in `programs`, and `make_data.py` has built them. What is too large to be kept is built from
-a checkout of the commit, in the slow suite (`test_old_documents.py`).
+`make_data.py` built them from the sources in `programs`. Programs too large to commit are built from a
+checkout in the slow suite (`test_old_documents.py`).
 """
 
 import importlib.util
@@ -28,7 +28,7 @@ def written(request):
     return Path(__file__).parent / f"data_v{request.param}"
 
 
-async def test_a_c_program_talks_with_its_host(written):
+async def test_old_c_program_calls_its_host(written):
     async with Node() as node:
         process = await node.spawn(
             written / "programs" / "guest.wasm", args=["Ada"], stdout="capture", executor=True
@@ -39,7 +39,7 @@ async def test_a_c_program_talks_with_its_host(written):
 
 @MINUTES
 @pytest.mark.skipif(importlib.util.find_spec("componentize_py") is None, reason="pip install componentize-py")
-async def test_a_python_program_finds_what_it_imports(written):
+async def test_old_python_program_finds_its_imports(written):
     async with Node() as node:
         process = await node.spawn(
             written / "programs" / "app.pyz", args=["Ada"], stdout="capture", stderr="capture", executor=True
@@ -65,7 +65,7 @@ def shapes(written, monkeypatch):
     return module
 
 
-def test_a_generated_module_reads_what_it_wrote(written, shapes):
+def test_old_generated_module_reads_its_old_messages(written, shapes):
     check_shape(written, shapes)
 
 
@@ -80,7 +80,7 @@ def _is_empty(was):
     return getattr(getattr(was, "_results", was), "_size", None) == (0, 0)
 
 
-def test_the_generator_writes_what_it_wrote(written, shapes, tmp_path, monkeypatch):
+def test_regenerated_module_keeps_its_names_and_reads_old_messages(written, shapes, tmp_path, monkeypatch):
     """Whoever generates a module anew finds the same names in it, and reads the same messages."""
     command = [sys.executable, "-m", "wetware.capnp.generate", "-o", tmp_path, SCHEMA]
     subprocess.run(command, env={**os.environ, "PYTHONPATH": str(ROOT / "src")}, timeout=60, check=True)

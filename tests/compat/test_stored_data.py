@@ -1,7 +1,7 @@
-"""What earlier versions have stored and sent opens whole: logs, keys, directories, blobs, messages, tokens.
+"""Logs, keys, directories, blobs, messages and tokens written by earlier versions are read completely.
 
-The folders `data_v*` were written by the code of the commits in `versions.FORMATS`
-(`make_data.py`), and `expected.json` says what was in them.
+`make_data.py` wrote the `data_v*` folders with the commits in `versions.FORMATS`. `expected.json` lists their
+contents.
 """
 
 import base64
@@ -75,7 +75,7 @@ def content_of(log):
 
 
 @pytest.mark.parametrize("name", ["1", "2", "joint"])
-def test_a_raft_log_opens_whole_and_goes_on(stored, expected, name):
+def test_old_raft_log_opens_completely_and_accepts_appends(stored, expected, name):
     with DurableLog.open(stored / "raft" / name, SMALL) as log:
         assert log.cut == 0
         assert content_of(log) == expected["logs"][name]
@@ -107,7 +107,7 @@ async def member(folder, number):
             await node.stop()
 
 
-async def test_members_go_on_with_their_logs(stored, expected):
+async def test_raft_members_resume_from_old_logs(stored, expected):
     """Two of three are a majority: they elect, and have all that was put."""
     async with member(stored, 1) as first, member(stored, 2) as second:
         for node in (first, second):
@@ -118,7 +118,7 @@ async def test_members_go_on_with_their_logs(stored, expected):
         assert await second.get(b"new") == b"item"
 
 
-def test_keys_are_read(stored, expected):
+def test_old_key_files_are_read(stored, expected):
     keys = expected["node"]["cluster keys"]
     assert str(load_key(stored / "node" / "node.key").peer) == expected["node"]["peer"]
     assert load_key(stored / "home" / "account.key")
@@ -127,7 +127,7 @@ def test_keys_are_read(stored, expected):
     assert RuntimeDirectory(stored / "run").key() == ClusterKey(secret)
 
 
-def test_a_node_goes_on_in_its_directory(stored, expected):
+def test_node_starts_from_an_old_data_directory(stored, expected):
     """It has its name and its blobs, the cluster its key, the account its name, a program its files."""
     env = environment(ROOT, stored)
     words = ["--data", stored / "node", "--volume", f"kept={stored / 'volume'}"]
@@ -151,7 +151,7 @@ def test_a_node_goes_on_in_its_directory(stored, expected):
     assert (stored / "home" / "account.key").read_bytes() == account
 
 
-async def test_the_store_goes_on(stored, expected):
+async def test_old_store_keeps_items_versions_and_events(stored, expected):
     """Its items, versions and events are there, also those from before its snapshot; leases are new."""
     if "store" not in expected["node"]:
         pytest.skip("the version has no store")
@@ -180,7 +180,7 @@ def value_of(told):
     return None if "deleted" in told else told["value"].encode()
 
 
-def test_an_interrupted_transfer_goes_on(stored, expected):
+def test_old_interrupted_transfer_resumes(stored, expected):
     """Of its pieces, those that had come need not come again."""
     if "interrupted" not in expected["node"]:
         pytest.skip("the version has no blobs")
@@ -195,7 +195,7 @@ def test_an_interrupted_transfer_goes_on(stored, expected):
         assert set(here) == {0, 1}
 
 
-def test_native_code_of_another_version_is_not_run(stored):
+def test_native_code_cached_by_another_version_is_recompiled(stored):
     """An entry is made anew where it is not what this version has written under its name."""
     cache = stored / "cache" / "compiled"
     [stub] = cache.glob("*.cwasm")
@@ -208,7 +208,7 @@ def test_native_code_of_another_version_is_not_run(stored):
     assert made.stat().st_size > stub.stat().st_size
 
 
-def test_messages_are_read(written, expected):
+def test_old_wire_messages_are_read(written, expected):
     key, ring = NodeKey(bytes(range(32))), KeyRing([ClusterKey(bytes(range(32, 64)))])
     sent = {path.name: path.read_bytes() for path in (written / "sent").iterdir()}
     assert str(key.peer) == expected["sent"]["peer"]
@@ -229,12 +229,12 @@ class Inbox(CapStore.Server):
     async def get(self, *, id, context): ...  # noqa: A002 - as above
 
 
-async def test_a_sturdy_reference_gives_its_capability(written):
+async def test_old_sturdy_reference_is_restored(written):
     kept = {b"inbox/7": Inbox()}
     refs = SturdyRefs(Sealer(bytes(range(64, 96))), restore=kept.get)
     assert refs.restore(SturdyRef((written / "sent" / "sturdy").read_bytes()))
 
 
-def test_programs_keep_their_names(written, expected):
+def test_programs_keep_their_cids(written, expected):
     found = {path.name: str(Cid.of(path.read_bytes())) for path in (written / "programs").iterdir()}
     assert found == expected["programs"]

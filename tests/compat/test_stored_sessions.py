@@ -1,7 +1,8 @@
-"""Saved sessions of earlier versions: they are found and described as they were, their interpreters served.
+"""Saved sessions of earlier versions can be found and described, and their host imports still exist.
 
-`session_v1` has what the first version wrote, without the interpreter and its pages, which are too large to
-keep here: of these, the sizes. A saved interpreter calls its host as its day's `guest.wit` says.
+`session_v1` holds a session written by the first version. Its interpreter and memory pages are too large to
+commit, so only their sizes are recorded. A saved interpreter calls its host through the `guest.wit` of its
+version.
 """
 
 import json
@@ -26,7 +27,7 @@ def written(request):
     return request.param
 
 
-def test_it_is_described_as_it_was(written):
+def test_old_session_has_the_same_description(written):
     expected = json.loads((written / "expected.json").read_text())
     sizes = expected["sizes"]
     content, files = ((written / name).read_bytes() for name in ("session.json", "files"))
@@ -41,7 +42,7 @@ def text_of(content):
     return content.decode() if isinstance(content, bytes) else content
 
 
-def test_it_is_found_by_its_name(written, tmp_path, monkeypatch):
+def test_old_session_is_found_by_name(written, tmp_path, monkeypatch):
     expected = json.loads((written / "expected.json").read_text())
     store = BlobStore(tmp_path)
     kept = KeptSessions(store)
@@ -50,7 +51,7 @@ def test_it_is_found_by_its_name(written, tmp_path, monkeypatch):
     assert str(kept.find("ada").cid) == json.loads((written / "name.json").read_text())["cid"]
 
 
-def test_its_interpreter_is_served(written):
+def test_host_functions_of_the_old_interpreter_keep_their_types(written):
     """Whatever it calls is there, and has the types that it had."""
     before, today = (dict(FUNCTION.findall(path.read_text())) for path in (written / "guest.wit", TODAY))
     assert len(before) > 20

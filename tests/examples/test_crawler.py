@@ -1,4 +1,4 @@
-"""The crawler on nodes, against a site whose graph is known."""
+"""The crawler on real nodes, against a site with a known link graph."""
 
 import asyncio
 import itertools
@@ -110,7 +110,7 @@ async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_pa
 
 
 @pytest.mark.slow
-async def test_workers_go_on_when_their_nodes_have_lost_their_connection(program, tmp_path):
+async def test_crawl_continues_after_nodes_lose_their_connection(program, tmp_path):
     """Both live, and agree again as soon as the nodes are connected again."""
     depth, ns = 6, secrets.token_hex()
     cuts = (40, 80)  # requests before which the connection is cut
@@ -172,7 +172,7 @@ async def demo(folder, *options, cap):
 
 
 @pytest.mark.slow
-async def test_a_node_is_killed_and_nothing_is_missing(program, tmp_path):
+async def test_crawl_is_complete_after_a_node_is_killed(program, tmp_path):
     code, twice = await demo(tmp_path, "--pages", "200", cap=250)
     assert code == 0
     assert twice <= AT_ONCE
@@ -185,7 +185,7 @@ async def test_a_node_is_killed_and_nothing_is_missing(program, tmp_path):
 
 
 @pytest.mark.slow
-async def test_a_node_is_killed_while_a_large_site_is_crawled(program, tmp_path):
+async def test_killing_a_node_in_a_large_crawl_refetches_at_most_one_percent(program, tmp_path):
     code, twice = await demo(tmp_path, "--pages", "2400", cap=1000)
     assert code == 0
     assert twice <= 0.01 * 2400

@@ -1,4 +1,4 @@
-"""A crawl by machines of two architectures: one of three nodes is an aarch64 Python, under qemu."""
+"""A crawl across two architectures: one of three nodes runs an aarch64 Python under qemu."""
 
 import aarch64
 import pytest

@@ -1,4 +1,4 @@
-"""What a hostile page costs the crawler: the server on loopback counts what it can get rid of."""
+"""The crawler's limits on hostile pages. A loopback server counts the bytes that it can send."""
 
 import asyncio
 import gzip
@@ -57,7 +57,7 @@ async def closed(web):
         await asyncio.sleep(0.001)
 
 
-async def test_a_hundred_megabytes_of_nothing(web, fetcher):
+async def test_huge_body_is_truncated_without_reading_it_all(web, fetcher):
     page = Nothing(100 * MIB)
     web.answers["/"] = 200, {}, page
     answer = await fetcher.get("http://site.test/")
@@ -66,7 +66,7 @@ async def test_a_hundred_megabytes_of_nothing(web, fetcher):
     assert page.sent < BUFFERS
 
 
-async def test_a_compression_bomb(web, fetcher):
+async def test_compression_bomb_uses_bounded_memory(web, fetcher):
     web.answers["/"] = 200, {"Content-Encoding": "gzip"}, gzip.compress(bytes(256 * MIB), 1)
     tracemalloc.start()
     try:
@@ -78,7 +78,7 @@ async def test_a_compression_bomb(web, fetcher):
     assert most < BUFFERS
 
 
-async def test_endless_redirects(web, fetcher):
+async def test_redirects_are_bounded(web, fetcher):
     async def further(asked):
         return 302, {"Location": asked.target + "x"}, b""
 
@@ -90,7 +90,7 @@ async def test_endless_redirects(web, fetcher):
     assert len(web.asked) == 1 + 6
 
 
-async def test_a_page_that_comes_letter_by_letter(web):
+async def test_slow_drip_page_is_abandoned(web):
     page = Nothing(MIB, pause=lambda: asyncio.sleep(0.01))
     web.answers["/"] = 200, {}, page
     made = Http(f"site.test={web.at}")
@@ -102,6 +102,6 @@ async def test_a_page_that_comes_letter_by_letter(web):
     made.released()
 
 
-async def test_endless_headers(web, fetcher):
+async def test_oversized_headers_fail_the_fetch(web, fetcher):
     web.answers["/"] = 200, {f"X-{n}": "x" * 1000 for n in range(2000)}, b"hello"
     assert (await fetcher.get("http://site.test/")).status == 0

@@ -1,4 +1,4 @@
-"""What the workers of the crawler agree on."""
+"""The frontier: the state that the crawler's workers replicate."""
 
 import random
 
@@ -16,14 +16,14 @@ def frontier(**limits):
     return Frontier([ROOT], Limits(**limits), workers=2)
 
 
-def test_the_first_claim_counts():
+def test_first_claim_of_a_host_wins():
     state = frontier()
     state.report(Report(2, claims=["a.test"]))
     state.report(Report(1, claims=["a.test"]))
     assert [list(state.queues[number]) for number in (NOBODY, 1, 2)] == [[], [], ["a.test"]]
 
 
-def test_a_page_has_one_result():
+def test_first_result_for_a_page_wins():
     state = frontier()
     state.report(Report(1, results=[Result(0, 200, links=["http://b.test/"])]))
     state.report(Report(2, results=[Result(0, 404, links=["http://c.test/"])]))
@@ -32,7 +32,7 @@ def test_a_page_has_one_result():
     assert [state.members[number].fetched for number in (1, 2)] == [1, 0]
 
 
-def test_what_a_dead_worker_had_returns():
+def test_hosts_of_a_dead_worker_are_released():
     state = frontier()
     state.report(Report(1, claims=["a.test"]))
     state.report(Report(2, lost=[1], at=5.0))
@@ -59,7 +59,7 @@ def test_a_silent_worker_loses_its_lease():
     assert list(state.queues[NOBODY]) == ["a.test"]
 
 
-def test_each_claims_its_share():
+def test_each_worker_claims_a_fair_share():
     state = frontier()
     state.report(Report(1, results=[Result(0, 200, links=[f"http://{name}.test/" for name in "bcdef"])]))
     assert len(state.claimable(1)) == len(state.claimable(2)) == 3
@@ -70,7 +70,7 @@ def test_each_claims_its_share():
     assert len(state.claimable(1)) == 2
 
 
-def test_the_end():
+def test_crawl_ends_when_no_pages_are_left():
     state = frontier()
     state.report(Report(1, results=[Result(0, 200, links=["http://b.test/"])]))
     assert state.left == 1
@@ -78,7 +78,7 @@ def test_the_end():
     assert state.left == 0
 
 
-def test_no_more_pages_than_the_limit():
+def test_page_limit_caps_the_queue():
     state = frontier(pages=3)
     state.report(Report(1, results=[Result(0, 200, links=[f"http://b.test/{n}" for n in range(9)])]))
     assert state.left == 2
@@ -100,7 +100,7 @@ def within(links, depth):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_the_order_does_not_matter(seed):
+def test_crawled_pages_are_independent_of_fetch_order(seed):
     """Whatever waits longest: the pages within the depth are fetched, and no others."""
     choose = random.Random(seed)
     links, depth = web(choose), 4

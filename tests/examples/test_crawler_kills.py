@@ -1,4 +1,4 @@
-"""A large site, crawled by nodes of which some are killed on the way: slow."""
+"""Slow tests that crawl a large site while nodes are killed."""
 
 import pytest
 from crawls import Crawls
@@ -36,7 +36,7 @@ async def test_every_page_of_a_large_site_is_fetched_once(tmp_path):
     ],
 )
 @pytest.mark.parametrize("seed", [1, 2, 3])
-async def test_nothing_is_missing_when_nodes_are_killed(tmp_path, names, kills, seed):
+async def test_crawl_is_complete_when_nodes_are_killed(tmp_path, names, kills, seed):
     async with Crawls(tmp_path, names) as nodes:
         crawled = await nodes.crawl(Site(2400, seed=seed, silent=1), kills)
     crawled.check()

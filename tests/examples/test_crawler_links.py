@@ -1,4 +1,4 @@
-"""How the crawler reads URLs, pages and robots.txt."""
+"""How the crawler parses URLs, pages and robots.txt."""
 
 import random
 import sys
@@ -41,11 +41,11 @@ async def links(text, url=PAGE, kind="text/html; charset=utf-8"):
         ("http://a.test/" + "x" * 3000, None),
     ],
 )
-def test_urls_have_one_form(written, form):
+def test_urls_are_canonicalized(written, form):
     assert canonical(written) == form
 
 
-async def test_what_is_a_link():
+async def test_only_real_in_scope_links_are_extracted():
     text = """<base href="/z/"><a href='b'>1</a><!-- <a href="/no"> --><A HREF=/c#d>2</A><a name=e>
     <script>"<a href='/no'>"</script><area href=" //b.test "><a href="mailto:x@a.test"><a href="http://elsewhere/">
     <a href="/c">again</a><a href="http://"><a href="/x/y.html">this page</a>"""
@@ -56,14 +56,14 @@ async def test_links_are_bounded():
     assert len(await links("".join(f"<a href={n}>" for n in range(MOST_LINKS + 9)))) == MOST_LINKS
 
 
-async def test_a_wrong_charset():
+async def test_links_are_extracted_despite_a_wrong_charset():
     body = "<a href='/b'>caf\u00e9</a>".encode("latin-1")
     for kind in ("text/html", "text/html; charset=utf-8", "text/html; charset=no-such"):
         assert await links_of(PAGE, kind, body, lambda host: True) == ["http://a.test/b"]
 
 
 @read_in_runs
-async def test_every_page_of_the_site_is_read_as_it_is_meant():
+async def test_links_of_every_site_page_are_extracted():
     site = Site(300, 12)
     for url in site.truth(5).successes:
         page = site.page(url)
@@ -93,7 +93,7 @@ BREAKS = (
 
 
 @read_in_runs
-def test_what_is_read_in_runs_is_what_the_parser_finds():
+def test_fast_link_scanner_matches_the_html_parser():
     choose = random.Random(1)
     site = Site(60, 4)
     pages = [html(site.page(url)) for url in site.truth(5).successes if site.page(url).kind in PARSED]
@@ -136,7 +136,7 @@ PARTS = (
 )
 
 
-def test_ordinary_urls_are_recognised():
+def test_fast_path_recognizes_ordinary_urls():
     choose = random.Random(1)
     seen = 0
     for _ in range(5000):
@@ -149,7 +149,7 @@ def test_ordinary_urls_are_recognised():
     assert seen > 500
 
 
-def test_what_is_tidied_here_is_what_the_library_makes_of_it():
+def test_fast_url_normalization_matches_the_library():
     choose = random.Random(2)
     seen = 0
     parts = (*PARTS, "%7eme", "%7E", "up", "..", "..", "a?b=2&b=1", "?a=2&a=10&A=1")
@@ -174,7 +174,7 @@ def test_what_is_tidied_here_is_what_the_library_makes_of_it():
     assert seen > 500
 
 
-def test_robots():
+def test_robots_rules_and_status_codes_are_honored():
     rules = Rules(Answer(200, b"User-agent: *\nDisallow: /private/\nAllow: /private/open/\nCrawl-delay: 2\n"))
     assert rules.allow("http://a.test/private/open/1")
     assert not rules.allow("http://a.test/private/1")
@@ -190,6 +190,6 @@ def test_robots():
 @pytest.mark.parametrize(
     "reference", ["", " ", "#a", "?b", "c", "../c/d", "/c", "//b.test", "http://b.test/?", ";p"]
 )
-def test_references_are_those_of_the_standard(base, reference):
+def test_cached_reference_resolution_matches_urljoin(base, reference):
     """Though pages of one folder share what is found."""
     assert resolve(base, reference) == canonical(urljoin(base, reference.strip()))

@@ -1,7 +1,7 @@
-"""Whole crawls in simulated time: equal workers, of which some die or lose sight of each other.
+"""Whole crawls in simulated time, with workers that die or are partitioned.
 
-The frontier, the workers and what they do for each other are those of the example. The log on which they
-agree, their connections and the web are made here. A case is its seed.
+The frontier, the workers and their protocol are the example's own. The replicated log, the connections and
+the web are simulated. A seed determines a case.
 """
 
 import asyncio
@@ -220,13 +220,13 @@ def survive(seed, pages=200):
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_nothing_is_missing_when_workers_die(seed):
+def test_crawl_is_complete_when_workers_die(seed):
     """And no more is fetched twice than what a dead worker alone knew."""
     survive(seed)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("first", range(0, 1000, 100))
-def test_nothing_is_missing_in_many_histories(first):
+def test_crawl_is_complete_for_many_seeds(first):
     for seed in range(first, first + 100):
         survive(seed, pages=400)

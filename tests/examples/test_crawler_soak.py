@@ -1,4 +1,4 @@
-"""One crawl after the other, while nodes are killed and started again, for `WW_TEST_SOAK` seconds."""
+"""Repeated crawls for `WW_TEST_SOAK` seconds, while nodes are killed and restarted."""
 
 import os
 import random
@@ -19,7 +19,7 @@ LENGTH = float(os.environ.get("WW_TEST_SOAK", "1800"))
 
 
 @pytest.mark.timeout(LENGTH + 900)
-async def test_a_node_that_lasts_does_not_grow(tmp_path):
+async def test_long_running_node_does_not_leak(tmp_path):
     have_interpreter(build(ROOT / "build" / "crawler.pyz"))
     choose = random.Random(1)
     sizes = []

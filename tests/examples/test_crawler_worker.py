@@ -1,4 +1,4 @@
-"""One worker at work, natively, on a web whose answers are given here."""
+"""One crawler worker, run natively against scripted responses."""
 
 import asyncio
 from collections import OrderedDict
@@ -54,7 +54,7 @@ async def crawl(web, start="http://a.test/", agree=None):
     return {page.url: page.status for page in frontier.pages}
 
 
-async def test_it_crawls_all_and_no_more_at_once_than_it_may():
+async def test_all_pages_are_fetched_once_within_the_concurrency_limit():
     web = Web(a=[Answer(200, LINKS, HTML)])
     found = await crawl(web)
     assert len(found) == 201
@@ -62,7 +62,7 @@ async def test_it_crawls_all_and_no_more_at_once_than_it_may():
     assert 10 <= web.most <= AT_ONCE
 
 
-async def test_it_stays_with_a_host_so_that_connections_are_used_again():
+async def test_worker_stays_on_a_host_to_reuse_connections():
     web = Web(a=[Answer(200, LINKS, HTML)])
     await crawl(web)
     pool, opened = OrderedDict(), 0
@@ -76,7 +76,7 @@ async def test_it_stays_with_a_host_so_that_connections_are_used_again():
     assert opened < 1.5 * 41, "hosts"
 
 
-async def test_what_may_change_is_tried_again():
+async def test_transient_failures_are_retried():
     busy = Answer(503, b"", {"retry-after": "0"})
     web = Web(a=[busy, Answer(200, b"<a href='http://b.test/'>", HTML)], b=[busy])
     assert await crawl(web) == {"http://a.test/": 200, "http://b.test/": 503}
@@ -96,11 +96,11 @@ async def test_what_may_change_is_tried_again():
         Answer(200, b"<base href='http://[::1'><a href='mailto:x'>", HTML),
     ],
 )
-async def test_a_hostile_page_ends_nothing(answer):
+async def test_hostile_page_does_not_stop_the_crawl(answer):
     assert (await crawl(Web(a=[answer])))["http://a.test/"] == answer.status
 
 
-async def test_a_hostile_robots_txt_ends_nothing():
+async def test_hostile_robots_txt_does_not_stop_the_crawl():
     web = Web(a=[Answer(200, b"", HTML)])
     web.answers["http://a.test/robots.txt"] = [
         Answer(200, b"\xff\x00:*\nDisallow\nDisallow: %zz*$$\nCrawl-delay: -x")
@@ -108,7 +108,7 @@ async def test_a_hostile_robots_txt_ends_nothing():
     assert (await crawl(web))["http://a.test/"] in {200, -3}
 
 
-async def test_a_mistake_ends_the_worker():
+async def test_programming_error_stops_the_worker():
     """It would be made again and again."""
     with pytest.raises(AttributeError):
         await crawl(Web(a=[None]))

@@ -1,4 +1,4 @@
-"""The examples of pools, on one node: a pipeline, and a shop with a plug-in."""
+"""The pool examples on one node: a pipeline, and a shop with a plug-in."""
 
 import asyncio
 import re
@@ -23,12 +23,12 @@ async def example(*words):
     )
 
 
-async def test_the_pipeline():
+async def test_pipeline_example_prints_its_counts():
     output, _ = await (await example("pipeline/pipeline.py", "20")).communicate()
     assert output.decode().splitlines() == ["one 40", "text 20", "number 20"]
 
 
-async def test_the_shop():
+async def test_shop_example_serves_orders_and_limits_its_plugin():
     shop = await example("plugins/shop.py", str(EXAMPLES / "plugins" / "greeter"))
     try:
         while not (found := re.search(r"is at (http\S+)", (await shop.stdout.readline()).decode())):

@@ -1,4 +1,4 @@
-"""The application of examples/serving: Starlette as it is installed here, in a sandbox."""
+"""The application in examples/serving, running the installed Starlette in a sandbox."""
 
 import importlib.util
 import json
@@ -45,7 +45,7 @@ async def url(program):
         yield process.site.address
 
 
-async def test_the_application(url):
+async def test_example_serves_json_uploads_streams_and_errors(url):
     said = json.loads((await get(url, "/hello?name=ada")).body)
     assert said == {"hello": "ada", "request": 1, "greeting": "hi"}
     assert (await get(url, "/upload", method="POST", body=b"x" * 500_000)).body == b'{"bytes":500000}'
@@ -56,7 +56,7 @@ async def test_the_application(url):
 
 @pytest.mark.slow
 @NEEDS_BROWSER
-async def test_in_a_browser(url, tmp_path):
+async def test_example_page_uses_json_a_stream_and_a_websocket_in_a_browser(url, tmp_path):
     """A page that asks for JSON, a stream and a WebSocket."""
     async with opened(url, tmp_path) as browser:
         await browser.shows("browser", "tick 4", "you said hi")

@@ -1,4 +1,4 @@
-"""The tutorial, done as it says: its files saved, its commands typed one after the other."""
+"""Follows the tutorial: saves its files and runs its commands in order."""
 
 import os
 import re
@@ -18,7 +18,7 @@ FILES = dict(re.findall(r"`(\w+\.py)`[^`]*:\n\n```python\n(.*?)^```$", TEXT, re.
 COMMANDS = re.findall(r"^```sh\n(.*?)^```$", TEXT, re.MULTILINE | re.DOTALL)
 
 
-def test_the_files_are_those_of_the_example():
+def test_tutorial_files_match_the_example():
     assert {path.name for path in CENTRAL.glob("*.py")} == FILES.keys()
     for name, content in FILES.items():
         assert content == (CENTRAL / name).read_text(encoding="utf-8"), name
@@ -33,7 +33,7 @@ def port():
 @pytest.mark.timeout(400)  # the first Python guest has its interpreter built
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
-def test_the_commands_do_what_it_says(tmp_path, port):
+def test_tutorial_commands_give_the_documented_output(tmp_path, port):
     programs = tmp_path / "bin"
     programs.mkdir()
     for name, words in {"python": [], "ww": ["-c", "from wetware.cli.main import main; main()"]}.items():

@@ -1,4 +1,4 @@
-"""Calls that are answered within the caller's own slice: what the host does there is not the guest's."""
+"""Calls that are answered within the caller's time slice. The host's work is not charged to the guest."""
 
 import asyncio
 import textwrap
@@ -79,7 +79,7 @@ async def test_a_call_is_answered_within_the_slice_of_its_caller(node, tmp_path)
     assert asked.within == 5
 
 
-async def test_the_first_slice_of_another_process_within_a_slice(node, tmp_path):
+async def test_nested_first_slice_restores_scheduler_state(node, tmp_path):
     """Which thread polls which fiber, and that there are ticks, is as before when it has ended."""
     brief = await node.load(BRIEF)
     for _ in range(3):  # until its first slices are known to be short
@@ -102,7 +102,7 @@ async def test_the_first_slice_of_another_process_within_a_slice(node, tmp_path)
     assert nested == [True] * 5
 
 
-async def test_the_time_of_a_handler_is_not_its_callers(node, tmp_path):
+async def test_handler_cpu_time_is_not_charged_to_the_caller(node, tmp_path):
     spent = 0.0
 
     def burn():
@@ -119,7 +119,7 @@ async def test_the_time_of_a_handler_is_not_its_callers(node, tmp_path):
     assert spent > 2.5
 
 
-async def test_a_handler_kills_its_caller(node, tmp_path):
+async def test_handler_can_kill_its_caller(node, tmp_path):
     asked = Asked(lambda: process.kill(), wanted=1)  # noqa: PLW0108 - it is there by then
     process = await begun(node, tmp_path, asked, forever=True)
     async with asyncio.timeout(CAP):

@@ -1,4 +1,4 @@
-"""The mistakes that authors of guests make most, and what `ww run` says of each."""
+"""Common mistakes in guest programs, and the hints that `ww run` prints for them."""
 
 import os
 import subprocess
@@ -57,7 +57,7 @@ def python(tmp_path):
 
 
 # --- 1: a module that is not part of the program ---
-def test_a_missing_module(python):
+def test_missing_module_gets_a_hint(python):
     assert python("import yaml") == (
         "hint: name the package in the head of the file, and `ww run` fetches it: # dependencies = "
         '["pyyaml"] between # /// script and # ///; or put the file, as __main__.py, into a folder with your '
@@ -77,7 +77,7 @@ def test_a_missing_module(python):
 
 
 # --- 2: native code ---
-def test_native_code_is_refused_when_it_is_built(tmp_path):
+def test_native_code_is_refused_at_build_time(tmp_path):
     (tmp_path / "__main__.py").write_text("import fast")
     (tmp_path / "requirements.txt").write_text("fast")
     make_wheel(tmp_path / "wheels", "fast", files={}, tag="cp314-cp314-manylinux_2_17_x86_64")
@@ -90,7 +90,7 @@ def test_native_code_is_refused_when_it_is_built(tmp_path):
     )
 
 
-def test_native_code_is_told_when_it_is_run(python):
+def test_native_code_gets_a_hint_at_run_time(python):
     assert python(
         {"__main__.py": "import fast._c", "fast/__init__.py": "", "fast/_c.cpython-314.so": ""}
     ) == (
@@ -118,11 +118,11 @@ NETWORK = (
         "import asyncio\nasync def main(): await asyncio.start_server(print, '::', 80)\nasyncio.run(main())",
     ],
 )
-def test_the_network(python, source):
+def test_network_use_without_a_grant_gets_a_hint(python, source):
     assert python(source) == NETWORK
 
 
-def test_tls(python):
+def test_loading_a_tls_certificate_explains_the_limitation(python):
     assert python("import ssl; ssl.create_default_context().load_cert_chain('x')") == (
         "ssl.SSLError: a guest has no TLS of its own: the host does it for https: alone"
     )
@@ -136,7 +136,7 @@ def test_tls(python):
         "from concurrent.futures import ThreadPoolExecutor as P\nP().submit(print)",
     ],
 )
-def test_threads(python, source):
+def test_starting_a_thread_gets_a_hint(python, source):
     assert python(source) == (
         "hint: a guest has one thread: use asyncio, or spawn a process with the executor (--grant executor)"
     )
@@ -152,19 +152,19 @@ def test_threads(python, source):
         "import asyncio; asyncio.run(asyncio.create_subprocess_exec('ls'))",
     ],
 )
-def test_programs_of_the_machine(python, source):
+def test_starting_a_subprocess_gets_a_hint(python, source):
     assert python(source) == (
         "hint: a guest starts no programs of the machine: spawn WebAssembly or Python programs with the "
         "executor of its session (--grant executor)"
     )
 
 
-def test_scrypt(python):
+def test_scrypt_hint_suggests_pbkdf2(python):
     hint = python("import hashlib; hashlib.scrypt(b'', salt=b'', n=2, r=8, p=1)")
     assert hint.startswith("hint: a guest has no scrypt: keep passwords with PBKDF2")
 
 
-def test_signals(python):
+def test_signal_alarm_hint_suggests_a_timeout(python):
     assert python("import signal; signal.alarm(1)") == (
         "hint: a guest gets no signals and has no alarm: asyncio.timeout() ends what takes too long, and "
         "--deadline the program"
@@ -183,12 +183,12 @@ asyncio.run(main())
 
 
 @pytest.mark.parametrize("call", ["await host.spawn()", "host.executor", "await host.session.exec.ps()"])
-def test_an_executor_that_was_not_granted(python, call):
+def test_missing_executor_hint_names_the_grant_option(python, call):
     assert python(GUEST.format(call)) == "hint: --grant executor gives it one"
 
 
 @pytest.mark.parametrize("call", ["host.capability('ledger')", "await host.session.view.iter()"])
-def test_a_capability_that_was_not_granted(python, call):
+def test_missing_capability_hint_names_the_spawn_argument(python, call):
     assert python(GUEST.format(call)) == (
         "hint: whoever spawns this program names what its session holds: Node.spawn(capabilities={…}), or "
         "host.spawn(capabilities={…}) in a guest"
@@ -203,16 +203,16 @@ def test_a_capability_that_was_not_granted(python, call):
         ("host.cap_store", "--cap-store"),
     ],
 )
-def test_a_capability_that_an_option_grants(python, call, option):
+def test_missing_capability_hint_names_its_cli_option(python, call, option):
     assert f"{option}" in python(GUEST.format(call))
 
 
-def test_input_that_was_not_given(python):
+def test_reading_input_without_stdin_gets_a_hint(python):
     assert "--stdin" in python("input()")
     assert python("input()", "--stdin") == "EOFError: EOF when reading a line"
 
 
-def test_hints_for_whoever_hands_a_snippet_over():
+def test_snippet_hints_name_arguments_instead_of_cli_options():
     """They name what the call of `wetware.run` takes, and no command."""
     for source, way in {
         "import openpyxl": 'packages=["openpyxl"]',
@@ -230,7 +230,7 @@ def test_hints_for_whoever_hands_a_snippet_over():
         assert "--" not in last
 
 
-def test_a_c_program_whose_session_holds_nothing():
+def test_c_program_with_an_empty_session_gets_a_grant_hint():
     """Nothing tells a host why a C or Go program fails; it tells what that had asked for."""
     try:
         program = build.compile_c(SRC.parent / "examples" / "c" / "session.c")
@@ -245,18 +245,18 @@ def test_a_c_program_whose_session_holds_nothing():
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_a_program_that_fails_without_asking_is_not_told_of_grants(wat_program):
+def test_unrelated_failure_gets_no_grant_hint(wat_program):
     assert ww("run", wat_program("exit_7")).stderr == ""
 
 
-def test_a_grant_to_a_program_that_cannot_talk(wat_program):
+def test_grant_to_a_program_without_io_imports_is_refused(wat_program):
     done = ww("run", "--grant", "executor", wat_program("exit_0"))
     assert done.returncode != 0
     assert "this program has no way to use capabilities: it imports no reading and writing" in done.stderr
 
 
 # --- 6: files ---
-def test_a_file_that_is_nowhere(python, tmp_path):
+def test_missing_or_read_only_file_gets_a_hint(python, tmp_path):
     assert python("open('notes.txt')") == (
         "hint: a guest sees the files of granted directories alone, and has no current directory: --dir "
         "HOST:/data gives it one, in which the file is /data/notes.txt"
@@ -288,7 +288,7 @@ def test_a_file_that_is_nowhere(python, tmp_path):
 
 # --- 7: awaiting ---
 @pytest.mark.parametrize("call", ["host.executor.ps().procs", "list(host.executor.ps())", "host.spawn().pid"])
-def test_an_answer_that_nobody_awaits(python, call):
+def test_unawaited_call_result_gets_a_hint(python, call):
     hint = "hint: the answer of a call is there once it is awaited: (await client.method()).field"
     said = python(GUEST.format(call), "--grant", "executor")
     if call.startswith("host.spawn"):  # the warning of the coroutine that was dropped may come after it
@@ -300,12 +300,12 @@ def test_an_answer_that_nobody_awaits(python, call):
 AWAIT = "hint: a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
 
-def test_a_coroutine_that_nobody_awaits(python):
+def test_unawaited_coroutine_gets_a_hint(python):
     assert python("async def main(): print(1)\nmain()", code=0) == AWAIT
     assert python("import asyncio\nasync def main(): print(1)\nasyncio.run(main)") == AWAIT
 
 
-def test_an_error_of_which_nothing_is_known_has_no_hint(python):
+def test_unknown_error_has_no_hint(python):
     assert python("raise ValueError('mine')") == "ValueError: mine"
     assert python("raise ExceptionGroup('several', [ValueError(1)])").endswith("-" * 36)
     assert python("raise ExceptionGroup('several', [ValueError(1), FileNotFoundError(44, 'no', '/x')])") == (
@@ -313,7 +313,7 @@ def test_an_error_of_which_nothing_is_known_has_no_hint(python):
     )
 
 
-def test_a_traceback_shows_nothing_of_how_modules_are_found(python, tmp_path):
+def test_traceback_omits_import_machinery_frames(python, tmp_path):
     python({"__main__.py": "import inner", "inner.py": "import deep", "deep.py": "1/0"})
     done = ww("run", tmp_path / "app")
     lines = [line.strip() for line in done.stderr.splitlines() if line.startswith("  File")]
@@ -376,7 +376,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("text", WRONG)
-def test_what_was_not_built_for_this_host(tmp_path, text):
+def test_module_built_for_another_host_is_explained(tmp_path, text):
     (tmp_path / "x.wasm").write_bytes(wasmtime.wat2wasm(text))
     done = ww("run", tmp_path / "x.wasm")
     assert done.returncode == 126
@@ -401,7 +401,7 @@ def test_what_was_not_built_for_this_host(tmp_path, text):
         ("x.wasm", "Dear reader\n", "text; give a WebAssembly program", ""),
     ],
 )
-def test_what_is_no_program_at_all(tmp_path, name, content, says, hint):
+def test_non_wasm_file_is_identified_with_a_hint(tmp_path, name, content, says, hint):
     (tmp_path / name).write_text(content)
     done = ww("run", name, cwd=tmp_path)
     assert done.returncode == 126
@@ -410,7 +410,7 @@ def test_what_is_no_program_at_all(tmp_path, name, content, says, hint):
     assert hint in advice
 
 
-def test_wider_memories_and_vectors_are_no_mistake(tmp_path):
+def test_memory64_and_simd_modules_run(tmp_path):
     for text in (
         '(module (memory (export "memory") i64 1) (func (export "_start")))',
         '(module (func (export "_start") (drop (v128.const i32x4 0 0 0 0))))',

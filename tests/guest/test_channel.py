@@ -1,4 +1,4 @@
-"""The channel between a guest and its host: both ends, both ways, and guests that mean harm."""
+"""The byte channel between a guest and its host, in both directions and with hostile guests."""
 
 import asyncio
 import contextlib
@@ -36,7 +36,7 @@ async def stdout_of(process):
 
 
 @pytest.mark.parametrize("mode", ["echo", "poll", "accept", "accept-poll"])
-async def test_what_is_sent_comes_back(node, channel_c, host, mode):
+async def test_guest_echoes_bytes_sent_by_the_host(node, channel_c, host, mode):
     process = await spawn(node, channel_c, mode, channel="listener" if "accept" in mode else "stream")
     end = host(process)
     assert await end.take(6) == b"hello\n"
@@ -50,7 +50,7 @@ async def test_what_is_sent_comes_back(node, channel_c, host, mode):
     assert await process.monitor() == Exited(0)
 
 
-async def test_many_short_messages_arrive_in_few_pieces(node, channel_c, host):
+async def test_small_writes_are_coalesced(node, channel_c, host):
     """The loop is woken once for all that was written while it was busy."""
     process = await spawn(node, channel_c, "drip", "20000")
     await process.monitor()  # nobody has received yet: all of it waits
@@ -60,7 +60,7 @@ async def test_many_short_messages_arrive_in_few_pieces(node, channel_c, host):
     assert end.pieces == [20_000]
 
 
-async def test_bytes_sent_before_the_guest_reads_wait_for_it(node, channel_c, host):
+async def test_bytes_sent_before_the_guest_reads_are_buffered(node, channel_c, host):
     process = await spawn(node, channel_c, "echo")
     assert process.channel.feed(b"early")
     process.channel.end()
@@ -69,7 +69,7 @@ async def test_bytes_sent_before_the_guest_reads_wait_for_it(node, channel_c, ho
     assert end.received == b"hello\nearly"
 
 
-async def test_the_end_of_a_process_is_the_end_of_its_stream(node, channel_c, host):
+async def test_process_exit_ends_its_stream(node, channel_c, host):
     process = await spawn(node, channel_c, "deaf", stdin="pipe")
     end = host(process)
     assert await end.take(5) == b"deaf\n"
@@ -80,7 +80,7 @@ async def test_the_end_of_a_process_is_the_end_of_its_stream(node, channel_c, ho
     assert process.channel.unread == 0
 
 
-async def test_a_guest_that_never_connects_is_an_ordinary_program(node, c_program, host):
+async def test_guest_that_never_connects_exits_normally(node, c_program, host):
     process = await spawn(node, c_program("hello"))
     end = host(process)
     await end.end()
@@ -88,7 +88,7 @@ async def test_a_guest_that_never_connects_is_an_ordinary_program(node, c_progra
     assert not end.received
 
 
-async def test_a_guest_ends_one_direction_and_reads_on(node, channel_c, host):
+async def test_guest_can_half_close_and_keep_reading(node, channel_c, host):
     process = await spawn(node, channel_c, "shutdown")
     end = host(process)
     await end.end()
@@ -99,7 +99,7 @@ async def test_a_guest_ends_one_direction_and_reads_on(node, channel_c, host):
     assert await process.monitor() == Exited(0)
 
 
-async def test_the_host_closes(node, channel_c, host):
+async def test_write_after_the_host_closes_fails_with_epipe(node, channel_c, host):
     process = await spawn(node, channel_c, "closed-write")
     end = host(process)
     await end.take(1)
@@ -119,7 +119,7 @@ async def test_a_standard_stream_can_be_replaced_by_the_channel(node, channel_c,
     assert process.info().output == 0
 
 
-async def test_there_is_one_receiver(node, channel_c, host):
+async def test_second_receiver_is_rejected(node, channel_c, host):
     process = await spawn(node, channel_c, "close")
     host(process)
     with pytest.raises(LocalError, match="one receiver"):
@@ -129,7 +129,7 @@ async def test_there_is_one_receiver(node, channel_c, host):
 # --- back-pressure ---
 
 
-async def test_a_guest_waits_while_its_host_does_not_take(node, channel_c, host):
+async def test_guest_write_blocks_while_the_host_does_not_read(node, channel_c, host):
     total = 8 * CHANNEL_BUFFER
     process = await spawn(node, channel_c, "flood", str(total))
     await until(lambda: process.info().state == "waiting")
@@ -148,7 +148,7 @@ async def test_a_guest_waits_while_its_host_does_not_take(node, channel_c, host)
 
 
 @IN_THE_NODE
-async def test_a_nonblocking_guest_is_told_to_wait(node, channel_c, host):
+async def test_nonblocking_write_to_a_full_channel_returns_eagain(node, channel_c, host):
     process = await spawn(node, channel_c, "full")
     await until(lambda: process.info().state == "waiting")
     filled = int(await process.stdout.read(100))
@@ -160,7 +160,7 @@ async def test_a_nonblocking_guest_is_told_to_wait(node, channel_c, host):
 
 
 @IN_THE_NODE
-async def test_the_host_is_told_to_wait_while_the_guest_does_not_read(node, channel_c, host):
+async def test_feed_signals_backpressure_while_the_guest_does_not_read(node, channel_c, host):
     process = await spawn(node, channel_c, "deaf", stdin="pipe")
     end = host(process)
     await end.take(5)
@@ -175,7 +175,7 @@ async def test_the_host_is_told_to_wait_while_the_guest_does_not_read(node, chan
     await waiting  # who waits for a dead guest is let go
 
 
-async def test_a_host_that_waits_goes_on_when_the_guest_reads(node, channel_c, host):
+async def test_blocked_host_resumes_when_the_guest_reads(node, channel_c, host):
     process = await spawn(node, channel_c, "echo")
     end = host(process)
     process.pause()
@@ -192,7 +192,7 @@ async def test_a_host_that_waits_goes_on_when_the_guest_reads(node, channel_c, h
 # --- the descriptors ---
 
 
-async def test_the_kind_of_channel_follows_the_imports(node, channel_c, c_program):
+async def test_channel_kind_is_inferred_from_imports(node, channel_c, c_program):
     """What imports `sock_accept` has a listener, everything else a stream; an option overrides."""
     assert not (await spawn(node, channel_c, "close", channel="auto")).channel.connected
     assert (await spawn(node, c_program("hello"), channel="auto")).channel.connected
@@ -211,13 +211,13 @@ async def test_descriptor_3_is_a_socket_and_directories_begin_at_4(
     assert said == ["socket", socket, "nonblocking", "0", "then", "1", "file", "content"]
 
 
-async def test_without_a_channel_there_is_nothing_to_be_moved(node, c_program):
+async def test_renumbering_fails_without_a_channel(node, c_program):
     process = await spawn(node, c_program("channel"), "dup", channel="none")
     assert await process.monitor() == Exited(16)
 
 
 @pytest.mark.parametrize("channel", ["stream", "listener"])
-async def test_a_guest_that_closes_its_channel_has_closed_it(node, channel_c, host, channel):
+async def test_guest_can_close_its_channel_and_keep_running(node, channel_c, host, channel):
     process = await spawn(node, channel_c, "close", stdin="pipe", channel=channel)
     end = host(process)
     await end.end()
@@ -246,7 +246,7 @@ async def test_an_accepting_guest_is_connected_once_it_has_accepted(node, channe
 
 
 @pytest.mark.parametrize("mode", ["listener", "file"])
-async def test_go_accepts_and_its_goroutines_go_on(node, go_program, host, mode):
+async def test_go_accept_does_not_block_other_goroutines(node, go_program, host, mode):
     """`net.FileListener` on descriptor 3, as Wetware's guests do; and a plain file on it."""
     channel = "auto" if mode == "listener" else "stream"
     process = await spawn(node, go_program("channel"), mode, channel=channel)
@@ -261,7 +261,7 @@ async def test_go_accepts_and_its_goroutines_go_on(node, go_program, host, mode)
     assert await process.monitor() == Exited(0)
 
 
-async def test_go_finds_a_directory_behind_its_channel(node, go_program, tmp_path):
+async def test_go_finds_a_granted_directory_after_the_channel_descriptor(node, go_program, tmp_path):
     (tmp_path / "greeting").write_text("hello\n")
     process = await spawn(
         node,
@@ -277,7 +277,7 @@ async def test_go_finds_a_directory_behind_its_channel(node, go_program, tmp_pat
 # --- guests that mean harm ---
 
 
-async def test_a_flood_holds_no_more_than_its_buffer_and_dies_when_killed(node, channel_c):
+async def test_flooding_guest_is_bounded_and_killable(node, channel_c):
     """Nobody takes anything: what a guest writes without end is bounded, and it can be killed."""
     processes = [await spawn(node, channel_c, "flood", FOR_EVER) for _ in range(20)]
     for process in processes:
@@ -287,7 +287,7 @@ async def test_a_flood_holds_no_more_than_its_buffer_and_dies_when_killed(node, 
         assert await process.monitor() == Killed()
 
 
-async def test_a_flood_does_not_keep_the_loop_from_others(node, channel_c, host):
+async def test_flooding_guest_does_not_starve_others(node, channel_c, host):
     floods = [host(await spawn(node, channel_c, "flood", FOR_EVER)) for _ in range(4)]
     quiet = host(await spawn(node, channel_c, "echo"))
     await quiet.take(6)
@@ -301,7 +301,7 @@ async def test_a_flood_does_not_keep_the_loop_from_others(node, channel_c, host)
         flood.process.kill()
 
 
-async def test_wild_pointers_and_descriptors_harm_nobody(node):
+async def test_invalid_pointers_and_descriptors_return_errnos(node):
     """Each function on descriptors, with numbers from a seed: an errno every time, never a trap."""
     signatures = {
         "fd_read": 4,
@@ -344,7 +344,7 @@ async def test_wild_pointers_and_descriptors_harm_nobody(node):
 
 
 @IN_THE_NODE
-async def test_nothing_of_a_channel_is_a_file(node, channel_c):
+async def test_channel_opens_no_os_descriptor(node, channel_c):
     """No socket and no pipe is opened for it."""
     before = None
     for _ in range(10):

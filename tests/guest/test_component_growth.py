@@ -1,4 +1,4 @@
-"""Components whose memories are refused to grow: what they are told, and how their ends are put down."""
+"""Refused memory growth in components, and the resulting exit reasons."""
 
 import pytest
 
@@ -34,26 +34,26 @@ async def ended(node, source, limits=SMALL):
         ("", "(i32.const 1)", "exited with code 1"),
     ],
 )
-async def test_an_abnormal_end_after_a_refused_growth_is_the_limit(node, then, result, how):
+async def test_abnormal_exit_after_refused_growth_is_a_memory_limit(node, then, result, how):
     assert await ended(node, growing(then, result)) == Limit("memory", None, SMALL.memory, how)
 
 
-async def test_a_refused_growth_that_is_survived_is_a_normal_end(node):
+async def test_surviving_refused_growth_exits_normally(node):
     assert await ended(node, growing("", "(i32.const 0)")) == Exited(0)
 
 
-async def test_an_abnormal_end_without_a_refusal_is_its_own(node):
+async def test_abnormal_exit_without_refused_growth_keeps_its_reason(node):
     roomy = Limits(memory=128 << 20)
     assert await ended(node, growing("unreachable", "(i32.const 1)"), roomy) == Exited(1)
     assert await ended(node, growing("", "unreachable"), roomy) == Trapped("unreachable instruction executed")
 
 
-async def test_a_growth_that_the_module_itself_forbids_is_no_limit(node):
+async def test_growth_beyond_the_declared_maximum_is_not_a_limit(node):
     source = growing("unreachable", "(i32.const 0)").replace(b"(memory 1)", b"(memory 1 2)")
     assert await ended(node, source) == Trapped("unreachable instruction executed")
 
 
-async def test_a_table_counts_too(node):
+async def test_refused_table_growth_is_a_memory_limit(node):
     core = """(table $t 1 funcref) (func (export "run") (result i32)
         (if (i32.eq (table.grow $t (ref.null func) (i32.const 1000000)) (i32.const -1)) (then unreachable))
         (i32.const 0))"""
@@ -61,7 +61,7 @@ async def test_a_table_counts_too(node):
     assert reason == Limit("memory", None, SMALL.memory, "trapped: unreachable instruction executed")
 
 
-async def test_every_module_tells(node):
+async def test_refused_growth_is_detected_in_any_module(node):
     """Three that grow, and one that does not; the one that is refused is neither the first nor the last."""
     grow = '(memory 1) (func (export "grow") (result i32) (memory.grow (i32.const %d)))'
     instances = f"""
@@ -83,7 +83,7 @@ async def test_every_module_tells(node):
     assert reason == Limit("memory", None, SMALL.memory, "exited with code 1")
 
 
-async def test_what_stands_around_it_keeps_its_indices(node):
+async def test_instrumentation_preserves_other_indices(node):
     """Types, aliases, imports and functions of every kind before the growth; what runs is what ran before."""
     before = """
         (import "wasi:clocks/monotonic-clock@0.2.0" (instance $clock (export "now" (func (result u64)))))
@@ -116,7 +116,7 @@ async def test_what_stands_around_it_keeps_its_indices(node):
 
 
 @pytest.mark.slow  # the component is built and compiled for 40 seconds
-async def test_a_program_of_a_toolchain(node, py_component):
+async def test_toolchain_component_hits_the_memory_limit(node, py_component):
     """Many modules, linked with one another, with an allocator in one of them."""
     command = py_component("command")
     small = Limits(memory=64 << 20)

@@ -1,4 +1,4 @@
-"""Components: commands of WASI 0.2 on fibers, killable, pausable and bounded as core modules are."""
+"""WASI 0.2 command components run on fibers, and can be killed, paused and limited like core modules."""
 
 import asyncio
 import contextlib
@@ -64,24 +64,24 @@ async def test_the_result_of_run_is_the_exit_code(node, body, code):
         ("(call $deep) (i32.const 0)", "call stack exhausted"),
     ],
 )
-async def test_a_trap_is_told_as_that_of_a_core_module(node, body, message):
+async def test_trap_is_reported_like_a_core_module_trap(node, body, message):
     core = f'(func $deep (call $deep)) (func (export "run") (result i32) {body})'
     process = await node.spawn(component(core))
     assert await process.monitor() == Trapped(message)
 
 
-async def test_arguments_and_environment(node, command):
+async def test_arguments_and_environment_are_passed(node, command):
     reason, said = await ran(node, command, "show", "two words", "é", env={"NAME": "välue"})
     assert reason == Exited(0)
     assert said == "['show', 'two words', 'é'] {'NAME': 'välue'}\n"
 
 
-async def test_stdin_to_its_end(node, command):
+async def test_stdin_is_read_until_eof(node, command):
     content = "".join(f"line {i}\n" for i in range(5_000))
     assert await ran(node, command, "cat", stdin=content.encode()) == (Exited(0), content)
 
 
-async def test_stdin_is_waited_for(node, command):
+async def test_read_blocks_until_stdin_has_data(node, command):
     process = await node.spawn(command, args=["cat"], stdin="pipe", stdout="capture")
     await until(lambda: process.info().state == "waiting")
     await process.stdin.write(b"late\n")
@@ -90,17 +90,17 @@ async def test_stdin_is_waited_for(node, command):
     assert await process.stdout.read() == b"late\n"
 
 
-async def test_a_large_output_arrives_whole(node, command):
+async def test_large_output_is_complete(node, command):
     process = await node.spawn(command, args=["flood", "900000"], stdout="capture")
     assert await process.stdout.read() == b"x" * 900_000
 
 
 @pytest.mark.parametrize(("mode", "code"), [("code", 1), ("fail", 1)])
-async def test_failing(node, command, mode, code):
+async def test_failure_sets_the_exit_code(node, command, mode, code):
     assert (await ran(node, command, mode, "7", stderr="null"))[0] == Exited(code)
 
 
-async def test_clocks(node, command):
+async def test_clocks_return_plausible_times(node, command):
     assert await ran(node, command, "clock", str(time.time())) == (Exited(0), "True True\n")
 
 
@@ -109,11 +109,11 @@ async def test_randomness_differs_between_processes(node, command):
     assert not set(first.split()) & set(second.split())
 
 
-async def test_there_is_no_network(node, command):
+async def test_connect_is_denied(node, command):
     assert await ran(node, command, "connect") == (Exited(0), "PermissionError\n")
 
 
-async def test_sleeping(node, command):
+async def test_sleep_returns(node, command):
     assert await ran(node, command, "sleep", "0.01") == (Exited(0), "sleeping\nslept\n")
 
 
@@ -121,14 +121,14 @@ async def test_sleeping(node, command):
 
 
 @pytest.mark.parametrize("mode", ["sleep", "spin"])
-async def test_it_is_killed_wherever_it_is(node, command, mode):
+async def test_component_can_be_killed_in_any_state(node, command, mode):
     process = await node.spawn(command, args=[mode, "100000"], stdout="capture")
     await process.stdout.read(8)
     process.kill()
     assert await process.monitor() == Killed()
 
 
-async def test_it_is_paused_between_two_instructions(node, command):
+async def test_paused_component_uses_no_cpu(node, command):
     process = await node.spawn(command, args=["spin"], stdout="capture")
     await process.stdout.read(8)
     process.pause()
@@ -143,7 +143,7 @@ async def test_it_is_paused_between_two_instructions(node, command):
     assert await process.monitor() == Killed()
 
 
-async def test_a_sleeper_costs_no_thread(node, command):
+async def test_sleeping_component_occupies_no_thread(node, command):
     """More sleepers than threads, and something else still runs."""
     sleepers = [await node.spawn(command, args=["sleep", "100000"], stdout="null") for _ in range(8)]
     for process in sleepers:
@@ -161,7 +161,7 @@ async def test_a_sleeper_costs_no_thread(node, command):
         (Limits(output=1000), ["flood", "100000"], "output"),
     ],
 )
-async def test_limits_end_it(node, command, limits, args, which):
+async def test_limits_terminate_a_component(node, command, limits, args, which):
     reason, _ = await ran(node, command, *args, limits=limits)
     assert isinstance(reason, Limit)
     assert reason.which == which
@@ -175,7 +175,7 @@ async def test_memory_is_refused_beyond_the_limit(node, command):
         await node.spawn(command, args=["show"], limits=Limits(memory=1 << 20))
 
 
-async def test_all_memories_together_stay_within_the_limit(node):
+async def test_memory_limit_applies_to_the_sum_of_all_memories(node):
     """Two modules, each with a memory that grows as far as it may: the sum counts."""
     grow = """(memory 1) (func (export "run") (result i32) (local $pages i32)
         (loop $more (br_if $more (i32.ne (memory.grow (i32.const 1)) (i32.const -1))))
@@ -196,7 +196,7 @@ async def test_all_memories_together_stay_within_the_limit(node):
 # --- what is refused ---
 
 
-async def test_other_interfaces_are_refused_by_name(node):
+async def test_unknown_interfaces_are_refused_by_name(node):
     text = returning("(i32.const 0)").replace(
         b"(component",
         b'(component (import "wasi:http/types@0.2.0" (instance)) (import "my:own/thing" (func))',
@@ -208,7 +208,7 @@ async def test_other_interfaces_are_refused_by_name(node):
     assert "the function my:own/thing" in str(refused.value.problems[1])
 
 
-async def test_another_version_is_refused_as_such(node):
+async def test_unsupported_wasi_version_is_refused(node):
     text = returning("(i32.const 0)").replace(
         b"(component", b'(component (import "wasi:io/poll@0.3.0" (instance))'
     )
@@ -216,7 +216,7 @@ async def test_another_version_is_refused_as_such(node):
         await node.load(text)
 
 
-async def test_what_is_no_command_is_refused_with_what_it_shows(node):
+async def test_non_command_component_is_refused_with_its_exports(node):
     text = b"""(component (core module $m (func (export "f"))) (core instance $i (instantiate $m))
         (func (export "serve") (canon lift (core func $i "f"))))"""
     with pytest.raises(NotRunnableError, match="exports serve") as refused:
@@ -224,7 +224,7 @@ async def test_what_is_no_command_is_refused_with_what_it_shows(node):
     assert isinstance(refused.value.problems[0], WrongWorldError)
 
 
-async def test_a_component_that_is_none_is_refused(node):
+async def test_truncated_component_is_refused(node):
     whole = wat_to_wasm(returning("(i32.const 0)"))
     with pytest.raises(NotRunnableError):
         await node.load(whole[:-5])
@@ -232,7 +232,7 @@ async def test_a_component_that_is_none_is_refused(node):
         await node.load(whole[:8])
 
 
-def test_reading_any_bytes_gives_an_answer_or_an_error():
+def test_corrupted_component_parses_or_raises_a_library_error():
     """Bytes of a component, damaged at random: never another error, and soon."""
     whole = wat_to_wasm(returning("(i32.const 0)"))
     rng = random.Random(7)
@@ -262,7 +262,7 @@ WITH_CLOCK = """(core instance $host (export "subscribe" (func $subscribe')))
   (core instance $i (instantiate $m (with "host" (instance $host))))"""
 
 
-async def test_a_hoard_of_resources_ends_at_a_limit(node):
+async def test_too_many_resources_hit_the_handle_limit(node):
     core = """(import "host" "subscribe" (func $subscribe (param i64) (result i32)))
         (func (export "run") (result i32)
           (loop $more (drop (call $subscribe (i64.const 1))) (br $more)) (i32.const 0))"""
@@ -270,7 +270,7 @@ async def test_a_hoard_of_resources_ends_at_a_limit(node):
     assert await process.monitor() == Limit("handles", MAX_HANDLES + 1, MAX_HANDLES)
 
 
-async def test_two_resources_are_lent(node):
+async def test_poll_of_two_borrowed_deadlines_returns_the_earlier(node):
     """`poll` of a far deadline and a near one comes back with the near one."""
     core = """(import "host" "memory" (memory 1))
         (import "host" "subscribe" (func $subscribe (param i64) (result i32)))
@@ -319,7 +319,7 @@ RANDOM = """
 """
 
 
-async def test_more_randomness_than_there_is_memory_is_a_trap(node):
+async def test_random_request_larger_than_memory_traps(node):
     core = """(import "host" "random" (func $random (param i64 i32)))
         (func (export "run") (result i32) (call $random (i64.const -1) (i32.const 0)) (i32.const 0))"""
     instance = """(core instance $host (export "random" (func $random')))
@@ -330,7 +330,7 @@ async def test_more_randomness_than_there_is_memory_is_a_trap(node):
     assert "exceeds limit" in reason.message
 
 
-async def test_tens_of_megabytes_of_randomness_are_given(node):
+async def test_large_random_request_succeeds(node):
     core = """(import "host" "random" (func $random (param i64 i32)))
         (import "host" "memory" (memory 1))
         (func (export "run") (result i32)
@@ -345,7 +345,7 @@ async def test_tens_of_megabytes_of_randomness_are_given(node):
     assert await process.monitor() == Exited(0)
 
 
-def test_a_closed_stream_grants_no_writes():
+def test_closed_stream_permits_no_writes():
     fiber = SimpleNamespace(limits=Limits(), output_used=0)
     for output in (None, ClosedOutput()):
         stream = OutputStream(output)
@@ -396,7 +396,7 @@ def test_after_an_error_an_input_stream_is_closed():
     assert stream.ready(None)
 
 
-async def test_a_list_of_everything_is_bounded(node):
+async def test_huge_list_argument_traps(node):
     """A guest that passes all of a large memory as a list of bytes costs the host no multiple of it."""
     before = """
       (import "wasi:io/error@0.2.0" (instance $errors (export "error" (type (sub resource)))))

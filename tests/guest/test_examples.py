@@ -1,4 +1,4 @@
-"""The examples for guests' authors do what their comments say."""
+"""The examples for guest authors behave as their comments say."""
 
 import asyncio
 import os
@@ -39,7 +39,7 @@ def python(*arguments):
 
 
 @pytest.mark.timeout(600)
-def test_a_python_supervisor():
+def test_python_supervisor_example_runs():
     done = python("-c", START, "run", "--grant", "executor", "examples/python/supervisor")
     assert done.stdout.splitlines() == [
         "primes: [25, 168, 669]",
@@ -59,7 +59,7 @@ def test_a_python_supervisor():
 
 
 @pytest.mark.timeout(600)
-def test_a_program_that_hands_capabilities_down():
+def test_capability_delegation_example_runs():
     done = python("examples/python/embedding/run.py")
     assert done.stdout.splitlines() == [
         "greeting: True",
@@ -71,13 +71,13 @@ def test_a_program_that_hands_capabilities_down():
 
 
 @pytest.mark.parametrize("schema", sorted(EXAMPLES.glob("**/*.capnp")), ids=lambda path: path.name)
-def test_what_is_generated_is_as_its_schema_says(schema):
+def test_generated_example_module_matches_its_schema(schema):
     ((path, text),) = generate([schema]).items()
     assert path.read_text() == text
 
 
 @pytest.mark.slow
-async def test_a_go_supervisor(node, go_module):
+async def test_go_supervisor_example_runs(node, go_module):
     process = await node.spawn(
         go_module("examples/go/supervisor"),
         stdout="capture",
@@ -98,7 +98,7 @@ async def test_a_go_supervisor(node, go_module):
             await asyncio.sleep(0.001)
 
 
-async def test_c_without_a_library(node):
+async def test_c_example_without_an_sdk_runs(node):
     try:
         program = build.compile_c(EXAMPLES / "c" / "session.c")
     except build.ToolchainMissing as missing:

@@ -1,4 +1,4 @@
-"""Functions that wait, a turn at a time, in an interpreter that is saved between turns."""
+"""Durable functions, run one turn at a time in an interpreter that is saved between turns."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -34,7 +34,7 @@ async def node(tmp_path):
         assert running.ps() == [], "something was left running"
 
 
-async def test_a_function_goes_on_from_each_of_its_waits(node):
+async def test_function_resumes_from_each_suspension_point(node):
     async with node.interpreter() as python:
         told = (await python.run(BEGIN)).value
         saved = await python.save()
@@ -54,7 +54,7 @@ async def test_a_function_goes_on_from_each_of_its_waits(node):
         assert (await python.run("result()")).value == [[50, 300], "paid", "april/3"]
 
 
-async def test_what_cannot_be_saved_is_told(node):
+async def test_unsuspendable_wait_reports_its_location(node):
     async with node.interpreter() as python:
         source = "import time\nfrom wetware.guest.functions import *\ndef nap(): time.sleep(1.1)\n"
         result = await python.run(f"{source}await begin('nap', nap, [], {{}}, 0.1)")

@@ -1,4 +1,4 @@
-"""Components whose linked modules were made one: they compute what they computed before."""
+"""Fusing the linked modules of a component preserves its behavior."""
 
 import random
 
@@ -85,7 +85,7 @@ def linked(*changes):
     return wat_to_wasm(text.encode())
 
 
-async def test_it_computes_the_same(node):
+async def test_fused_component_computes_the_same_result(node):
     source = linked()
     fused = fuse(source)
     assert len(IndexSpaces(source).modules) == 6
@@ -96,7 +96,7 @@ async def test_it_computes_the_same(node):
         assert await process.monitor() == Exited(0)
 
 
-async def test_the_checks_find_a_difference(node):
+async def test_fixture_traps_on_a_wrong_result(node):
     wrong = linked(("(i32.const 41)", "(i32.const 40)"))
     process = await node.spawn(fuse(wrong))
     assert (await process.monitor()).kind == "trapped"
@@ -113,7 +113,7 @@ async def test_the_checks_find_a_difference(node):
         ('(export "$imports") 1 1', '(export "$other") 1 1'),
     ],
 )
-def test_what_is_not_known_is_left_alone(change):
+def test_unrecognized_component_is_left_unchanged(change):
     changes = [change]
     if "$other" in change[1]:
         changes.append(('$shim "$imports"', '$shim "$other"'))
@@ -121,7 +121,7 @@ def test_what_is_not_known_is_left_alone(change):
     assert fuse(source) is source
 
 
-def test_damaged_components_are_returned():
+def test_corrupted_component_does_not_raise():
     source, chosen = linked(), random.Random(3)
     for _ in range(300):
         damaged = bytearray(source)

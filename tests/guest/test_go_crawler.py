@@ -1,4 +1,4 @@
-"""A Go guest that makes the calls of the original's web crawler, in its order, on two nodes."""
+"""A Go guest that makes the same calls as the Go implementation's web crawler, on two nodes."""
 
 import asyncio
 import contextlib
@@ -123,7 +123,7 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
 
 
 @pytest.mark.nightly
-async def test_without_a_view_it_waits_for_nothing(two, crawler, here):
+async def test_crawler_without_a_view_exits_instead_of_waiting(two, crawler, here):
     """It hears that there are no records, finds no store to put itself into, and says so."""
     _, nodes, _ = two
     await nodes[0].cap_store.set("http", Http())
@@ -136,7 +136,7 @@ async def test_without_a_view_it_waits_for_nothing(two, crawler, here):
         assert (await started.process.wait()).exit_code == 2
 
 
-async def test_a_program_starts_though_its_call_is_given_up(two):
+async def test_program_starts_even_if_its_call_is_cancelled(two):
     """At whatever moment, and where the node has to fetch it first; it ends with the session."""
     place, nodes, clusters = two
     async with connect([clusters[0].address], runtime=place.runtime, key=ephemeral_key()) as client:

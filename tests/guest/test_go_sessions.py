@@ -1,4 +1,4 @@
-"""Go guests: the original's pattern as it is, and the SDK, each against the host's real session."""
+"""Go guests, written for the Go implementation or with the SDK, against a real host session."""
 
 import asyncio
 
@@ -73,7 +73,7 @@ class Lines:
 
 
 # --- the original's pattern ---
-async def test_a_guest_of_the_original_runs_as_it_is(node, sessions):
+async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sessions):
     executor, guests = node._running[2], node.guests
     process = executor.start(
         {
@@ -95,32 +95,32 @@ async def test_a_guest_of_the_original_runs_as_it_is(node, sessions):
     ]
 
 
-async def test_the_pattern_with_an_empty_session(run):
+async def test_empty_session_has_no_capabilities(run):
     assert (await lines_of(await run("pattern")))[1:] == ["session false false false"]
 
 
 @pytest.mark.parametrize("channel", ["listener", "stream"])
-async def test_the_sdk_takes_either_descriptor(run, channel):
+async def test_sdk_accepts_a_listener_or_a_stream(run, channel):
     """A listener and a plain stream."""
     lines = await lines_of(await run("reach", channel=channel))
     assert lines == ["exec false view false store false extra []", "nothing more"]
 
 
-async def test_a_guest_without_a_connection_is_told_so(run):
+async def test_missing_connection_is_reported_to_the_guest(run):
     process = await run("reach", channel="none")
     assert b"no connection to" in await process.stdout.read()
     assert await process.monitor() == Exited(1)
 
 
 # --- the session is the whole authority ---
-async def test_each_sees_itself_and_what_is_below(run, node):
+async def test_guest_sees_only_itself_and_its_descendants(run, node):
     stranger = await run("sleep")
     lines = await lines_of(await run("descendants", "2", executor=True))
     assert lines == ["depth 2 alone true", "depth 1 alone true", "depth 0 alone true"]
     assert [info.pid for info in node.ps()] == [stranger.pid]
 
 
-async def test_children_get_exactly_what_the_parent_names(run):
+async def test_children_get_exactly_the_named_capabilities(run):
     first, second = Echo("first", "renamed"), Echo("second")
     process = await run("grant", executor=True, capabilities={"first": first, "second": second})
     assert await lines_of(process) == [
@@ -134,14 +134,14 @@ async def test_children_get_exactly_what_the_parent_names(run):
     assert (first.asked, second.asked) == (["renamed", "first"], ["second"])
 
 
-async def test_a_child_is_given_less_and_it_is_taken_back(run):
+async def test_child_capability_can_be_attenuated_and_revoked(run):
     """Attenuation and revocation are wrappers that a guest makes itself."""
     process = await run("attenuate", executor=True, capabilities={"first": Echo("allowed", "other")})
     assert await lines_of(process) == ["child allowed true false", "child other false true", "child revoked"]
 
 
 # --- services ---
-async def test_the_store_and_channels(run, node):
+async def test_guest_uses_the_capability_store_and_channels(run, node):
     questions, answers = Channel.make(str, 2), Channel.make(str)
     await node.cap_store.set("questions", questions.capability)
     await node.cap_store.set("answers", answers.capability)
@@ -154,7 +154,7 @@ async def test_the_store_and_channels(run, node):
     assert await lines_of(process) == ["claimed true <nil> false <nil>", "deleted true <nil> true"]
 
 
-async def test_blobs(run, tmp_path):
+async def test_guest_stores_and_reads_blobs(run, tmp_path):
     async with Node(runners=1, blob_dir=tmp_path / "blobs") as keeper:
         process = await run("blobs", capabilities={"blobs": keeper.blobs})
         (tmp_path / "content").write_bytes(b"wetware " * 300_000)
@@ -163,7 +163,7 @@ async def test_blobs(run, tmp_path):
         assert [(blob.name, blob.pinned) for blob in await keeper.blobs.list()] == [("kept", True)]
 
 
-async def test_keys_of_the_cluster(run, tmp_path):
+async def test_guest_uses_the_key_value_store(run, tmp_path):
     async with Node(runners=1, data=tmp_path) as keeper:
         process = await run("keys", capabilities={"store": keeper.store.narrowed("go/")})
         assert await lines_of(process) == [
@@ -177,7 +177,7 @@ async def test_keys_of_the_cluster(run, tmp_path):
 
 
 # --- links and monitors ---
-async def test_links_and_monitors(run):
+async def test_guest_uses_links_and_monitors(run):
     process = await run("family", executor=True)
     lines = (await process.stdout.read()).decode().splitlines()
     assert lines == [
@@ -193,14 +193,14 @@ async def test_links_and_monitors(run):
     assert reason.origin == reason.via
 
 
-async def test_crossing_links(run):
+async def test_concurrent_mutual_links_succeed(run):
     """Forty at once from both sides, and with a process that is only promised."""
     lines = await lines_of(await run("crossing", executor=True))
     assert lines == ["both ended <nil>", "the promised one, too <nil>"]
 
 
 # --- events ---
-async def test_the_event_loop_of_the_original(run):
+async def test_go_implementation_event_loop_handles_pause_and_resume(run):
     process = await run("loop")
     lines = Lines(process)
     assert [await lines.next(), await lines.next()] == ["ready", "worked"]
@@ -216,7 +216,7 @@ async def test_the_event_loop_of_the_original(run):
     assert await process.monitor() == Killed()
 
 
-async def test_each_handler_hears_its_own_events(run):
+async def test_each_handler_receives_only_its_own_events(run):
     processes = [await run("loop") for _ in range(3)]
     lines = [Lines(process) for process in processes]
     for each in lines:
@@ -231,7 +231,7 @@ async def test_each_handler_hears_its_own_events(run):
     assert [process.info().state == "paused" for process in processes] == [False, False, True]
 
 
-async def test_a_deaf_guest_blocks_nobody(run, node):
+async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     deaf = await run("deaf")
     assert await Lines(deaf).next() == "ready"
     for _ in range(300):
@@ -258,7 +258,7 @@ async def test_a_guest_without_a_handler_is_suspended(run):
     assert process.info().state != "paused"
 
 
-async def test_giving_the_handler_back_is_no_way_out_of_a_pause(run):
+async def test_releasing_the_handler_does_not_escape_a_pause(run):
     process = await run("undecided")
     assert await Lines(process).next() == "ready"
     process.pause()
@@ -268,7 +268,7 @@ async def test_giving_the_handler_back_is_no_way_out_of_a_pause(run):
 
 
 # --- what guests offer ---
-async def test_a_host_calls_what_a_guest_offers(run, node):
+async def test_host_calls_a_capability_that_a_guest_exports(run, node):
     process = await run("provide")
     offered = await process.capability(BytecodeCache)
     assert (await offered.has(cid=b"even")).has
@@ -277,22 +277,22 @@ async def test_a_host_calls_what_a_guest_offers(run, node):
     assert not (await offered.has(cid=b"odd")).has  # it lives on
 
 
-async def test_a_guest_calls_what_another_offers(run):
+async def test_guest_calls_a_capability_that_another_exports(run):
     lines = await lines_of(await run("use", executor=True))
     assert lines == ["odd false <nil>", "even true <nil>", "gone true", "gone true"]
 
 
-async def test_a_child_s_output_is_read_in_pieces(run):
+async def test_child_output_is_read_in_chunks(run):
     lines = await lines_of(await run("stdio", executor=True))
     assert lines == ["exec false view false store false extra []", "nothing more", "end <nil>"]
 
 
-async def test_a_childs_stdin_is_written_piece_by_piece(run):
+async def test_child_stdin_is_written_in_chunks(run):
     assert await lines_of(await run("pipe", executor=True)) == ["child read 1000000 <nil>"]
 
 
 # --- load ---
-async def test_more_promises_than_a_connection_may_hold(run, node):
+async def test_calls_beyond_the_promise_limit_fail_without_ending_the_guest(run, node):
     """Calls past the bound fail; the guest, and everybody else, goes on."""
     process = await run("promises", executor=True)
     lines = (await process.stdout.read()).decode().splitlines()
@@ -300,12 +300,12 @@ async def test_more_promises_than_a_connection_may_hold(run, node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_many_calls(run):
+async def test_guest_makes_200_calls(run):
     echo = Echo()
     process = await run("calls", "200", capabilities={"echo": echo})
     await lines_of(process)
     assert len(echo.asked) == 200
 
 
-async def test_many_children(run):
+async def test_guest_spawns_50_children(run):
     assert len(await lines_of(await run("spawns", "50", executor=True))) == 1

@@ -1,4 +1,4 @@
-"""A Python guest that waits for its host without leaving its step: nothing may be held up by that."""
+"""A Python guest that waits for its host inside a task step must not block its other work."""
 
 import asyncio
 import textwrap
@@ -149,7 +149,7 @@ HELD_UP = {
 
 
 @pytest.mark.parametrize("who", HELD_UP)
-async def test_waiting_in_a_step_holds_nothing_up(node, tmp_path, who):
+async def test_waiting_inside_a_step_does_not_block_other_work(node, tmp_path, who):
     assert await told(node, tmp_path, HELD_UP[who]) == ["done"]
 
 
@@ -171,7 +171,7 @@ async def test_standard_input_is_read_while_a_task_waits(node, tmp_path):
     assert await told(node, tmp_path, source, stdin=b"word") == ["word", "done"]
 
 
-async def test_what_is_called_meanwhile_has_nothing_of_the_task_that_waits(node, tmp_path):
+async def test_incoming_call_does_not_inherit_the_waiting_task_context(node, tmp_path):
     source = """
         mine = contextvars.ContextVar("mine", default="none")
         class Called(CapStore.Server):
@@ -193,7 +193,7 @@ async def test_what_is_called_meanwhile_has_nothing_of_the_task_that_waits(node,
     assert await told(node, tmp_path, source) == ["none", "False"]
 
 
-async def test_a_loop_of_calls_lets_timers_go_off(node, tmp_path):
+async def test_call_loop_does_not_starve_timers(node, tmp_path):
     source = """
         async def work(host, gate):
             gone = []
@@ -205,7 +205,7 @@ async def test_a_loop_of_calls_lets_timers_go_off(node, tmp_path):
     assert await told(node, tmp_path, source) == ["done"]
 
 
-async def test_what_is_written_last_leaves(node, tmp_path):
+async def test_unawaited_final_call_is_flushed_at_exit(node, tmp_path):
     """A call that nobody awaits, sent in the very last turn."""
     source = """
         async def work(host, gate):
@@ -218,7 +218,7 @@ async def test_what_is_written_last_leaves(node, tmp_path):
         await gate.opened.wait()
 
 
-async def test_a_host_that_has_closed_ends_what_waits(node, tmp_path):
+async def test_host_close_fails_pending_calls(node, tmp_path):
     source = """
         from wetware.errors import BrokenError
         async def work(host, gate):
@@ -236,7 +236,7 @@ async def test_a_host_that_has_closed_ends_what_waits(node, tmp_path):
     assert await process.stdout.read() == b"broken\n"
 
 
-async def test_there_is_one_connection(node, tmp_path):
+async def test_guest_has_a_single_shared_connection(node, tmp_path):
     source = """
         from wetware.errors import LocalError
         from wetware.guest.channel import open_streams

@@ -1,4 +1,4 @@
-"""docs/guests.md does what it shows: its shell blocks run in turn, and say what stands below them."""
+"""Runs the shell blocks of docs/guests.md in order, and compares their output with the page."""
 
 import os
 import re
@@ -34,7 +34,7 @@ def place(tmp_path_factory):
 
 
 @pytest.mark.parametrize("index", range(len(BLOCKS)))
-def test_a_block_runs_and_says_what_stands_below_it(place, index):
+def test_shell_block_gives_the_documented_output(place, index):
     command, said = BLOCKS[index]
     done = subprocess.run(
         ["sh", "-eu", "-c", command],
@@ -57,7 +57,7 @@ def test_a_block_runs_and_says_what_stands_below_it(place, index):
         assert done.stdout == said
 
 
-def test_there_is_something_to_run():
+def test_page_has_runnable_blocks():
     assert len(BLOCKS) >= 3
     assert sum(bool(said) for _, said in BLOCKS) >= 2
 

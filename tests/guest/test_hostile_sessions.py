@@ -1,4 +1,4 @@
-"""Guests that mean harm, through their connection: what they cost is bounded, and nobody else notices."""
+"""Hostile guests on their RPC connection use bounded resources and do not affect other guests."""
 
 import asyncio
 
@@ -37,17 +37,17 @@ async def ends_well(process):
     return text.decode()
 
 
-async def test_the_end_comes_in_the_middle_of_a_message(hostile):
+async def test_eof_in_the_middle_of_a_message_is_tolerated(hostile):
     process = await hostile("half")
     await ends_well(process)
 
 
-async def test_a_guest_closes_its_end_and_lives_on(hostile):
+async def test_guest_survives_closing_its_connection(hostile):
     assert await ends_well(await hostile("shut")) == "lives on\n"
 
 
 @pytest.mark.parametrize("seed", range(5))
-async def test_bytes_that_are_no_messages(hostile, seed):
+async def test_garbage_bytes_close_the_connection_or_hit_a_limit(hostile, seed):
     process = await hostile("noise", str(seed), executor=True)
     text = await process.stdout.read()
     reason = await process.monitor()  # noise may well announce a message of any size
@@ -58,12 +58,12 @@ async def test_bytes_that_are_no_messages(hostile, seed):
     ("mode", "which", "used"),
     [("huge", "message_bytes", 0x3FFFFFFF * 8), ("segments", "segments", 100_001)],
 )
-async def test_a_message_beyond_any_size_ends_its_guest(hostile, mode, which, used):
+async def test_oversized_message_terminates_the_guest(hostile, mode, which, used):
     process = await hostile(mode)
     assert await process.monitor() == Limit(which, used, getattr(GUEST_OPTIONS.limits, which))
 
 
-async def test_a_guest_that_does_not_read_is_held_in_its_write(hostile):
+async def test_guest_that_does_not_read_blocks_in_write(hostile):
     """Answers wait up to a bound; then its calls are not read, and its next write does not return."""
     process = await hostile("deaf")
     while process.connection is None:  # noqa: ASYNC110 - nothing tells of it
@@ -82,7 +82,7 @@ async def test_a_guest_that_does_not_read_is_held_in_its_write(hostile):
     await process.monitor()
 
 
-async def test_answers_that_nobody_counts_are_bounded_too(hostile):
+async def test_unread_unimplemented_replies_hit_the_send_limit(hostile):
     """Messages of an unknown kind are sent back; a guest that lets them pile up is ended."""
     process = await hostile("echo")
     reason = await process.monitor()
@@ -91,17 +91,17 @@ async def test_answers_that_nobody_counts_are_bounded_too(hostile):
     assert reason.used <= 2 * GUEST_OPTIONS.limits.send_bytes + MARGIN
 
 
-async def test_answers_that_are_never_finished(hostile):
+async def test_unfinished_answers_are_bounded(hostile):
     process = await hostile("keep", "3000", executor=True)
     assert await ends_well(process) == "answered refused\n"
 
 
-async def test_calls_that_are_finished_cost_nothing_later(hostile):
+async def test_finished_calls_do_not_count_toward_limits(hostile):
     assert await ends_well(await hostile("churn", "5000", executor=True)) == "done\n"
 
 
 @pytest.mark.parametrize("mode", ["imports", "release"])
-async def test_capabilities_that_were_never_given(hostile, mode):
+async def test_unknown_capability_ids_close_the_connection(hostile, mode):
     assert await ends_well(await hostile(mode, "1000")) == "closed\n"
 
 
@@ -112,7 +112,7 @@ async def test_a_guest_with_an_empty_session_reaches_nothing(hostile, node):
     assert node.ps() == []
 
 
-async def test_many_hostile_guests_at_once(node, c_program):
+async def test_concurrent_hostile_guests_leave_nothing_behind(node, c_program):
     modes = ["noise", "echo", "imports", "huge", "keep", "shut", "half", "forged"] * 3
     processes = [await node.spawn(c_program("hostile"), args=[mode, "500"], stdout="null") for mode in modes]
     for process in processes:

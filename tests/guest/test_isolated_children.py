@@ -1,4 +1,4 @@
-"""No child leads out of the second wall."""
+"""Children of an isolated process cannot escape process isolation."""
 
 import asyncio
 
@@ -26,7 +26,7 @@ asyncio.run(main())
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_children_are_isolated_as_their_parents(tmp_path, isolation):
+async def test_children_inherit_the_isolation_of_their_parent(tmp_path, isolation):
     path = tmp_path / "parent.py"
     path.write_text(PARENT)
     async with Node() as node, asyncio.timeout(100):

@@ -1,4 +1,4 @@
-"""Guests and the network that they were granted. All servers are on loopback, started here."""
+"""Guests with granted network access. All servers are started by the tests, on loopback."""
 
 import asyncio
 import contextlib
@@ -64,7 +64,7 @@ async def run(node, program, *args, **options):
 
 
 @python_guest
-async def test_urllib(node, web):
+async def test_urllib_reaches_only_granted_hosts(node, web):
     lines = await run(
         node,
         PROGRAMS / "network.py",
@@ -80,7 +80,7 @@ async def test_urllib(node, web):
 
 
 @python_guest
-async def test_https_ends_in_the_host(node, web, tmp_path):
+async def test_https_is_terminated_in_the_host(node, web, tmp_path):
     serves, trusts = certificate(tmp_path, "secure.test")
     async with WebServer(web.answers, tls=serves) as secure:
         http = Http(f"secure.test={secure.at}", tls=trusts, secrets={"secure.test": {"X-Key": "secret"}})
@@ -91,7 +91,7 @@ async def test_https_ends_in_the_host(node, web, tmp_path):
 
 
 @python_guest
-async def test_a_socket_wrapped_in_tls(node, web, echo, tmp_path):
+async def test_tls_wrapped_socket_works_only_for_https(node, web, echo, tmp_path):
     serves, trusts = certificate(tmp_path, "secure.test")
     async with WebServer(web.answers, tls=serves) as secure:
         http = Http(f"secure.test={secure.at}", tls=trusts)
@@ -104,7 +104,7 @@ async def test_a_socket_wrapped_in_tls(node, web, echo, tmp_path):
 
 
 @python_guest
-async def test_sockets_reach_what_was_granted(node, echo):
+async def test_sockets_reach_only_granted_addresses(node, echo):
     """The port of a connection that was accepted and closed at once is one where nobody listens."""
     async with await asyncio.start_server(lambda *_: None, "127.0.0.1", 0) as server:
         closed = server.sockets[0].getsockname()[1]
@@ -114,7 +114,7 @@ async def test_sockets_reach_what_was_granted(node, echo):
 
 
 @python_guest
-async def test_asyncio_streams(node, web, echo):
+async def test_asyncio_streams_work(node, web, echo):
     lines = await run(
         node, PROGRAMS / "network.py", "streams", http=f"site.test={web.at}", tcp=f"echo.test:7={echo}"
     )
@@ -142,7 +142,7 @@ async def redis_server(tmp_path):
 
 
 @python_guest
-async def test_redis(node, redis_server, tmp_path):
+async def test_redis_client_talks_to_a_real_server(node, redis_server, tmp_path):
     """The usual client library, as it comes from PyPI, with a real server."""
     library = Path(pytest.importorskip("redis").__file__).parent
     program = tmp_path / "program"
@@ -153,7 +153,7 @@ async def test_redis(node, redis_server, tmp_path):
 
 
 @pytest.mark.slow
-async def test_a_go_guest(node, go_module, web, echo):
+async def test_go_guest_uses_http_and_tcp(node, go_module, web, echo):
     from wetware import Limits
 
     lines = await run(

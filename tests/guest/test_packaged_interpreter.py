@@ -1,4 +1,4 @@
-"""The interpreter that an installed package brings with it."""
+"""The prebuilt interpreter that ships with the package."""
 
 import shutil
 from importlib import metadata
@@ -14,7 +14,7 @@ from wetware.wasm.python.interpreter_files import SUFFIXES, read_parts
 RETURNS_7 = b'(module (func (export "run") (result i32) (i32.const 7)))'
 
 
-def test_portable_code_is_taken_by_an_ordinary_engine(tmp_path):
+def test_portable_code_loads_in_an_ordinary_engine(tmp_path):
     portable, ordinary = Engine(portable=True), Engine()
     compiled = portable.compile(wat_to_wasm(RETURNS_7))
     (tmp_path / "code").write_bytes(compiled.serialize())
@@ -24,7 +24,7 @@ def test_portable_code_is_taken_by_an_ordinary_engine(tmp_path):
     ordinary.close()
 
 
-async def test_it_runs_programs_where_nothing_was_built(run_python, tmp_path, monkeypatch):
+async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tmp_path, monkeypatch):
     assert (await run_python("print(1)"))[:2] == (Exited(0), "1\n")
     package = tmp_path / "package"
     package.mkdir()

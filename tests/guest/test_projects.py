@@ -1,4 +1,4 @@
-"""What `ww new` makes builds, runs and passes its own tests; so does what `ww build` makes of Python."""
+"""Projects from `ww new` build, run and pass their own tests, as do Python bundles from `ww build`."""
 
 import json
 import os
@@ -50,7 +50,7 @@ def python_guests():
         pytest.skip("no builder of the interpreter: pip install componentize-py")
 
 
-def test_a_python_project(shell, tmp_path, python_guests):
+def test_python_project_builds_runs_and_passes_its_tests(shell, tmp_path, python_guests):
     assert shell("ww", "new", "python", "first").returncode == 0
     project = tmp_path / "first"
     done = shell("ww", "run", ".", "Ada", cwd=project)
@@ -69,7 +69,7 @@ def test_a_python_project(shell, tmp_path, python_guests):
     assert "OK" in done.stderr, done.stderr
 
 
-def test_a_c_project(shell, tmp_path, c_program):
+def test_c_project_builds_runs_and_passes_its_tests(shell, tmp_path, c_program):
     c_program("hello")  # skips where there is no compiler, and has built its C library once
     assert shell("ww", "new", "c", "first").returncode == 0
     project = tmp_path / "first"
@@ -86,7 +86,7 @@ def test_a_c_project(shell, tmp_path, c_program):
 
 
 @pytest.mark.nightly
-def test_a_go_project(shell, tmp_path):
+def test_go_project_builds_runs_and_passes_its_tests(shell, tmp_path):
     try:
         go = guests._go()
     except guests.ToolchainMissing as missing:
@@ -129,7 +129,7 @@ def bundle(shell, tmp_path, python_guests):
 SAID = ["42 1.0 data", "1 x"]
 
 
-def test_a_bundle_runs_under_the_name_that_it_was_built_with(shell, tmp_path, bundle):
+def test_bundle_runs_with_the_cid_from_its_build(shell, tmp_path, bundle):
     path, made = bundle
     summary = tmp_path / "summary.json"
     done = shell("ww", "run", "--json-file", summary, path, "x")
@@ -137,7 +137,7 @@ def test_a_bundle_runs_under_the_name_that_it_was_built_with(shell, tmp_path, bu
     assert json.loads(summary.read_text())["cid"] == made["cid"]
 
 
-def test_a_folder_with_packages_says_that_it_has_to_be_built(shell, tmp_path, bundle):
+def test_unbuilt_folder_with_dependencies_suggests_ww_build(shell, tmp_path, bundle):
     done = shell("ww", "run", tmp_path / "uses", "x")
     assert done.returncode == 1
     assert "run what `ww build` makes" in done.stderr.splitlines()[-1]

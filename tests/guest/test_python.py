@@ -1,4 +1,4 @@
-"""Python programs: a file, a folder or an archive, each process with an interpreter of its own."""
+"""Python programs from a file, a folder or an archive. Each process has its own interpreter."""
 
 import asyncio
 import contextlib
@@ -44,14 +44,14 @@ async def test_a_file_runs(run):
     assert await run("print('hello')") == (Exited(0), "hello\n", "")
 
 
-async def test_arguments_environment_and_name(run):
+async def test_arguments_environment_and_name_are_set(run):
     source = "import os, sys; print(sys.argv, dict(os.environ), __name__, __file__)"
     reason, said, _ = await run(source, "a b", "é", env={"N": "v"})
     assert reason == Exited(0)
     assert said == "['app.py', 'a b', 'é'] {'HOME': '/', 'N': 'v'} __main__ app.py\n"
 
 
-async def test_stdin_stdout_and_stderr(run):
+async def test_standard_streams_work(run):
     source = "import sys; print(sys.stdin.read().upper()); print('warn', file=sys.stderr)"
     assert await run(source, stdin="é\n".encode()) == (Exited(0), "É\n\n", "warn\n")
 
@@ -68,17 +68,17 @@ async def test_stdin_stdout_and_stderr(run):
         ("import asyncio\nasync def main(): raise SystemExit(4)\nasyncio.run(main())", 4, ""),
     ],
 )
-async def test_exit_codes(run, source, code, said):
+async def test_exit_code_is_propagated(run, source, code, said):
     assert await run(source) == (Exited(code), "", said)
 
 
-async def test_the_end_of_input_is_pythons_own_error(run):
+async def test_end_of_input_raises_eof_error(run):
     reason, said, problems = await run("print(input('name? '))\ninput()", stdin=b"Ada\n")
     assert (reason, said) == (Exited(1), "name? Ada\n")
     assert problems.splitlines()[-1] == "EOFError: EOF when reading a line"
 
 
-async def test_a_traceback_begins_in_the_program_and_shows_its_lines(run):
+async def test_traceback_starts_in_the_program_and_shows_source_lines(run):
     reason, _, said = await run("def inner():\n    return 1 / 0\n\ninner()\n")
     assert reason == Exited(1)
     lines = said.splitlines()
@@ -89,26 +89,26 @@ async def test_a_traceback_begins_in_the_program_and_shows_its_lines(run):
     assert "runner" not in said
 
 
-async def test_a_syntax_error_is_told(run):
+async def test_syntax_error_is_reported(run):
     reason, _, said = await run("x = = 1\n")
     assert reason == Exited(1)
     assert "SyntaxError" in said
     assert 'File "app.py", line 1' in said
 
 
-async def test_each_line_is_seen_at_once(run):
+async def test_stdout_is_line_buffered(run):
     process = await run.start("import time\nprint('first')\ntime.sleep(1e6)")
     assert await process.stdout.read(100) == b"first\n"
     process.kill()
     assert await process.monitor() == Killed()
 
 
-async def test_a_large_output_arrives_whole(run):
+async def test_large_output_is_complete(run):
     source = "import sys; sys.stdout.write('é' * 400_000)"
     assert await run(source) == (Exited(0), "é" * 400_000, "")
 
 
-async def test_exit_functions_run_and_streams_are_flushed(run):
+async def test_atexit_handlers_run_and_streams_are_flushed(run):
     source = """
         import atexit, sys
         atexit.register(lambda: print("at exit"))
@@ -120,7 +120,7 @@ async def test_exit_functions_run_and_streams_are_flushed(run):
 # --- what it can import ---
 
 
-async def test_the_standard_library_is_there(run):
+async def test_standard_library_is_importable(run):
     modules = (
         "decimal http.client unittest tomllib zoneinfo csv sqlite3 xml.etree.ElementTree email.message "
         "statistics difflib argparse configparser html.parser gzip zipfile tarfile hashlib hmac base64 heapq"
@@ -137,12 +137,12 @@ async def test_the_standard_library_is_there(run):
     assert await run(source) == (Exited(0), "[]\n", "")
 
 
-async def test_the_sdk_is_there(run):
+async def test_sdk_is_importable(run):
     source = "import wetware.guest.channel, wetware.errors, wetware.capnp; print('all')"
     assert await run(source) == (Exited(0), "all\n", "")
 
 
-async def test_a_folder_with_packages_and_data(run):
+async def test_folder_with_packages_and_data_runs(run):
     files = {
         "__main__.py": """
             import importlib.resources, pkgutil, sys
@@ -172,7 +172,7 @@ async def test_a_folder_with_packages_and_data(run):
     ]
 
 
-async def test_a_traceback_through_a_folder_names_its_files(run):
+async def test_traceback_in_a_folder_names_its_files(run):
     files = {
         "__main__.py": "import helper\nhelper.fail()\n",
         "helper.py": "def fail():\n    raise KeyError(1)\n",
@@ -183,14 +183,14 @@ async def test_a_traceback_through_a_folder_names_its_files(run):
     assert "raise KeyError(1)" in said
 
 
-async def test_a_missing_module_is_told(run):
+async def test_missing_module_gets_a_hint(run):
     reason, _, said = await run("import nowhere")
     assert reason == Exited(1)
     assert said.splitlines()[-2] == "ModuleNotFoundError: No module named 'nowhere'"
     assert said.splitlines()[-1].startswith("hint: name the package in the head of the file")
 
 
-async def test_the_archive_of_a_folder_is_a_program_of_one_name(node, tmp_path):
+async def test_folder_and_its_archive_have_the_same_cid(node, tmp_path):
     (tmp_path / "app").mkdir()
     (tmp_path / "app" / "__main__.py").write_text("print('from an archive')")
     archive = bundle(str(tmp_path / "app"))
@@ -214,7 +214,7 @@ async def test_randomness_differs_between_processes(run):
     assert not set(first) & set(second)
 
 
-async def test_markers_are_judged_by_what_a_program_is_told(run):
+async def test_build_marker_environment_matches_the_guest(run):
     """The environment by which `ww build` judges markers is a program's own."""
     source = """
         import json, os, platform, sys
@@ -236,12 +236,12 @@ async def test_markers_are_judged_by_what_a_program_is_told(run):
     assert json.loads(said) == ENVIRONMENT, errors
 
 
-async def test_nothing_of_a_process_is_seen_by_the_next(run):
+async def test_state_does_not_leak_to_the_next_process(run):
     source = "import sys, json; print(hasattr(json, 'mark')); json.mark = 1; sys.path.append('x')"
     assert [(await run(source))[1] for _ in range(3)] == ["False\n"] * 3
 
 
-async def test_there_are_no_files_no_network_no_threads_and_no_processes(run):
+async def test_files_network_threads_and_subprocesses_are_unavailable(run):
     source = """
         import os, socket, subprocess, threading
         for what in (
@@ -290,14 +290,14 @@ async def test_asyncio_sleeps_gathers_and_times_out(run):
     assert await run(source) == (Exited(0), "[1, 2, 3, 'timeout', 'thread']\n", "")
 
 
-async def test_a_sleeping_program_waits_in_the_host_and_is_killed_there(run):
+async def test_sleeping_program_waits_in_the_host_and_can_be_killed(run):
     process = await run.start("import asyncio; asyncio.run(asyncio.sleep(1e6))")
     await until(lambda: process.info().state == "waiting")
     process.kill()
     assert await process.monitor() == Killed()
 
 
-async def test_signals_are_those_that_a_program_raises(run):
+async def test_self_raised_signals_are_delivered(run):
     source = """
         import asyncio, signal
         signal.signal(signal.SIGTERM, lambda number, frame: print(signal.Signals(number).name))
@@ -335,7 +335,7 @@ ECHO = """
 """
 
 
-async def test_what_is_sent_comes_back(run, host):
+async def test_guest_echoes_bytes_over_the_raw_channel(run, host):
     process = await run.start(ECHO, raw=True)
     end = host(process)
     assert await end.take(6) == b"hello\n"
@@ -367,7 +367,7 @@ async def test_a_guest_notices_that_its_host_has_closed(run, host):
     assert await process.stdout.read() == b"broken\n"
 
 
-async def test_a_flood_is_held_back_and_killed(run):
+async def test_flooding_guest_is_throttled_and_killable(run):
     source = """
         from wetware.guest import host
         while True:
@@ -383,7 +383,7 @@ async def test_a_flood_is_held_back_and_killed(run):
 # --- limits ---
 
 
-async def test_memory_ends_in_a_memory_error(run):
+async def test_oversized_allocation_raises_memory_error(run):
     source = """
         try:
             x = bytearray(200_000_000)
@@ -393,7 +393,7 @@ async def test_memory_ends_in_a_memory_error(run):
     assert await run(source, limits=Limits(memory=96 << 20)) == (Exited(0), "MemoryError\n", "")
 
 
-async def test_a_memory_error_that_nobody_catches_is_the_limit(run):
+async def test_uncaught_memory_error_is_a_memory_limit(run):
     limits = Limits(memory=96 << 20)
     reason, _, said = await run("x = bytearray(200_000_000)", limits=limits)
     assert reason == Limit("memory", None, 96 << 20, "exited with code 1")
@@ -404,13 +404,13 @@ async def test_a_memory_error_that_nobody_catches_is_the_limit(run):
     ("limits", "which"),
     [(Limits(deadline=0.3), "deadline"), (Limits(cpu=0.2), "cpu"), (Limits(output=1000), "output")],
 )
-async def test_limits_end_it(run, limits, which):
+async def test_limits_terminate_the_program(run, limits, which):
     reason, _, _ = await run("while True: print('x' * 50)", limits=limits)
     assert isinstance(reason, Limit)
     assert reason.which == which
 
 
-async def test_deep_recursion_is_pythons_own_error(run):
+async def test_deep_recursion_raises_recursion_error(run):
     reason, _, said = await run("def f(): return f()\nf()")
     assert reason == Exited(1)
     assert "RecursionError" in said
@@ -434,7 +434,7 @@ def archive(**files):
 
 
 @pytest.mark.parametrize("name", ["../x.py", "/x.py", "a//b.py", "./x.py"])
-def test_an_archive_whose_names_lead_out_is_refused(name):
+def test_archive_with_path_traversal_is_refused(name):
     with pytest.raises(BundleError, match="leads out"):
         unbundle(archive(**{"__main__.py": "", name: ""}))
 
@@ -451,7 +451,7 @@ def test_damaged_archives_are_refused():
 @pytest.mark.parametrize(
     "method", [zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA]
 )
-def test_an_archive_with_one_wrong_byte(method):
+def test_archive_with_one_corrupt_byte_is_refused_or_unchanged(method):
     """It is refused, or the byte concerns nothing that is read."""
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", method) as made:
@@ -464,7 +464,7 @@ def test_an_archive_with_one_wrong_byte(method):
             assert unbundle(bytes(damaged)) == files
 
 
-def test_an_archive_that_swells_is_refused():
+def test_zip_bomb_is_refused():
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as made:
         made.writestr("__main__.py", "")
@@ -473,7 +473,7 @@ def test_an_archive_that_swells_is_refused():
         unbundle(out.getvalue())
 
 
-async def test_without_its_builder_the_interpreter_cannot_be_made(tmp_path, monkeypatch):
+async def test_missing_componentize_py_has_an_install_hint(tmp_path, monkeypatch):
     from wetware import Node
 
     def missing(_name):
@@ -550,7 +550,7 @@ async def test_modules_are_imported_from_a_granted_directory(run, tmp_path):
     assert await run(source, dirs=[Dir(tmp_path / "lib", "/lib")]) == (Exited(0), "imported\n", "")
 
 
-async def test_nothing_outside_a_grant_is_reached(run, tmp_path):
+async def test_paths_outside_a_grant_are_inaccessible(run, tmp_path):
     (tmp_path / "data" / "sub").mkdir(parents=True)
     (tmp_path / "data" / "file").write_text("x")
     (tmp_path / "secret").write_text("secret")
@@ -604,7 +604,7 @@ def resident_bytes():
     return (held - shared) * mmap.PAGESIZE
 
 
-async def test_the_interpreters_image_counts_once(node, tmp_path):
+async def test_shared_interpreter_image_is_not_charged_per_process(node, tmp_path):
     """A thousand guests are to fit into 4 GB: each counts with what it changes, not with what it maps."""
     (tmp_path / "app.py").write_text("print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n")
     program = await node.load(tmp_path / "app.py")

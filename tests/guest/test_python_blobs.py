@@ -1,4 +1,4 @@
-"""Python guests that keep blobs, and hand them on."""
+"""Python guests that store blobs and pass them on."""
 
 import asyncio
 import json
@@ -18,7 +18,7 @@ PATIENCE = 280.0
 """Seconds, since the interpreter may have to be built first."""
 
 
-async def test_a_guest_keeps_blobs(tmp_path):
+async def test_guest_stores_blobs(tmp_path):
     data = write_files(tmp_path / "data", {"a.txt": b"some", "deep/b.txt": b"more"})
     (tmp_path / "large").write_bytes(bytes(range(256)) * 8192)
     async with asyncio.timeout(PATIENCE), Node(runners=1, blob_dir=tmp_path / "blobs") as node:
@@ -45,7 +45,7 @@ async def test_a_guest_keeps_blobs(tmp_path):
         assert scan(data).cid in (await node.guests.blobs.opened()).store.cids()
 
 
-def test_a_program_that_is_given_the_blobs_of_its_node(tmp_path):
+def test_program_uses_node_blobs_only_when_granted(tmp_path):
     program = tmp_path / "keeps.py"
     program.write_text(
         "import asyncio\n"

@@ -43,7 +43,7 @@ def app(tmp_path):
     return path
 
 
-def test_a_file_runs_with_its_arguments_to_its_exit_code(app):
+def test_file_gets_its_arguments_and_sets_the_exit_code(app):
     done = ww_run(app, "3", "--flag")
     assert done.returncode == 3
     assert done.stdout == "hello ['3', '--flag']\n"
@@ -63,7 +63,7 @@ def test_the_capability_store_is_granted():
     assert done.stdout.splitlines()[:3] == ["True ['echo']", "child live", "child lost"]
 
 
-def test_stdin_and_a_directory_are_given(tmp_path):
+def test_stdin_and_directory_options_are_passed(tmp_path):
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "name").write_text("world")
     path = tmp_path / "app.py"
@@ -72,7 +72,7 @@ def test_stdin_and_a_directory_are_given(tmp_path):
     assert (done.returncode, done.stdout) == (0, "hello world\n")
 
 
-def test_a_traceback_is_the_programs(tmp_path):
+def test_traceback_shows_only_program_frames(tmp_path):
     path = tmp_path / "app.py"
     path.write_text("raise ValueError('wrong')\n")
     done = ww_run(path)
@@ -83,13 +83,13 @@ def test_a_traceback_is_the_programs(tmp_path):
     )
 
 
-def test_a_folder_that_is_no_program_is_126(tmp_path):
+def test_folder_without_main_exits_126(tmp_path):
     done = ww_run(tmp_path)
     assert done.returncode == 126
     assert "has no __main__.py" in done.stderr
 
 
-def test_a_program_that_does_not_end_is_ended(tmp_path):
+def test_deadline_ends_a_sleeping_program(tmp_path):
     path = tmp_path / "app.py"
     path.write_text("import time; time.sleep(1e6)")
     assert ww_run("--deadline", "300ms", path).returncode == 124

@@ -1,4 +1,4 @@
-"""Modules of large programs are compiled once; what a program sees and shows is the same as without that."""
+"""Modules of large programs are compiled once, with no visible difference to the program."""
 
 import asyncio
 import uuid
@@ -43,7 +43,7 @@ async def run(node, source, name="app"):
     return reason, (await process.stdout.read()).decode(), (await process.stderr.read()).decode()
 
 
-async def test_modules_are_compiled_once_and_look_the_same_ever_after(compiled):
+async def test_cached_modules_behave_like_freshly_compiled_ones(compiled):
     source = program(
         {
             "__main__.py": (
@@ -75,7 +75,7 @@ async def test_modules_are_compiled_once_and_look_the_same_ever_after(compiled):
     assert renamed == (first[0], *(text.replace("app/", "other/") for text in first[1:]))
 
 
-async def test_errors_and_warnings_of_a_source_are_shown_each_time(compiled):
+async def test_source_errors_and_warnings_are_shown_on_every_run(compiled):
     source = program(
         {
             "__main__.py": (
@@ -94,7 +94,7 @@ async def test_errors_and_warnings_of_a_source_are_shown_each_time(compiled):
     assert len(compiled) == 4
 
 
-async def test_a_process_that_was_taken_over_changes_no_code_of_the_next(compiled):
+async def test_compromised_process_cannot_poison_the_code_cache(compiled):
     source = program(
         {
             "__main__.py": (
@@ -115,7 +115,7 @@ async def test_a_process_that_was_taken_over_changes_no_code_of_the_next(compile
     assert compiled[-1] == b"print('good')\n"
 
 
-async def test_compiling_takes_no_pid_and_small_programs_do_without(compiled):
+async def test_compiling_uses_no_pid_and_is_skipped_for_small_programs(compiled):
     async with Node() as node:
         process = await node.spawn(program({"__main__.py": "import padding"}))
         assert await process.wait() == 0

@@ -1,4 +1,4 @@
-"""A Python program finds the files that it came with, by the ways in which programs look for them."""
+"""A Python program can find its bundled files through the usual APIs."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -64,7 +64,7 @@ async def test_folders_of_the_program_are_listed(run_python):
     ]
 
 
-async def test_resources_are_paths(run_python):
+async def test_package_resources_are_accessible_as_paths(run_python):
     source = """
         import pkgutil
         from importlib.resources import as_file, files
@@ -91,7 +91,7 @@ async def test_plugins_are_found_and_imported(run_python):
     assert await lines(run_python, source) == ["['extra']", "7 7"]
 
 
-async def test_a_program_can_go_into_its_folder(run_python):
+async def test_program_can_chdir_into_its_folder(run_python):
     source = """
         import os
         os.chdir(os.path.dirname(os.path.abspath(__file__)))
@@ -102,7 +102,7 @@ async def test_a_program_can_go_into_its_folder(run_python):
     assert await lines(run_python, source) == ["/app one ['__init__.py', 'below']", "/ False"]
 
 
-async def test_own_files_are_read_only(run_python):
+async def test_bundled_files_are_read_only(run_python):
     source = """
         from pathlib import Path
         here = Path(__file__).parent
@@ -129,7 +129,7 @@ async def test_own_files_are_read_only(run_python):
     ]
 
 
-async def test_a_granted_directory_comes_first(run_python, tmp_path):
+async def test_granted_directory_shadows_bundled_files(run_python, tmp_path):
     (tmp_path / "granted").mkdir()
     (tmp_path / "granted" / "data.txt").write_text("granted")
     source = """
@@ -159,7 +159,7 @@ async def test_a_built_archive_finds_its_files_and_those_of_its_packages(node, t
 
 
 @pytest.mark.parametrize("way", ["open", "open_code"])
-async def test_a_function_of_files_stays_a_function_in_a_class(run_python, way):
+async def test_patched_file_function_is_not_bound_as_a_method(run_python, way):
     source = f"""
         import io
         class Reader:

@@ -1,4 +1,4 @@
-"""A Python program that is run again and again: later processes begin where loading it has ended."""
+"""Repeated runs of a Python program start from a memory image taken after loading."""
 
 from guests_fixtures import PYTHON_GUESTS
 
@@ -13,7 +13,7 @@ pytestmark = PYTHON_GUESTS
 TIMES = MANY + 3
 
 
-async def test_each_has_its_own_arguments_and_environment(run_python):
+async def test_each_process_has_its_own_arguments_and_environment(run_python):
     source = "import os, sys, random; print(sys.argv, dict(os.environ), random.random())"
     drawn = set()
     for number in range(TIMES):
@@ -26,7 +26,7 @@ async def test_each_has_its_own_arguments_and_environment(run_python):
     assert len(drawn) == TIMES
 
 
-async def test_what_a_process_changes_is_its_own(run_python):
+async def test_changes_do_not_leak_to_later_processes(run_python):
     source = """
     import json, sys
     assert not hasattr(json, "changed"), json.changed
@@ -38,7 +38,7 @@ async def test_what_a_process_changes_is_its_own(run_python):
         assert await run_python(source, str(number)) == (Exited(0), "4000\n", "")
 
 
-async def test_warnings_and_errors_are_told_each_time(run_python):
+async def test_warnings_and_errors_are_reported_on_every_run(run_python):
     for _ in range(TIMES):
         reason, said, warned = await run_python("print(1 is 1)")
         assert (reason, said) == (Exited(0), "True\n")
@@ -49,7 +49,7 @@ async def test_warnings_and_errors_are_told_each_time(run_python):
         assert "SyntaxError" in told
 
 
-async def test_directories_come_later(run_python, tmp_path):
+async def test_granted_directories_are_not_part_of_the_image(run_python, tmp_path):
     """What is granted to one process and not to another is found by that one alone."""
     source = "import os; print(os.path.exists('/data/x') and open('/data/x').read())"
     for number in range(TIMES):
@@ -60,7 +60,7 @@ async def test_directories_come_later(run_python, tmp_path):
         assert await run_python(source, dirs=[Dir(granted, "/data")]) == (Exited(0), f"{number}\n", "")
 
 
-async def test_another_name(run_python, node):
+async def test_traceback_uses_the_current_program_name(run_python, node):
     """It is that in tracebacks, whatever the program was called before."""
     for name in ["one"] * TIMES + ["two"] * TIMES + ["one"]:
         process = await run_python.start("1 / 0", name=name)
@@ -68,7 +68,7 @@ async def test_another_name(run_python, node):
         assert f'File "{name}", line 1' in (await process.stderr.read()).decode()
 
 
-async def test_what_is_there_for_good_is_not_counted(run_python):
+async def test_image_objects_are_immortal(run_python):
     """Else each process would write to all that it uses; and a count that drifts would come to its end."""
     source = """
     import json, sys
@@ -84,7 +84,7 @@ async def test_what_is_there_for_good_is_not_counted(run_python):
     assert await run_python(source) == (Exited(0), "", "")
 
 
-async def test_the_interpreter_is_one_module(run_python):
+async def test_interpreter_libraries_are_fused_into_one_module(run_python):
     """Its libraries were made one; the others are the table for calls of the host, and what fills it."""
     assert (await run_python("pass"))[0] == Exited(0)
     name = f"{runner.cid_of(runner.sources())}.wasm"

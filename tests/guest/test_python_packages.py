@@ -1,4 +1,4 @@
-"""Popular packages in pure Python, from the index, in programs that `ww build` makes."""
+"""Popular pure-Python packages from the index, in programs built by `ww build`."""
 
 import textwrap
 
@@ -131,7 +131,7 @@ async def test_a_package_works(node, tmp_path, packages):
     assert (await process.stdout.read()).decode() == f"{said}\n"
 
 
-async def test_clients_speak_https(node, tmp_path):
+async def test_http_clients_support_https(node, tmp_path):
     """Each wraps its sockets in its own way: urllib3 the socket itself, anyio and asyncio what passes it."""
     app = tmp_path / "app"
     app.mkdir()

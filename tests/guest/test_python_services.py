@@ -37,7 +37,7 @@ async def test_a_guest_uses_the_store(node):
     assert {entry.state for entry in await node.cap_store.list()} == {"lost"}
 
 
-async def test_guests_speak_through_channels(node):
+async def test_guests_communicate_through_channels(node):
     assert await run(node, "channels", executor=True) == [
         "True",
         "[0, 0]",

@@ -60,7 +60,7 @@ async def test_a_guest_spawns_waits_links_and_kills(node):
     assert node.ps() == []
 
 
-async def test_a_guest_calls_what_it_was_handed(node):
+async def test_guest_calls_a_granted_capability(node):
     class Store(CapStore_Server):
         def __init__(self):
             self.kept = {}
@@ -85,7 +85,7 @@ async def test_a_guest_serves_a_capability(node):
     process.kill()
 
 
-async def test_the_ways_of_the_sdk(node):
+async def test_sdk_supports_streams_limits_links_and_grant_errors(node):
     """Children with every kind of stream, limits, links; errors that say what was not granted."""
     process = await node.spawn(PROGRAMS / "family.py", stdout="capture", stderr="capture", executor=True)
     async with asyncio.timeout(CAP):
@@ -108,7 +108,7 @@ async def test_the_ways_of_the_sdk(node):
     assert node.ps() == []
 
 
-async def test_a_parent_lends_less_than_it_has_and_takes_it_back(node):
+async def test_parent_attenuates_and_revokes_a_capability(node):
     process = await node.spawn(
         PROGRAMS / "family.py", args=["lend"], stdout="capture", stderr="capture", executor=True
     )
@@ -123,7 +123,7 @@ async def test_a_parent_lends_less_than_it_has_and_takes_it_back(node):
     ]
 
 
-async def test_a_parent_hands_on_its_files(node, tmp_path):
+async def test_parent_passes_its_directories_to_a_child(node, tmp_path):
     process = await node.spawn(
         PROGRAMS / "family.py",
         args=["keeps"],
@@ -160,7 +160,7 @@ async def test_a_parent_pauses_its_child(node):
     ]
 
 
-async def test_a_handler_that_waits_delays_no_call_to_its_object(node):
+async def test_waiting_handler_does_not_delay_other_calls(node):
     process = await node.spawn(PROGRAMS / "family.py", args=["waiter"])
     async with asyncio.timeout(CAP):
         object_ = await process.capability(CapStore)
@@ -189,7 +189,7 @@ async def test_events_reach_the_guests_handler(node):
 
 
 @pytest.mark.parametrize("why", ["deaf", "undecided"])
-async def test_a_busy_guest_is_paused_all_the_same(node, monkeypatch, why):
+async def test_busy_guest_can_be_paused(node, monkeypatch, why):
     monkeypatch.setattr(guest_connection, "PAUSE_GRACE", 0.01)
     process = await node.spawn(PROGRAMS / "family.py", args=[why], stdout="capture")
     async with asyncio.timeout(CAP):

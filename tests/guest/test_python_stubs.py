@@ -1,4 +1,4 @@
-"""Standard modules that the interpreter of guests lacks: importable, and failing when they are used."""
+"""Stubs for standard modules that guests lack: they can be imported, and fail when used."""
 
 import hashlib
 
@@ -16,7 +16,7 @@ IMPORTABLE = (
 ABSENT = "curses fcntl grp pwd resource syslog _posixsubprocess _uuid"
 
 
-async def test_which_can_be_imported(run_python):
+async def test_stubs_import_and_absent_modules_do_not(run_python):
     source = f"""
         import importlib.util
         for name in {IMPORTABLE.split()!r}:
@@ -53,13 +53,13 @@ async def test_which_can_be_imported(run_python):
         ),
     ],
 )
-async def test_the_error_of_a_use_is_the_last_line_and_says_what_to_do(run_python, use, said):
+async def test_using_a_stub_raises_an_error_with_a_remedy(run_python, use, said):
     reason, _, problems = await run_python(use)
     assert reason == Exited(1)
     assert said in problems.splitlines()[-1]
 
 
-async def test_archives_in_a_missing_compression_are_like_damaged_ones(run_python):
+async def test_unsupported_compression_looks_like_a_damaged_archive(run_python):
     """So that `tarfile` goes on to the next kind, and `is_tarfile` answers."""
     source = """
         import io, tarfile
@@ -87,7 +87,7 @@ async def test_a_tls_context_can_be_set_up(run_python):
     assert await run_python(source) == (Exited(0), "CERT_REQUIRED True TLSv1_2\nCERT_NONE TLSv1_3\n", "")
 
 
-async def test_simple_values_of_c_work(run_python):
+async def test_simple_ctypes_values_work(run_python):
     source = """
         import ctypes as c
         print(c.c_int32(2**31).value, c.c_uint8(-1).value, c.sizeof(c.c_uint64), c.sizeof(c.c_char * 5))
@@ -98,7 +98,7 @@ async def test_simple_values_of_c_work(run_python):
     assert await run_python(source) == (Exited(0), "-2147483648 255 8 5\nLP_Header None\n", "")
 
 
-async def test_a_shell_of_commands_reads_lines(run_python):
+async def test_cmd_module_reads_lines(run_python):
     source = """
         import cmd, readline
         class Shell(cmd.Cmd):
@@ -112,7 +112,7 @@ async def test_a_shell_of_commands_reads_lines(run_python):
     assert await run_python(source, stdin=b"say hello\n") == (Exited(0), "hello\n1 one\n", "")
 
 
-async def test_key_derivation_is_that_of_openssl(run_python):
+async def test_key_derivation_matches_openssl(run_python):
     asked = [
         (name, password, salt, iterations, length)
         for name in ("sha1", "sha256", "sha3_512")

@@ -1,4 +1,4 @@
-"""Components whose calls that carry bytes were rewritten: what they see is what they saw before."""
+"""Rewriting the byte-carrying calls of a component preserves its behavior."""
 
 import random
 
@@ -100,7 +100,7 @@ def contents():
 
 
 @pytest.mark.parametrize(("length", "most"), [(5000, 1 << 20), (1, 100), (2**63, 1 << 16)])
-async def test_bytes_come_and_go_as_they_are(node, length, most):
+async def test_bytes_pass_through_unchanged(node, length, most):
     program = await node.load(echo(length))
     for content in contents():
         if len(content) > most:
@@ -110,7 +110,7 @@ async def test_bytes_come_and_go_as_they_are(node, length, most):
         assert await process.stdout.read() == content
 
 
-def test_the_component_is_rewritten_at_its_end():
+def test_rewrite_keeps_imports_and_exports():
     source = echo()
     quick = quicken(source)
     before, after = read_component(source), read_component(quick)
@@ -128,7 +128,7 @@ def test_the_component_is_rewritten_at_its_end():
         ('(param "contents" (list u8))', '(param "contents" (list s8))'),
     ],
 )
-def test_what_is_not_known_is_left_alone(old, new):
+def test_unrecognized_calls_are_left_unchanged(old, new):
     text = f"(component {ERROR} {STREAMS} {STANDARD} {ECHO.replace('LENGTH', '1')} {SHIM} {RUN})"
     assert old in text
     source = wat_to_wasm(text.replace(old, new).encode())
@@ -136,7 +136,7 @@ def test_what_is_not_known_is_left_alone(old, new):
     assert b"ww-blocking-read" not in quick or b"ww-blocking-write-and-flush" not in quick
 
 
-def test_damaged_components_are_returned():
+def test_corrupted_component_does_not_raise():
     source, chosen = echo(), random.Random(7)
     for _ in range(300):
         damaged = bytearray(source)
@@ -146,7 +146,7 @@ def test_damaged_components_are_returned():
         assert isinstance(quicken(source[: chosen.randrange(8, len(source))]), bytes)
 
 
-async def test_more_than_a_stream_permits_still_ends_it(node):
+async def test_write_beyond_the_stream_permit_still_traps(node):
     text = f"(component {ERROR} {STREAMS} {STANDARD} {ECHO.replace('LENGTH', '1')} {SHIM} {RUN})"
     text = text.replace(
         "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MOST + 1}) (i32.const 32))"
@@ -156,14 +156,14 @@ async def test_more_than_a_stream_permits_still_ends_it(node):
 
 
 @pytest.mark.parametrize("content", [b"", b"text", b"\x80", bytes(range(128, 228))])
-def test_bytes_as_text(content):
+def test_bytes_round_trip_through_ascii_text(content):
     text = text_of(content)
     assert text.isascii()
     assert byte_count(text) == len(content)
     assert bytes_of(text) == content
 
 
-def test_text_that_stands_for_no_bytes():
+def test_invalid_text_encoding_is_rejected():
     with pytest.raises(ValueError, match="no text"):
         bytes_of(b"zzx")
 
@@ -199,7 +199,7 @@ print(found.st_mtime_ns)
 """
 
 
-async def test_files_of_a_python_program(node, tmp_path):
+async def test_python_program_writes_binary_files(node, tmp_path):
     program = tmp_path / "files.py"
     program.write_text(FILES)
     folder = tmp_path / "folder"

@@ -1,4 +1,4 @@
-"""Interpreters that have begun before there is a snippet for them."""
+"""Interpreters that are pre-started before a snippet needs them."""
 
 import asyncio
 import time
@@ -43,7 +43,7 @@ async def warm_up(node, **spec):
     return await begun(node)
 
 
-async def test_a_snippet_takes_one(node):
+async def test_snippet_uses_a_prestarted_interpreter(node):
     waiting = await warm_up(node)
     assert len(waiting) <= ahead.WAITING
     assert node.ps() == []
@@ -53,7 +53,7 @@ async def test_a_snippet_takes_one(node):
     assert waiting[0] not in await begun(node)
 
 
-async def test_it_has_what_it_was_given(node):
+async def test_prestarted_interpreter_gets_the_settings_of_its_run(node):
     """Limits, capabilities, input and values are those of the run that takes it."""
 
     async def double(number: int) -> int:
@@ -72,7 +72,7 @@ async def test_it_has_what_it_was_given(node):
     assert waiting[0].state == "ended"
 
 
-async def test_another_limit_on_memory(node):
+async def test_different_memory_limit_is_enforced(node):
     waiting = await warm_up(node)
     greedy = "len(bytes(100 << 20))"
     for _ in range(4):
@@ -81,7 +81,7 @@ async def test_another_limit_on_memory(node):
     assert all(fiber.state == "ended" for fiber in waiting)
 
 
-async def test_limits_by_turns(node):
+async def test_alternating_limits_do_not_leak_between_runs(node):
     """None begins for what is no longer wanted: the next run would take it for its own."""
     greedy = "len(bytes(100 << 20))"
     small = Limits(memory="64MiB")
@@ -90,7 +90,7 @@ async def test_limits_by_turns(node):
     assert (await node.run(greedy)).value == 100 << 20
 
 
-async def test_each_is_a_process_of_its_own(node):
+async def test_each_run_gets_a_separate_process(node):
     await warm_up(node)
     seen = {(await node.run("import random\nrandom.random()")).value for _ in range(8)}
     assert len(seen) == 8
@@ -98,7 +98,7 @@ async def test_each_is_a_process_of_its_own(node):
     assert all([(await node.run("import json\nhasattr(json, 'secret')")).value is False for _ in range(4)])
 
 
-async def test_it_has_nothing_of_another_run(node, tmp_path):
+async def test_no_state_or_grant_leaks_between_runs(node, tmp_path):
     """Neither what one was granted, nor what it was given, nor what it left behind."""
 
     async def mine(secret: str) -> str:
@@ -130,14 +130,14 @@ assert os.environ.pop("HOME") == "/"
         assert len(site.asked) == 1
 
 
-async def test_its_clock_begins_with_the_run(node):
+async def test_monotonic_clock_starts_with_the_run(node):
     await warm_up(node)
     before = time.monotonic()
     passed = (await node.run("import time\ntime.monotonic()")).value
     assert 0 <= passed <= time.monotonic() - before
 
 
-async def test_a_spawn_that_is_refused(node, monkeypatch):
+async def test_refused_spawn_ends_its_prestarted_interpreter(node, monkeypatch):
     """What it has taken is ended."""
     waiting = await warm_up(node)
     monkeypatch.setattr(node._parts[2].memory, "allowed", 0)
@@ -150,7 +150,7 @@ async def test_a_spawn_that_is_refused(node, monkeypatch):
             await asyncio.sleep(0.001)
 
 
-async def test_memories_are_let_go(node):
+async def test_runs_work_after_pooled_memories_are_released(node):
     """Those that are kept for later processes; the next ones have new ones."""
     await warm_up(node)
     node._parts[0].rest()
@@ -158,7 +158,7 @@ async def test_memories_are_let_go(node):
         assert (await node.run("1")).value == 1
 
 
-async def test_they_end_when_nobody_comes(node, monkeypatch):
+async def test_idle_prestarted_interpreters_are_stopped(node, monkeypatch):
     monkeypatch.setattr(ahead, "IDLE", 0.0)
     for _ in range(3):
         await node.run("pass")

@@ -1,6 +1,6 @@
-"""What a program offers to whoever holds its process: waited for, replaced, taken back, ended.
+"""The bootstrap capability that a program exports: waiting for it, replacing it and withdrawing it.
 
-The guests of `tests/guest` do it through their connection; here it is done as that connection does it.
+The guests in `tests/guest` export it through their connection. These tests make the same calls directly.
 """
 
 import asyncio
@@ -85,14 +85,14 @@ async def somebody_waits(process, count=1):
         await asyncio.sleep(0)
 
 
-async def test_it_is_there_at_once_where_it_was_provided(talking):
+async def test_provided_capability_is_returned_immediately(talking):
     process = await talking()
     process.connection.provide(client(Store()))
     assert (await (await process.capability(CapStore)).get(id="x")).cap
     assert await process.capability() == await process.capability(CapStore)
 
 
-async def test_all_who_wait_get_it(talking):
+async def test_all_waiters_get_the_capability(talking):
     process = await talking()
     tasks = await waiting(process, 3)
     offered = client(Store())
@@ -101,7 +101,7 @@ async def test_all_who_wait_get_it(talking):
     assert not process.offer._waiting
 
 
-async def test_the_end_of_the_process_is_told_with_its_reason(talking):
+async def test_process_exit_fails_waiters_with_the_reason(talking):
     process = await talking()
     (task,) = await waiting(process)
     process.kill()
@@ -113,7 +113,7 @@ async def test_the_end_of_the_process_is_told_with_its_reason(talking):
     assert told.value.reason == Killed()
 
 
-async def test_what_an_ending_process_offered_is_not_given_out(talking):
+async def test_capability_of_an_ending_process_is_not_returned(talking):
     process = await talking()
     process.connection.provide(client(Store()))
     process.kill()
@@ -121,7 +121,7 @@ async def test_what_an_ending_process_offered_is_not_given_out(talking):
         await process.capability()
 
 
-async def test_it_can_be_replaced_and_taken_back(talking):
+async def test_capability_can_be_replaced_and_withdrawn(talking):
     process = await talking()
     one, two = client(Store()), client(Store())
     process.connection.provide(one)
@@ -133,7 +133,7 @@ async def test_it_can_be_replaced_and_taken_back(talking):
     assert await task == one
 
 
-async def test_a_wait_that_is_given_up_leaves_nothing(talking):
+async def test_cancelled_wait_is_removed(talking):
     process = await talking()
     tasks = await waiting(process, 5)
     for task in tasks:
@@ -153,7 +153,7 @@ async def test_waits_are_bounded(node, talking):
     assert len(await asyncio.gather(*tasks)) == most
 
 
-async def test_a_process_that_cannot_talk_is_not_waited_for(node):
+async def test_process_without_an_rpc_channel_fails_immediately(node):
     process = await node.spawn(SLEEP)
     with pytest.raises(LocalError, match="without a channel"):
         await process.capability()
@@ -164,7 +164,7 @@ async def test_a_process_that_cannot_talk_is_not_waited_for(node):
 
 
 # --- over RPC: the last method of Process ---
-async def test_bootstrap_waits_and_gives_it(node, talking, over_the_wire):
+async def test_bootstrap_call_waits_for_the_capability(node, talking, over_the_wire):
     process = await talking()
     held = over_the_wire(ExecutorFacade(node.guests, None), Executor)
     assert (await held.ps()).procs[0].pid == process.pid
@@ -176,7 +176,7 @@ async def test_bootstrap_waits_and_gives_it(node, talking, over_the_wire):
     assert (await (await asked)._as(CapStore).get(id="x")).cap
 
 
-async def test_bootstrap_tells_why_there_is_nothing(node, talking, over_the_wire):
+async def test_bootstrap_call_fails_with_the_exit_reason(node, talking, over_the_wire):
     process = await talking()
     facade = over_the_wire(ProcessFacade(ExecutorFacade(node.guests, None), process), ProcessClientKind)
     asked = asyncio.ensure_future(capability_of(facade))
@@ -186,7 +186,7 @@ async def test_bootstrap_tells_why_there_is_nothing(node, talking, over_the_wire
         await asked
 
 
-async def test_a_call_that_is_pipelined_waits_with_it(node, talking, over_the_wire):
+async def test_pipelined_call_waits_for_the_capability(node, talking, over_the_wire):
     process = await talking()
     facade = over_the_wire(ProcessFacade(ExecutorFacade(node.guests, None), process), ProcessClientKind)
     called = facade.bootstrap().capability._as(CapStore).get(id="x")
@@ -196,7 +196,7 @@ async def test_a_call_that_is_pipelined_waits_with_it(node, talking, over_the_wi
 
 
 # --- the process to itself ---
-async def test_a_guest_is_given_its_own_process_and_no_more(node, talking, over_the_wire):
+async def test_guest_gets_access_only_to_its_own_process(node, talking, over_the_wire):
     process, other = await talking(), await talking()
     init = over_the_wire(Bootstrap(process.connection), ProcessInit)
     itself = (await init.process()).process

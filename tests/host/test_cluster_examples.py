@@ -1,4 +1,4 @@
-"""The examples of clusters do what they say."""
+"""The cluster examples produce their documented output."""
 
 import os
 import subprocess
@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def test_supervised_services_move_on():
+def test_supervised_services_fail_over():
     done = subprocess.run(
         [sys.executable, "-P", "examples/cluster/supervised.py"],
         cwd=ROOT,

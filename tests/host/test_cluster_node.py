@@ -1,4 +1,4 @@
-"""Nodes that find each other, speak with each other, and serve clients."""
+"""Cluster nodes discover each other, open sessions and serve clients."""
 
 import asyncio
 import socket
@@ -45,7 +45,7 @@ async def test_namespaces_do_not_mix(place):
     assert len(other.members()) == 1
 
 
-async def test_a_session_with_another_node(place):
+async def test_node_opens_a_session_on_another_node(place):
     async with Node() as node:
         clusters = [await place.start(), await place.start(node)]
         await all_see_all(clusters)
@@ -66,7 +66,7 @@ async def test_a_client_sees_the_cluster_through_one_node(place):
         assert metas[str(clusters[0].me)][:2] == ["disk=big", f"ww.addr={clusters[0].address}"]
 
 
-async def test_a_node_with_a_cluster_key_serves_its_own_user_too(place, monkeypatch, tmp_path):
+async def test_node_accepts_its_runtime_key_and_the_cluster_key(place, monkeypatch, tmp_path):
     """By the key of the run-time directory, and others by the cluster key alone."""
     monkeypatch.setenv("WW_DATA", str(tmp_path / "data"))
     ring, other = (KeyRing([ClusterKey(bytes([n]) * 32)]) for n in (1, 2))
@@ -83,7 +83,7 @@ async def test_a_node_with_a_cluster_key_serves_its_own_user_too(place, monkeypa
                 pass
 
 
-async def test_no_node_at_all(place):
+async def test_connect_without_any_node_suggests_ww_start(place):
     with pytest.raises(
         UnreachableError, match=r"no node of the namespace 'ww' is running on this machine .*ww start"
     ):
@@ -91,7 +91,7 @@ async def test_no_node_at_all(place):
             pass
 
 
-async def test_a_client_passes_by_a_frozen_node(place):
+async def test_client_skips_a_frozen_node(place):
     """Its socket still takes connections, and nobody speaks there."""
     node = await place.start()
     with socket.socket() as silent:
@@ -110,7 +110,7 @@ async def test_a_client_passes_by_a_frozen_node(place):
         registration.close()
 
 
-async def test_a_node_that_leaves_is_gone_at_once(place):
+async def test_leaving_node_is_removed_immediately(place):
     first = await place.start()
     async with Place(place.runtime.path.parent) as other:
         second = await other.start()
@@ -121,7 +121,7 @@ async def test_a_node_that_leaves_is_gone_at_once(place):
     assert told == [(second.me, "the node has left")]
 
 
-async def test_draining_tells_those_who_wait(place):
+async def test_draining_refuses_new_work_and_answers_waiters(place):
     """Nobody comes in any more, processes end, and who waits for one has his answer over the wire."""
     spin = wat_to_wasm(b'(module (func (export "_start") (loop $again (br $again))))')
     async with Node() as node:
@@ -140,19 +140,19 @@ async def test_draining_tells_those_who_wait(place):
         assert node.ps() == []
 
 
-async def test_beyond_loopback_takes_a_key(place):
+async def test_listening_beyond_loopback_requires_a_cluster_key(place):
     with pytest.raises(LocalError, match="ww cluster key create"):
         await place.start(listen="0.0.0.0:0")
 
 
-async def test_what_is_no_meta(place):
+async def test_invalid_or_reserved_meta_is_rejected(place):
     with pytest.raises(LocalError, match="is reserved"):
         await place.start(meta=["ww.addr=elsewhere:1"])
     with pytest.raises(LocalError, match="key=value"):
         await place.start(meta=["big"])
 
 
-async def test_events_and_waiting(place):
+async def test_events_report_joins_and_wait_for_times_out(place):
     first = await place.start()
     events = first.events()
     coming = asyncio.ensure_future(anext(events))
@@ -165,7 +165,7 @@ async def test_events_and_waiting(place):
         await first.wait_for(3, timeout=0.1)
 
 
-async def test_after_the_end(place):
+async def test_use_after_close_raises_closed_error(place):
     async with Place(place.runtime.path.parent) as other:
         cluster = await other.start()
         peers = cluster.peers
@@ -175,7 +175,7 @@ async def test_after_the_end(place):
         cluster.members()
 
 
-async def test_a_cleaner_takes_the_key_of_the_machine(place):
+async def test_nodes_adopt_a_recreated_runtime_key(place):
     """Where a client has made another one since, the nodes go on with that, and with each other."""
     clusters = await place.several(2)
     (place.runtime.path / "runtime.key").unlink()
@@ -190,7 +190,7 @@ async def test_a_cleaner_takes_the_key_of_the_machine(place):
         assert len(await found.nodes()) == 3
 
 
-async def test_policies_know_all_that_can_be_granted(place, tmp_path):
+async def test_grant_names_cover_all_session_capabilities(place, tmp_path):
     """What `ww start` refuses as unknown is what no session of its node could hold."""
     (tmp_path / "kept").mkdir()
     cluster = await place.start(volumes={"kept": tmp_path / "kept"})

@@ -1,4 +1,4 @@
-"""The executor and its processes as capabilities: what each holder can reach, and what it cannot."""
+"""The executor and its processes as capabilities, and what each holder can access."""
 
 import asyncio
 import gc
@@ -89,7 +89,7 @@ async def pids(executor):
 
 
 # --- what runs, and how it ends ---
-async def test_spawn_wait_and_reason(world):
+async def test_spawned_process_reports_exit_code_and_reason(world):
     process = await spawn(world.whole, EXIT_7)
     assert (await process.wait()).exit_code == 7
     assert (await process.monitor()).event == "exited with code 7"
@@ -114,12 +114,12 @@ async def test_spawn_wait_and_reason(world):
         (NodeLost("n"), {"node_lost": "n"}),
     ],
 )
-def test_every_reason_has_its_form_on_the_wire(reason, told):
+def test_every_exit_reason_has_a_wire_form(reason, told):
     assert reason_fields(reason) == told
     assert ExitReason.new(**told).which == next(iter(told))
 
 
-async def test_exec_gives_the_arguments_of_the_original(world):
+async def test_exec_passes_arguments_like_the_go_implementation(world):
     bytecode = wat_to_wasm(PRINT_ARGS)
     root, view = await world.root()
     request = SpawnRequest.new(
@@ -138,7 +138,7 @@ async def test_exec_gives_the_arguments_of_the_original(world):
     assert (await cached.wait()).exit_code == 0
 
 
-async def test_programs_of_the_original_start_one_after_the_other(world, monkeypatch):
+async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
     """The next one starts when the one before has its session, or has ended."""
     monkeypatch.setattr(executor_capability, "LOOKS", 1 << 30)
     root, view = await world.root()
@@ -158,7 +158,7 @@ async def test_programs_of_the_original_start_one_after_the_other(world, monkeyp
     assert pid in await pids(view)
 
 
-async def test_exec_numbers_its_guest(world):
+async def test_numbered_exec_prepends_pid_ppid_and_cid(world):
     program = await world.node.load(PRINT_ARGS)
     process = world.executor.start(
         {"program": program, "name": "n", "args": ["x"], "stdout": "capture", "numbered": True}
@@ -166,7 +166,7 @@ async def test_exec_numbers_its_guest(world):
     assert await process.stdout.read() == f"{process.pid}\0001\0{program.cid}\0x\0".encode()
 
 
-async def test_a_program_that_is_not_there(world):
+async def test_missing_or_invalid_program_is_refused(world):
     with pytest.raises(CallError, match="not found"):
         await world.whole.exec_cached(
             session=Session.new(),
@@ -179,7 +179,7 @@ async def test_a_program_that_is_not_there(world):
     assert await pids(world.whole) == []
 
 
-async def test_bytecode_cache(world):
+async def test_bytecode_cache_supports_put_has_and_get(world):
     cache = (await world.whole.bytecode_cache()).cache
     cid = bytes((await cache.put(bytecode=b"anything")).cid)
     assert (await cache.has(cid=cid)).has
@@ -190,7 +190,7 @@ async def test_bytecode_cache(world):
     assert len((await cache.get(cid=other)).bytecode) == 0
 
 
-async def test_asking_whether_a_program_is_kept_does_not_move_it(world, monkeypatch):
+async def test_has_does_not_transfer_the_program(world, monkeypatch):
     cache = (await world.whole.bytecode_cache()).cache
     cid = (await cache.put(bytecode=bytes(1_000_000))).cid
     moved, send = [], MemoryLink.send
@@ -206,7 +206,7 @@ async def test_asking_whether_a_program_is_kept_does_not_move_it(world, monkeypa
     assert sum(moved) > 1_000_000
 
 
-async def test_stdin_and_outputs(world, c_program):
+async def test_stdin_and_output_streams_are_accessible(world, c_program):
     process = (
         await world.whole.spawn(
             request=SpawnRequest.new(
@@ -224,7 +224,7 @@ async def test_stdin_and_outputs(world, c_program):
         await process.read_stderr(limit=1)
 
 
-async def test_a_handler_is_told_of_the_end(world):
+async def test_monitor_handler_is_notified_of_the_exit(world):
     told = asyncio.get_running_loop().create_future()
 
     class Handler(MonitorHandler.Server):
@@ -235,7 +235,7 @@ async def test_a_handler_is_told_of_the_end(world):
     assert await told == 7
 
 
-async def test_kill_pause_and_resume(world):
+async def test_process_can_be_paused_resumed_and_killed(world):
     process = await spawn(world.whole, b'(module (func (export "_start") (loop $l (br $l))))')
     await process.pause()
     assert (await process.info()).info.state.name == "PAUSED"
@@ -246,7 +246,7 @@ async def test_kill_pause_and_resume(world):
     assert (await process.reason()).reason.which == "killed"
 
 
-async def test_a_call_that_waits_delays_no_other(world):
+async def test_pending_wait_does_not_delay_other_calls(world):
     process = await spawn(world.whole, SLEEP)
     waits = [asyncio.ensure_future(_code(process)) for _ in range(20)]
     assert (await process.info()).info.pid  # answered while twenty wait
@@ -254,7 +254,7 @@ async def test_a_call_that_waits_delays_no_other(world):
     assert await asyncio.gather(*waits) == [0xFFFFFFFF] * 20
 
 
-async def test_a_slow_program_delays_nothing_else(world, monkeypatch):
+async def test_slow_compilation_does_not_delay_other_calls(world, monkeypatch):
     """While one program is compiled, the same executor lists, and spawns what is ready."""
     first = await spawn(world.whole, EXIT_7)
     await first.wait()
@@ -285,7 +285,7 @@ async def test_an_ended_process_is_gone_before_its_wait_is_answered(world):
         assert await pids(world.whole) == []
 
 
-async def test_every_process_has_a_number_of_its_own_in_the_cluster(world):
+async def test_process_ids_are_unique_and_stable(world):
     processes = [await spawn(world.whole, EXIT_7) for _ in range(20)]
     numbers = [(await process.id()).id for process in processes]
     assert len(set(numbers)) == 20
@@ -298,7 +298,7 @@ async def _code(process):
 
 
 # --- links ---
-async def test_links_by_capability(world):
+async def test_processes_are_linked_by_capability(world):
     one, two = await spawn(world.whole, SLEEP), await spawn(world.whole, SLEEP)
     await one.link(other=two, roundtrip=False)
     await two.link(other=one, roundtrip=True)  # twice is once
@@ -306,7 +306,7 @@ async def test_links_by_capability(world):
     assert (await two.reason()).reason.linked.via == str((await one.info()).info.pid)
 
 
-async def test_a_link_with_the_ended_ends_the_living(world):
+async def test_linking_to_an_ended_process_ends_the_caller(world):
     """It does not succeed in silence."""
     ended, living = await spawn(world.whole, EXIT_7), await spawn(world.whole, SLEEP)
     await ended.wait()
@@ -314,7 +314,7 @@ async def test_a_link_with_the_ended_ends_the_living(world):
     assert (await living.reason()).reason.which == "linked"
 
 
-async def test_links_end_what_they_reach_in_rings_and_chains(world):
+async def test_exit_propagates_through_link_rings_and_chains(world):
     chain = [await spawn(world.whole, SLEEP) for _ in range(5)]
     for one, two in itertools.pairwise([*chain, chain[0]]):
         await one.link(other=two, roundtrip=False)
@@ -326,7 +326,7 @@ async def test_links_end_what_they_reach_in_rings_and_chains(world):
     assert await pids(world.whole) == []
 
 
-async def test_crossing_links_do_not_deadlock(world):
+async def test_concurrent_mutual_links_do_not_deadlock(world):
     one, two = await spawn(world.whole, SLEEP), await spawn(world.whole, SLEEP)
     await asyncio.gather(*[_link(a, b) for a, b in ((one, two), (two, one), (one, one), (two, two))])
     await one.unlink(other=two, roundtrip=False)
@@ -341,7 +341,7 @@ async def _link(one, two):
     await one.link(other=two, roundtrip=False)
 
 
-async def test_only_our_processes_can_be_linked(world):
+async def test_link_to_a_foreign_or_null_capability_fails(world):
     class Stranger(Process_Server):
         async def kill(self, *, context):
             raise AssertionError
@@ -358,7 +358,7 @@ async def test_only_our_processes_can_be_linked(world):
 
 
 # --- the session is the whole authority ---
-async def test_a_view_reaches_itself_and_what_is_below(world):
+async def test_subtree_executor_reaches_only_its_root_and_descendants(world):
     root, view = await world.root()
     stranger = await world.node.spawn(SLEEP)
     child = await spawn(view, SLEEP)
@@ -377,7 +377,7 @@ async def test_a_view_reaches_itself_and_what_is_below(world):
     assert [info.pid for info in world.node.ps()] == [stranger.pid]
 
 
-async def test_a_parent_outside_the_view_is_the_caller(world):
+async def test_parent_outside_the_subtree_defaults_to_the_caller(world):
     root, view = await world.root()
     stranger = await world.node.spawn(SLEEP)
     for ppid in (stranger.pid, 0, 1, 99999):
@@ -393,7 +393,7 @@ async def test_a_parent_outside_the_view_is_the_caller(world):
     assert (await grandchild.info()).info.ppid == (await child.info()).info.pid
 
 
-async def test_what_an_ended_root_asks_has_no_effect(world):
+async def test_ended_root_cannot_spawn(world):
     root, view = await world.root()
     other = await world.node.spawn(SLEEP)
     root.kill()
@@ -403,7 +403,7 @@ async def test_what_an_ended_root_asks_has_no_effect(world):
     assert await pids(world.whole) == [other.pid]
 
 
-async def test_limits_of_a_child_are_not_above_its_parents(world):
+async def test_child_limits_cannot_exceed_parent_limits(world):
     _, view = await world.root(memory=1 << 20, deadline=1000)
     with pytest.raises(CallError, match="memory"):
         await spawn(view, b'(module (memory (export "memory") 100) (func (export "_start")))')
@@ -412,7 +412,7 @@ async def test_limits_of_a_child_are_not_above_its_parents(world):
     assert (entry.fiber.limits.memory, entry.fiber.limits.deadline) == (1 << 20, 1000)
 
 
-async def test_the_limit_of_children(world):
+async def test_children_limit_is_enforced(world):
     _, view = await world.root(children=2)
     await spawn(view, SLEEP)
     await spawn(view, SLEEP)
@@ -420,14 +420,14 @@ async def test_the_limit_of_children(world):
         await spawn(view, SLEEP)
 
 
-async def test_linking_with_the_caller_from_the_start(world):
+async def test_spawn_can_link_the_child_to_the_caller(world):
     root, view = await world.root()
     child = await spawn(view, SLEEP, link=True)
     await child.kill()
     assert (await root.monitor()).kind == "linked"
 
 
-async def test_a_guest_without_a_way_to_talk_is_granted_nothing(world):
+async def test_grant_to_a_guest_without_io_imports_is_refused(world):
     for options in ({}, {"raw": True}, {"channel": "none"}):
         with pytest.raises(LocalError, match="no way to use"):
             await world.node.spawn(EXIT_7, executor=True, **options)
@@ -435,7 +435,7 @@ async def test_a_guest_without_a_way_to_talk_is_granted_nothing(world):
 
 
 # --- what a guest sends is compiled where it can be stopped ---
-async def test_what_a_guest_sends_is_compiled_under_an_allowance_of_its_own(world, c_program, monkeypatch):
+async def test_guest_programs_compile_under_a_separate_allowance(world, c_program, monkeypatch):
     asked = []
 
     async def compile_(_self, _bytecode, _output, allowance, **_options):
@@ -452,7 +452,7 @@ async def test_what_a_guest_sends_is_compiled_under_an_allowance_of_its_own(worl
         assert asked.pop() is allowance
 
 
-async def test_whoever_runs_a_node_says_what_compiling_may_take(c_program, monkeypatch):
+async def test_node_options_set_the_compilation_allowance(c_program, monkeypatch):
     asked = []
 
     async def compile_(_self, _bytecode, _output, allowance, **_options):
@@ -470,7 +470,7 @@ async def test_whoever_runs_a_node_says_what_compiling_may_take(c_program, monke
             Node(**wrong)
 
 
-async def test_a_compilation_that_no_guest_waits_for_any_more_is_ended(world):
+async def test_abandoned_compilation_is_cancelled(world):
     _, view = await world.root()
     compiler = world.node._parts[3].compiler
     asking = asyncio.ensure_future(
@@ -485,7 +485,7 @@ async def test_a_compilation_that_no_guest_waits_for_any_more_is_ended(world):
         assert not compiler._processes._idle
 
 
-async def test_a_process_that_is_only_promised_can_be_linked(world):
+async def test_promised_process_can_be_linked(world):
     """The link waits for the spawn, which has to compile first."""
     one = await spawn(world.whole, SLEEP)
     functions = b"".join(b"(func (result i32) (i32.const %d))" % i for i in range(500))
@@ -497,7 +497,7 @@ async def test_a_process_that_is_only_promised_can_be_linked(world):
 
 
 # --- what a session holds ends with its guest ---
-async def test_a_session_ends_with_its_guest(world, c_program):
+async def test_session_is_released_when_its_guest_exits(world, c_program):
     """Nothing of what was granted is kept, whoever still holds the process."""
 
     class Store(CapStore_Server):
@@ -528,7 +528,7 @@ async def test_a_session_ends_with_its_guest(world, c_program):
         assert process.connection is None or len(process.connection.session.extra) == 0
 
 
-async def test_what_a_guest_writes_before_its_session_is_offered(world, c_program):
+async def test_bytes_written_before_the_session_is_offered_are_kept(world, c_program):
     process = await world.node.spawn(c_program("hostile"), args=["half"], raw=True)
     await process.monitor()
     claimed = asyncio.Event()
@@ -536,7 +536,7 @@ async def test_what_a_guest_writes_before_its_session_is_offered(world, c_progra
     await claimed.wait()
 
 
-async def test_an_executor_of_the_whole_node_in_a_guests_session(world):
+async def test_node_wide_executor_sees_all_and_spawns_below_its_holder(world):
     """It sees and links everything, and spawns below its holder unless it says otherwise."""
     stranger = await world.node.spawn(SLEEP)
     root = await world.node.spawn(SLEEP)
@@ -551,7 +551,7 @@ async def test_an_executor_of_the_whole_node_in_a_guests_session(world):
     assert await pids(view) == []
 
 
-async def test_a_budget_holds_for_all_that_a_guest_spawns(world):
+async def test_total_limits_apply_to_all_descendants(world):
     """However deep, whatever is asked for, and whichever way it is spawned."""
     _, view = await world.root(total_processes=4)
     child = await spawn(view, SLEEP, limits={"total_processes": 100})
@@ -565,7 +565,7 @@ async def test_a_budget_holds_for_all_that_a_guest_spawns(world):
     assert len(await pids(view)) == 4
 
 
-async def test_a_guest_gives_its_child_a_budget(world):
+async def test_guest_can_set_total_limits_for_its_child(world):
     _, view = await world.root()
     child = await spawn(view, SLEEP, limits={"total_processes": 2, "total_memory": 9 << 16})
     await spawn(view, SLEEP, parent=child)

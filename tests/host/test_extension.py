@@ -1,4 +1,4 @@
-"""The core runs without features, and an extension attaches without a change in the source."""
+"""The core runs without features, and extensions attach without changes to the source."""
 
 import contextlib
 import subprocess
@@ -118,7 +118,7 @@ async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
     assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
 
 
-async def test_introduced_session_holds_nothing_meant_for_people_or_nodes(tmp_path):
+async def test_introduced_session_omits_user_only_and_node_only_capabilities(tmp_path):
     async with started(tmp_path) as (_, cluster, _):
         logged_in, introduced = (
             {extra.name for extra in cluster._sessions.make(cluster.me, Grant(everything=True), **how).extra}

@@ -1,4 +1,4 @@
-"""Guests that dial other nodes: whether they may, for whom they act, and what becomes of what they start."""
+"""Guests that dial other nodes: permissions, accounts, and the lifetime of their remote processes."""
 
 import asyncio
 from pathlib import Path
@@ -37,7 +37,7 @@ async def test_a_guest_runs_itself_on_another_node(cluster):
     await until(lambda: not cluster.nodes[1].ps())
 
 
-async def test_a_guest_that_was_not_granted_the_whole(cluster):
+async def test_subtree_executor_cannot_dial_other_nodes(cluster):
     guest = await dialler(cluster, "spawn", executor=True)
     async with asyncio.timeout(CAP):
         assert await guest.monitor() == Exited(0), guest.stderr.read_nowait()
@@ -45,7 +45,7 @@ async def test_a_guest_that_was_not_granted_the_whole(cluster):
     assert not cluster.nodes[1].ps()
 
 
-async def test_a_guest_acts_for_its_account(cluster):
+async def test_guest_dials_with_the_account_that_started_it(cluster):
     """One that a client has started is the client to other nodes."""
     client = await cluster.client(0, "somebody")
     peer = cluster.members[1].me.binary.hex()
@@ -60,7 +60,7 @@ async def test_a_guest_acts_for_its_account(cluster):
     assert b"may not log in here" in await said()
 
 
-async def test_what_a_guest_started_elsewhere_ends_with_it(cluster):
+async def test_remote_process_ends_with_the_guest_that_spawned_it(cluster):
     guest = await dialler(cluster, "stay")
     async with asyncio.timeout(CAP):
         pid = int(await guest.stdout.read(100))
@@ -69,7 +69,7 @@ async def test_what_a_guest_started_elsewhere_ends_with_it(cluster):
     assert await process.monitor() == Killed()
 
 
-async def test_a_guest_links_itself_with_its_process_elsewhere(cluster):
+async def test_guest_links_itself_to_its_remote_process(cluster):
     guest = await dialler(cluster, "stay", "linked")
     async with asyncio.timeout(CAP):
         pid = int(await guest.stdout.read(100))

@@ -1,4 +1,4 @@
-"""What a program offers, handed to one of another node: reached without whoever introduced the two."""
+"""A program's capability, passed to a program on another node, is reached without the introducer."""
 
 import asyncio
 
@@ -42,7 +42,7 @@ async def offering(cluster, at, client, **options):
     return process, store
 
 
-async def test_nobody_in_between_is_needed(cluster):
+async def test_capability_works_after_the_introducer_disconnects(cluster):
     """Two programs know each other when the client that introduced them has gone."""
     clients = [await cluster.client(at) for at in range(2)]
     (one, store), (two, other) = [
@@ -57,7 +57,7 @@ async def test_nobody_in_between_is_needed(cluster):
     assert list(cluster.members[1].connections) == [cluster.members[0].me]
 
 
-async def test_a_remote_process_is_asked_and_handed_on_as_a_local_one(cluster):
+async def test_remote_process_capability_is_passed_like_a_local_one(cluster):
     client = await cluster.client(0)
     process, store = await offering(cluster, 0, client)
     await (await process.capability(CapStore)).set(id="hello", cap=None)
@@ -69,7 +69,7 @@ async def test_a_remote_process_is_asked_and_handed_on_as_a_local_one(cluster):
         assert told.info.pid == process.pid
 
 
-async def test_a_process_of_the_same_node(cluster):
+async def test_introduction_works_within_one_node(cluster):
     """Also by way of another one, and where the node is in no cluster."""
     client = await cluster.client(0)
     one, store = await offering(cluster, 0, client)
@@ -85,7 +85,7 @@ async def test_a_process_of_the_same_node(cluster):
         assert list(store.kept) == ["x"]
 
 
-async def test_it_waits_for_what_is_offered(cluster):
+async def test_introduction_waits_for_the_capability(cluster):
     clients = [await cluster.client(at) for at in range(2)]
     request = SpawnRequest.new(
         program={"bytecode": wat_to_wasm(SLEEP)}, session={}, channel=SpawnRequest.Channel.STREAM
@@ -100,7 +100,7 @@ async def test_it_waits_for_what_is_offered(cluster):
     assert list(store.kept) == ["x"]
 
 
-async def test_it_holds_nobody(cluster):
+async def test_introduction_does_not_keep_the_process_alive(cluster):
     """What is known elsewhere ends when nobody holds it any more, all the same."""
     clients = [await cluster.client(at) for at in range(2)]
     one, _ = await offering(cluster, 0, clients[0])
@@ -112,7 +112,7 @@ async def test_it_holds_nobody(cluster):
     assert kept
 
 
-async def test_a_process_that_has_ended(cluster):
+async def test_introducing_an_ended_process_fails(cluster):
     clients = [await cluster.client(at) for at in range(2)]
     one, _ = await offering(cluster, 0, clients[0])
     await one.kill()
@@ -122,7 +122,7 @@ async def test_a_process_that_has_ended(cluster):
             await client.node.introduce(one)
 
 
-async def test_what_cannot_be_introduced(cluster):
+async def test_invalid_introductions_are_refused(cluster):
     client = await cluster.client(0)
     one, _ = await offering(cluster, 0, client)
     here, there, away = (member.me for member in cluster.members)

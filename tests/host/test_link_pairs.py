@@ -1,4 +1,4 @@
-"""What is decided about links between two nodes: transcripts, and two nodes to which all happens at once."""
+"""The state machine for links between two nodes, checked with transcripts and random concurrent histories."""
 
 from itertools import pairwise
 
@@ -20,7 +20,7 @@ def linked():
     return pairs
 
 
-def test_a_link_and_its_end():
+def test_link_and_unlink_emit_join_and_part():
     pairs = Pairs()
     assert pairs.ask("ab", 1, linked=True) == [Join("ab", 1)]
     assert pairs.done("ab") == [Answer(1)]
@@ -30,13 +30,13 @@ def test_a_link_and_its_end():
     assert len(pairs) == 0
 
 
-def test_what_is_so_already_takes_no_step():
+def test_redundant_request_is_answered_immediately():
     pairs = linked()
     assert pairs.ask("ab", 1, linked=True) == [Answer(1)]
     assert Pairs().ask("ab", 1, linked=False) == [Answer(1)]
 
 
-def test_what_is_asked_in_turn_is_done_in_turn():
+def test_requests_are_processed_in_order():
     pairs = Pairs()
     assert pairs.ask("ab", 1, linked=True) == [Join("ab", 1)]
     assert pairs.ask("ab", 2, linked=False) == []
@@ -57,14 +57,14 @@ def test_a_refused_link_leaves_nothing():
     assert len(pairs) == 0
 
 
-def test_what_could_not_be_parted_is_still_linked():
+def test_refused_unlink_leaves_the_pair_linked():
     pairs = linked()
     assert pairs.ask("ab", 1, linked=False) == [Part("ab")]
     assert pairs.refused("ab", WRONG) == [Answer(1, WRONG)]
     assert pairs.ask("ab", 2, linked=False) == [Part("ab")]
 
 
-def test_a_connection_lost_in_a_step_is_an_end():
+def test_connection_loss_during_a_step_ends_the_pair():
     """Of a link that is no error: it is a link with what has ended."""
     pairs = Pairs()
     pairs.ask("ab", 1, linked=True)
@@ -75,7 +75,7 @@ def test_a_connection_lost_in_a_step_is_an_end():
     assert len(pairs) == 0
 
 
-def test_the_end_of_one_is_the_end_of_the_pair():
+def test_process_exit_removes_the_pair():
     pairs = linked()
     pairs.over("ab")
     assert len(pairs) == 0
@@ -91,7 +91,7 @@ def test_the_end_of_one_is_the_end_of_the_pair():
     assert len(pairs) == 0
 
 
-def test_what_was_begun_is_finished_and_nothing_else():
+def test_withdrawal_finishes_only_the_started_request():
     pairs = Pairs()
     pairs.ask("ab", 1, linked=True)
     pairs.ask("ab", 2, linked=False)
@@ -102,7 +102,7 @@ def test_what_was_begun_is_finished_and_nothing_else():
     assert pairs.ask("ab", 4, linked=True) == [Answer(4)]
 
 
-def test_an_answer_to_nothing():
+def test_unexpected_completion_is_an_internal_error():
     for pairs in (Pairs(), linked()):
         with pytest.raises(InternalError, match="nothing is being done"):
             pairs.done("ab")
@@ -148,14 +148,14 @@ SEEDS = 400
 """A world takes about a millisecond."""
 
 
-def test_both_halves_or_none():
+def test_both_nodes_agree_on_every_link():
     for seed in range(SEEDS):
         agree(play(seed, ends=0.03, cuts=0.05, refusals=0.05, give_up=0.1))
     for seed in range(SEEDS):
         agree(play(seed, cuts=0.02, give_up=0.1))
 
 
-def test_there_is_one_order_and_it_is_that_of_asking():
+def test_requests_take_effect_in_causal_order():
     """As long as nothing ends: what was known to be done before the other was asked was done before it."""
     for seed in range(SEEDS):
         world = play(seed, refusals=0.05, give_up=0.1)

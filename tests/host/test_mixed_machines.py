@@ -1,7 +1,7 @@
-"""Machines of different kinds in one cluster: the CID names the program, the compiled form is each machine's.
+"""A cluster of mixed architectures: programs share a CID, and each machine compiles its own native code.
 
-A node whose engine interprets stands for a machine of another architecture: it can run nothing that was
-compiled for this one, nor the other way about.
+A node with an interpreting engine stands in for another architecture. Neither kind can run code compiled for
+the other.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ async def mixed():
         yield cluster, [(await cluster.client(number)).node for number in range(2)]
 
 
-async def test_one_name_and_two_compiled_forms(mixed):
+async def test_same_cid_runs_on_both_engines(mixed):
     cluster, (native, other) = mixed
     one = await native.spawn(EXIT_7)
     two = await other.spawn(one.cid)  # its bytes come from the first one, its compiled form does not
@@ -34,7 +34,7 @@ async def test_one_name_and_two_compiled_forms(mixed):
     assert cluster.nodes[1].bytecode.get(one.cid) == wat_to_wasm(EXIT_7)
 
 
-async def test_what_one_compiled_the_other_refuses(tmp_path):
+async def test_code_compiled_for_another_engine_is_refused(tmp_path):
     engines = [Engine(), Engine(interpreted=True)]
     module = wat_to_wasm(EXIT_7)
     try:
@@ -52,7 +52,7 @@ async def test_what_one_compiled_the_other_refuses(tmp_path):
     assert engines[0].target != engines[1].target
 
 
-async def test_real_programs_say_the_same(mixed, c_program):
+async def test_program_output_is_the_same_on_both_engines(mixed, c_program):
     """Compiled in a child process, as all that is large and comes from elsewhere; the output is the same."""
     _, nodes = mixed
     said = []
@@ -63,7 +63,7 @@ async def test_real_programs_say_the_same(mixed, c_program):
     assert said[0][1] == 12
 
 
-async def test_ends_are_the_same(mixed):
+async def test_exit_reasons_are_the_same_on_both_engines(mixed):
     _, nodes = mixed
     for node in nodes:
         trapped = await node.spawn(b'(module (func (export "_start") unreachable))')
@@ -75,7 +75,7 @@ async def test_ends_are_the_same(mixed):
         assert await spinning.monitor() == Killed()
 
 
-async def test_links_between_them(mixed):
+async def test_links_work_across_engines(mixed):
     _, (native, other) = mixed
     one, two = await native.spawn(SLEEP), await other.spawn(SLEEP)
     await one.link(two)
@@ -83,7 +83,7 @@ async def test_links_between_them(mixed):
     assert await one.monitor() == Linked(two.address, two.address)
 
 
-async def test_a_program_of_one_node_is_not_anothers(mixed):
+async def test_program_loaded_by_another_node_is_refused(mixed):
     cluster, _ = mixed
     program = await cluster.nodes[0].load(EXIT_7)
     with pytest.raises(LocalError, match="loaded by another node"):

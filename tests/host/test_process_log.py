@@ -1,4 +1,4 @@
-"""What a node keeps of detached processes: what they wrote, and how they ended."""
+"""The output and exit reasons that a node retains for detached processes."""
 
 import asyncio
 
@@ -19,7 +19,7 @@ HELLO = b"""(module
     (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 24)))))"""
 
 
-async def test_looking_takes_nothing_away():
+async def test_look_does_not_consume_output():
     capture = Capture(10)
     capture.write(None, b"0123456")
     for _ in range(2):
@@ -37,7 +37,7 @@ async def test_looking_takes_nothing_away():
     assert await capture.look(13, 3, wait=True) == (13, b"", True)
 
 
-async def test_looking_waits_for_what_comes():
+async def test_look_waits_for_new_output():
     capture = PipeOutput(10)
     looking = asyncio.ensure_future(capture.look(0, 10, wait=True))
     await asyncio.sleep(0)
@@ -50,7 +50,7 @@ async def test_looking_waits_for_what_comes():
         assert await looking == (1, b"", True)
 
 
-async def test_a_detached_process_is_remembered():
+async def test_detached_process_is_retained_after_exit():
     async with Cluster() as cluster:
         client = await cluster.client()
         process = await client.node.spawn(HELLO, stdout="capture", detached=True)
@@ -66,7 +66,7 @@ async def test_a_detached_process_is_remembered():
             await again.log(stderr=True)
 
 
-async def test_what_is_held_is_not_remembered():
+async def test_attached_process_is_not_retained():
     async with Cluster() as cluster:
         node = (await cluster.client()).node
         process = await node.spawn(EXIT_7)
@@ -76,7 +76,7 @@ async def test_what_is_held_is_not_remembered():
         assert await node.ended() == []
 
 
-async def test_only_so_many_are_remembered(monkeypatch):
+async def test_retained_processes_are_bounded(monkeypatch):
     monkeypatch.setattr(guests, "REMEMBERED", 3)
     async with Cluster() as cluster:
         node = (await cluster.client()).node

@@ -1,4 +1,4 @@
-"""Programs that are fetched by their CID: from whom, how often, and what becomes of those who wait."""
+"""Fetching programs by CID: choosing holders, sharing transfers, and failing waiters."""
 
 import asyncio
 import random
@@ -107,13 +107,13 @@ async def _bounded():
         vats.clear()
 
 
-async def test_from_a_holder_of_the_first_version():
+async def test_program_is_fetched_from_a_version_1_holder():
     kept = Kept()
     assert await Fetcher().fetch(NAME, client(kept)) == CONTENT
     assert kept.bytes == len(CONTENT)
 
 
-async def test_fetched_once_for_all():
+async def test_concurrent_fetches_share_one_transfer():
     kept, gate = Kept(), asyncio.Event()
     kept.gate = gate
     fetcher, holder = Fetcher(), client(kept)
@@ -127,7 +127,7 @@ async def test_fetched_once_for_all():
     assert fetcher.budget.used == 0
 
 
-async def test_it_ends_when_nobody_waits():
+async def test_fetch_is_cancelled_when_no_waiter_is_left():
     kept = Kept(gate=asyncio.Event())
     fetcher = Fetcher()
     waiting = [asyncio.ensure_future(fetcher.fetch(NAME, client(kept))) for _ in range(3)]
@@ -146,7 +146,7 @@ async def test_the_next_holder_is_tried():
     assert await fetcher.fetch(NAME, client(Kept(parts=8))) == CONTENT
 
 
-async def test_a_holder_that_is_named_during_the_search():
+async def test_holder_named_during_the_search_is_used():
     """The first caller names one that does not have the program, and the second caller one that has."""
     fetcher, others = Fetcher(), []
 
@@ -160,7 +160,7 @@ async def test_a_holder_that_is_named_during_the_search():
     assert await asyncio.gather(*others) == [CONTENT]
 
 
-async def test_wrong_bytes_are_never_taken():
+async def test_bytes_with_the_wrong_cid_are_rejected():
     fetcher = Fetcher()
     liar = Kept(bytes(len(CONTENT)))
     with pytest.raises(NotFoundAnywhereError, match="other bytes under this name"):
@@ -169,7 +169,7 @@ async def test_wrong_bytes_are_never_taken():
     assert await fetcher.fetch(NAME, client(liar)) == CONTENT
 
 
-async def test_nobody_has_it_and_who_was_asked():
+async def test_not_found_error_lists_the_nodes_asked():
     fetcher = Fetcher()
     with pytest.raises(NotFoundAnywhereError, match="nobody to ask"):
         await fetcher.fetch(NAME)
@@ -180,12 +180,12 @@ async def test_nobody_has_it_and_who_was_asked():
     assert "node 1 does not have it" in str(caught.value)
 
 
-async def test_oversized_is_refused():
+async def test_oversized_program_is_refused():
     with pytest.raises(LimitError, match="larger than this node accepts"):
         await Fetcher(max_bytes=len(CONTENT) - 1).fetch(NAME, client(Kept()))
 
 
-async def test_few_are_asked_at_a_time():
+async def test_concurrent_lookups_are_limited():
     fetcher = Fetcher()
     fetcher.cluster_peers = others = Others(*[None] * 100)
     with pytest.raises(NotFoundAnywhereError, match="and 92 more"):
@@ -193,7 +193,7 @@ async def test_few_are_asked_at_a_time():
     assert others.most == ASKED
 
 
-async def test_transfers_are_bounded_together():
+async def test_concurrent_transfers_share_a_memory_budget():
     programs = [random.Random(seed).randbytes(8 * PIECE) for seed in range(6)]
     fetcher = Fetcher(max_kept=17 * PIECE)
     most = 0
@@ -212,18 +212,18 @@ async def test_transfers_are_bounded_together():
     assert fetcher.budget.used == 0
 
 
-async def test_one_larger_than_the_bound_goes_alone():
+async def test_program_larger_than_the_budget_is_fetched_alone():
     assert await Fetcher(max_kept=1).fetch(NAME, client(Kept())) == CONTENT
 
 
-async def test_one_that_hangs():
+async def test_hanging_holder_times_out():
     fetcher = Fetcher(patience=0.05)
     fetcher.cluster_peers = Others(Kept(gate=asyncio.Event()))
     with pytest.raises(NotFoundAnywhereError, match="did not answer in time"):
         await fetcher.fetch(NAME, client(Kept(gate=asyncio.Event())))
 
 
-async def test_one_that_dawdles(monkeypatch):
+async def test_slow_drip_holder_times_out(monkeypatch):
     """It answers each question in time, and would take for ever."""
     monkeypatch.setattr("wetware.host.program_fetch.SLOWEST", 1 << 60)
 
@@ -239,7 +239,7 @@ async def test_one_that_dawdles(monkeypatch):
     assert not fetcher._under_way
 
 
-async def test_after_the_end():
+async def test_close_cancels_fetches_and_refuses_new_ones():
     fetcher = Fetcher()
     waiting = asyncio.ensure_future(fetcher.fetch(NAME, client(Kept(gate=asyncio.Event()))))
     await asyncio.sleep(0)
@@ -251,7 +251,7 @@ async def test_after_the_end():
 
 
 # --- through nodes ---
-async def test_a_program_that_another_node_has():
+async def test_spawn_fetches_the_program_from_another_node():
     async with Cluster(3) as cluster:
         one, two = (await cluster.client(0)).node, (await cluster.client(1)).node
         cid = (await one.spawn(EXIT_7)).cid
@@ -264,7 +264,7 @@ async def test_a_program_that_another_node_has():
         assert (await answer.process.wait()).exit_code == 7
 
 
-async def test_a_program_that_nobody_has():
+async def test_spawn_of_an_unknown_cid_lists_each_node_result():
     async with Cluster(3) as cluster:
         node = (await cluster.client(0)).node
         cluster.members[0].unreachable.add(cluster.members[2].me)

@@ -1,4 +1,4 @@
-"""Programs that come in pieces, from several at once, while nobody can prove a piece."""
+"""Fetching a program in chunks from several holders, when single chunks cannot be verified."""
 
 import asyncio
 import os
@@ -89,7 +89,7 @@ async def fetch(source=None, *others, **options):
     return content
 
 
-async def test_from_several_at_once():
+async def test_chunks_are_fetched_from_several_holders():
     holders = [Holder() for _ in range(3)]
     assert await fetch(None, *holders, None) == CONTENT
     assert all(holder.bytes for holder in holders)
@@ -97,7 +97,7 @@ async def test_from_several_at_once():
     assert not any(holder.parts for holder in holders)
 
 
-async def test_a_small_one_comes_from_whoever_wants_it_run():
+async def test_small_program_is_fetched_from_the_requester():
     class Small(Holder):
         def __init__(self):
             super().__init__(b"small", Cid.of(b"small"))
@@ -109,7 +109,7 @@ async def test_a_small_one_comes_from_whoever_wants_it_run():
     assert (source.bytes, other.bytes) == (5, 0)
 
 
-async def test_a_claim_that_is_a_lie():
+async def test_false_manifest_is_detected_and_another_holder_is_used():
     """Pieces that fit the claim of those who send them, and are none of the program."""
     liars, honest = [Holder(bytes(len(CONTENT))) for _ in range(2)], Holder()
     assert await fetch(liars[0], liars[1], honest) == CONTENT
@@ -118,12 +118,12 @@ async def test_a_claim_that_is_a_lie():
         await fetch(*liars)
 
 
-async def test_too_large():
+async def test_oversized_program_is_refused():
     with pytest.raises(LimitError, match="larger than this node accepts"):
         await fetch(Holder(), max_bytes=len(CONTENT) - 1)
 
 
-async def test_between_nodes():
+async def test_large_program_transfers_between_nodes_and_runs():
     """A large program travels in pieces, and runs."""
     async with asyncio.timeout(CAP), Cluster(3) as cluster:
         big = wat_to_wasm(EXIT_7) + b"\0\xff\xff\xff\x01\x01x" + bytes((1 << 22) - 1 - 2)

@@ -1,4 +1,4 @@
-"""Processes of several nodes: links, sessions on other nodes, and what becomes of all at a loss."""
+"""Processes on several nodes: links, sessions on other nodes, and lost connections."""
 
 import asyncio
 import gc
@@ -61,7 +61,7 @@ async def world():
 
 
 # --- links ---
-async def test_the_end_of_one_is_the_end_of_the_other(world):
+async def test_kill_propagates_over_a_cross_node_link(world):
     for first, second in itertools.permutations(range(2)):
         one, two = await world.at[first].spawn(SLEEP), await world.at[second].spawn(SLEEP)
         await one.link(two)
@@ -72,7 +72,7 @@ async def test_the_end_of_one_is_the_end_of_the_other(world):
     assert world.links() == [0, 0, 0]
 
 
-async def test_a_normal_end_is_an_end(world, c_program):
+async def test_normal_exit_propagates_over_a_cross_node_link(world, c_program):
     one = await world.at[0].spawn(SLEEP)
     two = await world.at[1].spawn(c_program("cat"), stdin="pipe", link=one)
     await two.stdin.write_eof()
@@ -80,7 +80,7 @@ async def test_a_normal_end_is_an_end(world, c_program):
     assert (await one.monitor()).origin == two.address
 
 
-async def test_the_reason_names_origin_and_neighbour(world):
+async def test_exit_reason_names_origin_and_neighbor(world):
     """A chain over three nodes, with a step inside one of them."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     beside, three = await world.at[1].spawn(SLEEP), await world.at[2].spawn(SLEEP)
@@ -99,7 +99,7 @@ async def test_the_reason_names_origin_and_neighbour(world):
     assert await six.monitor() == Linked(four.address, five.address)
 
 
-async def test_a_process_that_the_node_itself_has_spawned(world):
+async def test_locally_spawned_process_can_be_linked_remotely(world):
     mine = await world.nodes[0].spawn(SLEEP)
     far = await world.at[1].spawn(SLEEP)
     await far.link(world.nodes[0].guests.capability(mine))
@@ -107,7 +107,7 @@ async def test_a_process_that_the_node_itself_has_spawned(world):
     assert str(await mine.monitor()) == f"ended with linked process {far.address}"
 
 
-async def test_rings_end(world):
+async def test_kill_ends_a_whole_link_ring(world):
     ring = [await world.at[number % 3].spawn(SLEEP) for number in range(9)]
     for one, two in zip(ring, [*ring[1:], ring[0]], strict=True):
         await one.link(two)
@@ -118,7 +118,7 @@ async def test_rings_end(world):
     await until(lambda: world.links() == [0, 0, 0])
 
 
-async def test_crossing_links(world):
+async def test_concurrent_mutual_links_create_one_link_each(world):
     """All at once, both ways, itself included: nobody waits for anybody, and each link is one."""
     many = [await world.at[number % 3].spawn(SLEEP) for number in range(9)]
     await asyncio.gather(*(one.link(two) for one in many for two in many for _ in range(2)))
@@ -133,7 +133,7 @@ async def test_crossing_links(world):
     assert all(not node.ps() for node in world.nodes)
 
 
-async def test_linking_and_unlinking_across_each_other(world):
+async def test_concurrent_link_and_unlink_leave_both_sides_consistent(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     for _ in range(20):
         await asyncio.gather(one.link(two), two.unlink(one), two.link(one), one.unlink(two))
@@ -147,7 +147,7 @@ async def test_linking_and_unlinking_across_each_other(world):
 
 
 @pytest.mark.parametrize("by", [0, 1])
-async def test_unlink_from_either_side(world, by):
+async def test_unlink_works_from_either_side(world, by):
     pair = [await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)]
     await pair[0].link(pair[1])
     await pair[by].unlink(pair[1 - by])
@@ -159,7 +159,7 @@ async def test_unlink_from_either_side(world, by):
     assert (await pair[1].info()).state in LIVING
 
 
-async def test_a_link_with_one_that_has_ended(world):
+async def test_linking_to_an_ended_process_ends_the_caller(world):
     dead = await world.at[1].spawn(EXIT_7)
     await dead.monitor()
     living = await world.at[0].spawn(SLEEP)
@@ -184,7 +184,7 @@ async def test_a_cut_connection_ends_links_on_both_sides(world):
     assert (await bystander.info()).state in LIVING
 
 
-async def test_the_end_of_a_node_ends_links(world):
+async def test_node_shutdown_propagates_over_links(world):
     """In good order: its processes end with it, and those linked with them are told why."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     await one.link(two)
@@ -192,7 +192,7 @@ async def test_the_end_of_a_node_ends_links(world):
     assert await one.monitor() == Linked(two.address, two.address)
 
 
-async def test_a_link_with_what_cannot_be_reached(world):
+async def test_linking_to_an_unreachable_process_ends_the_caller(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     world.cut(0, 1)
     await one.link(two)
@@ -215,7 +215,7 @@ async def test_a_link_outlives_the_client_that_made_it(world):
     assert (await locals_[1].monitor()).kind == "linked"
 
 
-async def test_a_link_holds_nobody(world):
+async def test_link_does_not_keep_a_process_alive(world):
     """A process whose client is lost ends, though a process elsewhere is linked with it."""
     client = await world.cluster.client(1, "leaver")
     one, two = await world.at[0].spawn(SLEEP), await client.node.spawn(SLEEP)
@@ -224,7 +224,7 @@ async def test_a_link_holds_nobody(world):
     assert await one.monitor() == Linked(two.address, two.address)
 
 
-async def test_a_process_that_comes_home(world):
+async def test_same_node_processes_held_remotely_are_linked_locally(world):
     """Two processes of one node, each held through other nodes, are linked there."""
     far = await world.at[1].dial(world.members[0].me.binary)
     one, two = await world.at[0].spawn(SLEEP), await far.spawn(SLEEP)
@@ -236,7 +236,7 @@ async def test_a_process_that_comes_home(world):
     assert not world.local(one).entry.links
 
 
-async def test_a_refused_half_is_undone(world):
+async def test_refused_link_is_rolled_back(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     for full, other in ((0, 1), (1, 0)):
         table = world.nodes[full].guests.executor.table
@@ -259,7 +259,7 @@ async def test_a_refused_half_is_undone(world):
 
 
 @pytest.mark.parametrize("by", [0, 1])
-async def test_what_is_asked_in_a_row(world, by):
+async def test_pipelined_link_requests_apply_in_order(world, by):
     """None of it waited for: it is done in that order, the dialling of the other node included."""
     pair = [await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)]
     one, two = pair[by], pair[1 - by]
@@ -272,7 +272,7 @@ async def test_what_is_asked_in_a_row(world, by):
 
 @pytest.mark.parametrize("by", [0, 1])
 @pytest.mark.parametrize("verb", ["link", "unlink"])
-async def test_whoever_asks_for_a_link_may_go(world, by, verb):
+async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, verb):
     """In whichever moment that is."""
     pair = [await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)]
     entries = [world.local(process).entry for process in pair]
@@ -291,7 +291,7 @@ async def test_whoever_asks_for_a_link_may_go(world, by, verb):
     await until(lambda: not any(entry.foreign or entry.monitors for entry in entries))
 
 
-async def test_an_undoing_that_comes_late(world):
+async def test_stale_undo_does_not_remove_a_newer_link(world):
     """It came with a half in whose place there is another by now."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
@@ -311,7 +311,7 @@ async def test_an_undoing_that_comes_late(world):
     assert sum(world.links()) == 0
 
 
-async def test_one_node_decides(world):
+async def test_only_the_deciding_node_may_order_links(world):
     """The other one is not believed when it does."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
@@ -333,7 +333,7 @@ class _Witness(Witness_Server):
         await asyncio.Event().wait()
 
 
-async def test_witnesses_are_let_go(world):
+async def test_repeated_link_and_unlink_leaks_no_monitors(world):
     """Linking and unlinking again and again leaves nothing behind."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     for _ in range(100):
@@ -343,7 +343,7 @@ async def test_witnesses_are_let_go(world):
     await until(lambda: not any(entry.monitors for entry in entries))
 
 
-async def test_a_false_process(world):
+async def test_forged_process_address_is_rejected(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     guess = bytes(16)
     for node in (world.members[0].me, world.members[1].me):
@@ -359,7 +359,7 @@ async def test_a_false_process(world):
     assert (await two.info()).state in LIVING
 
 
-async def test_a_reference_lasts_as_long_as_its_holder(world):
+async def test_process_reference_lives_as_long_as_its_holder(world):
     one = await world.at[0].spawn(SLEEP, detached=True)
     reference = bytes((await one.capability.address()).reference)
     assert bytes((await one.capability.address()).reference) == reference
@@ -369,7 +369,7 @@ async def test_a_reference_lasts_as_long_as_its_holder(world):
     await until(lambda: remote_nodes.addressed(reference) is None)
 
 
-async def test_links_of_a_node_in_no_cluster():
+async def test_cross_node_link_outside_a_cluster_is_unimplemented():
     async with asyncio.timeout(CAP), Cluster(1) as alone, World() as world:
         process, other = await (await alone.client()).node.spawn(SLEEP), await world.at[0].spawn(SLEEP)
         for pair in ((process, other), (other, process)):
@@ -377,7 +377,7 @@ async def test_links_of_a_node_in_no_cluster():
                 await pair[0].link(pair[1])
 
 
-def test_the_name_of_a_process_elsewhere():
+def test_foreign_process_formats_and_compares_by_id():
     name = ForeignProcess("12D3", 5, 7)
     assert str(name) == "7@12D3"
     assert name == ForeignProcess("12D3", 5, 9)  # its number is for people
@@ -385,7 +385,7 @@ def test_the_name_of_a_process_elsewhere():
 
 
 # --- waits and monitors ---
-async def test_waits_through_another_node(world):
+async def test_relayed_wait_fires_once_and_ends_with_the_relay(world):
     """A wait that goes through a node in between fires once, and ends with the node in between."""
     far = await world.at[0].dial(world.members[1].me.binary)
     process = await far.spawn(SLEEP)
@@ -404,7 +404,7 @@ async def test_waits_through_another_node(world):
 
 
 # --- dialling ---
-async def test_a_dialled_session_is_the_callers(world):
+async def test_dialed_session_uses_the_caller_account(world):
     there = await world.at[0].dial(world.members[1].me.binary)
     assert there.peer == world.members[1].me.text
     assert await world.at[0].dial(world.members[0].me.binary) is None  # this very node
@@ -423,7 +423,7 @@ async def test_a_dialled_session_is_the_callers(world):
     assert client_session.account == key_of("somebody").peer
 
 
-async def test_a_denied_account(world):
+async def test_denied_account_cannot_dial_a_node(world):
     world.members[1].denied.add(key_of("somebody").peer)
     with pytest.raises(RemoteError, match="may not log in here"):
         await world.at[0].dial(world.members[1].me.binary)
@@ -432,7 +432,7 @@ async def test_a_denied_account(world):
     assert await (await other.dial(world.members[1].me.binary)).ps() == []
 
 
-async def test_a_node_that_nobody_knows(world):
+async def test_dialing_an_unknown_node_fails(world):
     with pytest.raises(RemoteError, match="cannot reach"):
         await world.at[0].dial(key_of("nobody").peer.binary)
     with pytest.raises(RemoteError, match="peer id"):
@@ -457,7 +457,7 @@ async def test_dialling_is_denied_by_default(world):
         await view.dial_peer(peer_id=world.members[1].me.binary, context=None)
 
 
-async def test_a_node_in_no_cluster_dials_nobody():
+async def test_dialing_outside_a_cluster_is_unimplemented():
     async with asyncio.timeout(CAP), Cluster(1) as alone:
         with pytest.raises(UnimplementedError, match="no cluster"):
             await (await alone.client()).node.dial(key_of("x").peer.binary)
@@ -473,7 +473,7 @@ async def test_a_lost_client_leaves_nothing_on_other_nodes(world):
     await until(lambda: [row.pid for row in world.nodes[1].ps()] == [detached.pid])
 
 
-async def test_every_process_tells_its_node(world):
+async def test_process_info_includes_its_node(world):
     process = await world.at[1].spawn(SLEEP)
     assert [row.node for row in await world.at[1].ps()] == [world.members[1].me.text]
     assert (await process.info()).node == world.members[1].me.text

@@ -1,4 +1,4 @@
-"""Links between nodes under random histories: whatever crosses whatever, both halves agree in the end."""
+"""Cross-node links under random histories: both halves agree in the end, in any interleaving."""
 
 import asyncio
 import random
@@ -72,7 +72,7 @@ class World:
 
 
 @pytest.mark.parametrize("seed", range(12))
-async def test_random_histories(seed):
+async def test_link_halves_agree_after_random_histories(seed):
     async with asyncio.timeout(CAP), Cluster(3) as cluster:
         clients = [await cluster.client(number) for number in range(3)]
         world = World(seed, cluster, clients)

@@ -1,4 +1,4 @@
-"""Two nodes lose their connection and live: their programs find each other again."""
+"""Two live nodes lose their connection, and their programs' capabilities resume."""
 
 import asyncio
 import contextlib
@@ -69,7 +69,7 @@ async def again(call, but="never"):
             await asyncio.sleep(0.01)
 
 
-async def test_a_program_is_found_again(two):
+async def test_program_capability_resumes_after_reconnection(two):
     one, other = two.programs
     for number in range(3):
         two.cut()
@@ -79,7 +79,7 @@ async def test_a_program_is_found_again(two):
             assert str(number) in peer.kept
 
 
-async def test_what_it_had_given_is_found_again_too(two):
+async def test_derived_capability_resumes_after_reconnection(two):
     one, other = two.programs
     gift = Program()
     other.kept["gift"] = CapStore(hook_of(gift))
@@ -89,7 +89,7 @@ async def test_what_it_had_given_is_found_again_too(two):
     assert list(gift.kept) == ["x"]
 
 
-async def test_a_call_under_way(two):
+async def test_in_flight_call_fails_with_unknown_outcome(two):
     one, other = two.programs
     held = one.kept["other"]._as(CapStore)
     call = asyncio.ensure_future(held.set(id="wait", cap=None))
@@ -102,7 +102,7 @@ async def test_a_call_under_way(two):
     assert "x" not in other.kept
 
 
-async def test_a_program_that_has_ended(two):
+async def test_capability_of_an_ended_program_does_not_resume(two):
     one, other = two.programs
     held = one.kept["other"]._as(CapStore)
     two.cut()
@@ -111,7 +111,7 @@ async def test_a_program_that_has_ended(two):
         await again(lambda: held.set(id="x", cap=None), but="has ended")
 
 
-async def test_only_the_other_node_gets_it(two):
+async def test_only_the_original_peer_can_resume_a_capability(two):
     resumption = two.nodes[1].guests.remote_nodes.resumption
     exports = {  # by the connection's name: there are two where both nodes have dialled
         name: list(connection.link.peer.connection.exports.entries)

@@ -1,6 +1,6 @@
-"""Three nodes that lose each other again and again, as a seed has it: a Raft group of their programs goes on.
+"""A Raft group of programs on three nodes keeps working through seeded, repeated disconnections.
 
-Two of three workers of the crawler once lived, had lost each other, and found no leader any more.
+Regression test: two of three crawler workers survived, lost their connection, and never elected a leader.
 """
 
 import asyncio
@@ -83,7 +83,7 @@ class History:
 
 
 @pytest.mark.parametrize("seed", [1, 2])
-async def test_two_that_live_find_a_leader(tmp_path, seed):
+async def test_two_surviving_members_elect_a_leader(tmp_path, seed):
     async with asyncio.timeout(CAP), Place(tmp_path) as place, contextlib.AsyncExitStack() as stack:
         members = [Member(number) for number in THREE]
         for member in members:

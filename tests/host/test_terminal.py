@@ -1,4 +1,4 @@
-"""The terminal: who gets in, and what each account finds in its session."""
+"""The terminal: which accounts can log in, and what their sessions contain."""
 
 import asyncio
 
@@ -47,7 +47,7 @@ class Named(Signer_Server):
         return {"signed": b"here"}
 
 
-async def test_everything_by_default(place):
+async def test_default_session_has_all_capabilities(place):
     node = await place.start()
     node.extras["thing"] = lambda account: Named()
     async with client(place, ANNA) as found:
@@ -96,7 +96,7 @@ async def test_a_policy_narrows_the_session(place):
             pass
 
 
-async def test_nobody_else_is_accepted(place):
+async def test_wrong_or_missing_signer_is_rejected(place):
     """A signature of a key that is not the one at the other end; and no signer at all."""
     node = await place.start()
     async with Vat() as vat:
@@ -116,7 +116,7 @@ async def test_nobody_else_is_accepted(place):
         assert session.exec
 
 
-async def test_a_rogue_node_cannot_pass_a_login_on(tmp_path, place):
+async def test_rogue_node_cannot_relay_a_login(tmp_path, place):
     """A node of the cluster that an account logs in at wants to be that account at another node."""
     node, rogue = await place.start(), await place.start()
     await all_see_all([node, rogue])
@@ -141,7 +141,7 @@ async def test_a_rogue_node_cannot_pass_a_login_on(tmp_path, place):
         assert len(stories) == 1
 
 
-async def test_an_account_that_does_not_sign(place, monkeypatch):
+async def test_login_times_out_without_a_signature(place, monkeypatch):
     monkeypatch.setattr("wetware.host.terminal.LOGIN_TIMEOUT", 0.05)
     node = await place.start()
 
@@ -155,7 +155,7 @@ async def test_an_account_that_does_not_sign(place, monkeypatch):
             await terminal.login(account=Silent())
 
 
-async def test_many_logins_of_one_connection(place):
+async def test_pending_logins_per_connection_are_limited(place):
     node = await place.start()
     gate = asyncio.Event()
 
@@ -181,7 +181,7 @@ async def test_many_logins_of_one_connection(place):
         assert sum("did not sign" in story for story in stories) == 4
 
 
-async def test_what_a_node_does_not_accept():
+async def test_invalid_node_options_are_rejected():
     for options, story in (
         ({"ns": ""}, "a namespace has"),
         ({"ns": "a\nb"}, "a namespace has"),
@@ -194,6 +194,6 @@ async def test_what_a_node_does_not_accept():
                 pass
 
 
-def test_grants_are_by_name():
+def test_grant_membership_is_by_name():
     assert "exec" in Grant(everything=True)
     assert "exec" not in Grant(frozenset({"view"}))

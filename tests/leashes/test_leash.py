@@ -1,4 +1,4 @@
-"""What is handed over on a leash: rules, counts, the record, and the end."""
+"""Leashes (revocable proxies that enforce a call policy): rules, call limits, the call log and revocation."""
 
 import asyncio
 
@@ -34,7 +34,7 @@ class Shop:
         return item
 
 
-def test_secrets_and_large_values_are_cut():
+def test_secrets_are_redacted_and_large_values_truncated():
     assert cut({"password": "x", "api-key": "x", "name": "ada", "n": 1}) == {
         "password": "…",
         "api-key": "…",
@@ -53,7 +53,7 @@ def test_secrets_and_large_values_are_cut():
     assert "…" in repr(cut(nested))
 
 
-def test_what_is_wrong_is_told_at_once():
+def test_invalid_rules_are_rejected_at_creation():
     for wrong, message in (
         ({"only": ["mail"]}, "no method 'mail'; there are: email, find"),
         ({"most": {"mail": 1}}, "no method 'mail'"),
@@ -77,7 +77,7 @@ async def call(client, method, *args, **named):
     return (answer.raised, answer.message) if answer.raised else plain_data.decode(bytes(answer.result))
 
 
-async def test_rules_and_the_record():
+async def test_rules_are_enforced_and_calls_recorded():
     shop, calls = Shop(), []
     held = leash(shop, only=["email"], most={"email": 2}, record=calls.append)
     assert await call(held.client, "email", "ada", password="1234") == 1
@@ -97,7 +97,7 @@ async def test_rules_and_the_record():
     assert not held._in_flight
 
 
-async def test_a_dry_run_does_nothing():
+async def test_dry_run_makes_no_calls():
     shop, calls = Shop(), []
     held = leash(shop, most=1, record=calls.append, dry_run=True)
     assert await call(held.client, "email", "ada") is None
@@ -110,7 +110,7 @@ async def test_a_dry_run_does_nothing():
     assert [each.done for each in calls] == [False] * 4
 
 
-async def test_a_function_decides():
+async def test_function_approves_or_denies_calls():
     shop, calls = Shop(), []
 
     async def decide(call):
@@ -129,7 +129,7 @@ async def test_a_function_decides():
         await call(held.client, "find", "tea")
 
 
-async def test_who_is_asked_is_a_person_or_a_function():
+async def test_invalid_approver_or_method_is_rejected():
     for wrong in ("", 7, {"email": None}, {"email": ["ada"]}):
         with pytest.raises((LocalError, TypeError)):
             leash(Shop, ask=wrong)
@@ -147,7 +147,7 @@ class TestAPersonDecides:
             await questions_here().changed()
         return found[0]
 
-    async def test_before_the_third_e_mail(self):
+    async def test_call_waits_for_approval_after_the_threshold(self):
         shop = Shop()
         held = leash(shop, most={"email": 2}, ask="ada")
         for _ in range(2):
@@ -161,7 +161,7 @@ class TestAPersonDecides:
             assert await waiting == result
         assert len(shop.sent) == 3
 
-    async def test_an_answer_is_found_by_the_next_same_call(self):
+    async def test_approval_applies_to_the_next_identical_call(self):
         shop = Shop()
         held = leash(shop, ask=True)
         waiting = asyncio.ensure_future(call(held.client, "email", "ada"))
@@ -173,7 +173,7 @@ class TestAPersonDecides:
         assert not shop.sent
         assert await call(held.client, "email", "ada") == 1
 
-    async def test_taking_back_ends_the_call(self):
+    async def test_revocation_fails_a_call_waiting_for_approval(self):
         held = leash(Shop, ask=True)
         waiting = asyncio.ensure_future(call(held.client, "email", "ada"))
         await self.question()
@@ -184,7 +184,7 @@ class TestAPersonDecides:
         assert not await questions_here().list()
 
 
-async def test_what_comes_through_is_counted_with_it():
+async def test_derived_capabilities_share_the_call_limit():
     async with WebServer({"/": "hello"}) as web:
         made = Http(f"site.test={web.at}")
         held = leash(made, most={"get": 2})
@@ -236,7 +236,7 @@ METHODS = st.sampled_from(list(ASKED))
     asks=st.none() | st.just("all") | st.sets(METHODS, min_size=1),
     calls=st.lists(st.tuples(st.integers(0, 9), METHODS, st.booleans()), max_size=20),
 )
-def test_nothing_passes_that_the_rules_refuse(only, most, asks, calls):
+def test_refused_calls_never_reach_the_target(only, most, asks, calls):
     """Whoever of those calls to whom it was handed on; the model knows the rules and no membrane."""
 
     async def play():
@@ -274,7 +274,7 @@ def test_nothing_passes_that_the_rules_refuse(only, most, asks, calls):
     asyncio.run(play())
 
 
-async def test_an_executor():
+async def test_executor_can_be_leashed():
     async with Cluster() as cluster:
         there, calls = (await cluster.client()).node, []
         held = leash(there.executor, only=["spawn"], most=1, record=calls.append)
@@ -288,14 +288,14 @@ async def test_an_executor():
         assert [each.method for each in calls] == ["spawn", "wait", "spawn", "ps"]
 
 
-async def test_a_function_has_its_name():
+async def test_leashed_function_is_recorded_by_name():
     calls = []
     held = leash(cut, record=calls.append)
     assert await call(held.client, "", "x") == "x"
     assert [str(each) for each in calls] == ["cut('x') -> 'x'"]
 
 
-async def test_asking_takes_no_time_of_a_program_elsewhere():
+async def test_approval_wait_does_not_count_toward_a_remote_deadline():
     """The program holds the leash, and sleeps beyond its deadline while somebody is asked."""
     answers = asyncio.Queue()
     held = leash(Shop, ask=lambda _: answers.get())
@@ -312,7 +312,7 @@ async def test_asking_takes_no_time_of_a_program_elsewhere():
         assert (await process.monitor()).which == "deadline"
 
 
-async def test_it_ends_by_itself():
+async def test_leash_expires():
     held = leash(Shop, until=0.01)
     client = held.client
     await until(lambda: held._membrane.revoked is not None)
@@ -320,7 +320,7 @@ async def test_it_ends_by_itself():
         await call(client, "find", "tea")
 
 
-async def test_asking_takes_no_time_of_a_snippet():
+async def test_approval_wait_does_not_count_toward_a_snippet_timeout():
     answers = asyncio.Queue()
     held = leash(Shop, ask=lambda _: answers.get())
     waiting = asyncio.ensure_future(call(held.client, "find", "tea"))
@@ -337,7 +337,7 @@ async def test_asking_takes_no_time_of_a_snippet():
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_asking_takes_no_time_of_a_program(self):
+    async def test_approval_wait_does_not_count_toward_a_program_deadline(self):
         """Both clocks are put forward: that of the process, and that of those who are asked."""
         async with Node() as node:
 
@@ -354,7 +354,7 @@ class TestInside:
             result = await node.run("await shop.find('tea')", capabilities={"shop": held})
             assert result.value == "tea", result
 
-    async def test_programs_here_and_elsewhere(self):
+    async def test_leash_applies_to_local_and_remote_programs(self):
         source = """
 seen = []
 for to in ("ada", "bob"):
@@ -378,7 +378,7 @@ seen
                 async with place.interpreter(capabilities={"shop": leash(Shop)}) as python:
                     assert (await python.run("await shop.find('tea')")).value == "tea"
 
-    async def test_taken_back_at_once(self):
+    async def test_revocation_reaches_a_running_program_with_its_reason(self):
         async with Cluster(3) as cluster:
             barrier = asyncio.Barrier(4)
 

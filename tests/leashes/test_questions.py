@@ -1,4 +1,4 @@
-"""Questions to people: who sees and answers them, and what becomes of an answer that nobody waits for."""
+"""Approval requests: who can see and answer them, and answers that arrive after the caller has left."""
 
 import asyncio
 import contextlib
@@ -49,7 +49,7 @@ async def given_up(waiting):
         await waiting
 
 
-def test_questions_in_one_line():
+def test_request_formats_as_one_printable_line():
     assert str(Question("1", "", "me", "refund?\x1b[2J")) == "refund? [2J"
     assert str(Question("1", "", "me", "email", ("ada",), {"text": "…"})) == "email('ada', text=…)"
     request = {"method": "POST", "url": "http://a.test/", "headers": [], "body": b"x"}
@@ -58,7 +58,7 @@ def test_questions_in_one_line():
     )
 
 
-async def test_an_answer_reaches_its_asker(questions):
+async def test_answer_reaches_its_requester(questions):
     first, second = await asked(questions, "refund?"), await asked(questions, "refund?")
     one, two = await questions.list()
     assert (one.to, one.by, one.what) == ("ada", "shop.py", "refund?")
@@ -70,7 +70,7 @@ async def test_an_answer_reaches_its_asker(questions):
     await given_up(second)
 
 
-async def test_an_answer_waits_for_the_next_same_question(questions, clock):
+async def test_unclaimed_answer_applies_to_the_next_identical_request(questions, clock):
     waiting = await asked(questions, "email", arguments=("ada",))
     await given_up(waiting)
     (question,) = await questions.list()
@@ -85,7 +85,7 @@ async def test_an_answer_waits_for_the_next_same_question(questions, clock):
     assert "late" not in [each.what for each in await questions.list()]
 
 
-async def test_a_given_up_question_is_gone_on_with(questions):
+async def test_abandoned_request_is_reused_when_repeated(questions):
     await given_up(await asked(questions, "refund?"))
     waiting = await asked(questions, "refund?")
     (question,) = await questions.list()
@@ -93,7 +93,7 @@ async def test_a_given_up_question_is_gone_on_with(questions):
     assert await waiting == "no"
 
 
-async def test_open_questions_are_bounded(questions):
+async def test_open_requests_are_bounded(questions):
     first = await asked(questions, "0")
     waiting = [await asked(questions, str(number)) for number in range(1, MAX_PER_REQUESTER)]
     with pytest.raises(LimitError, match="16 approval requests are already waiting"):
@@ -109,7 +109,7 @@ async def test_open_questions_are_bounded(questions):
         await given_up(each)
 
 
-async def test_only_who_was_asked_can_answer(questions):
+async def test_only_the_addressee_can_answer(questions):
     waiting, other = await asked(questions, "refund?"), await asked(questions, "raise?", to="bob")
     ada, bob = (AskedOf(questions, name.__eq__) for name in ("ada", "bob"))
     (question,) = await ada.list()
@@ -134,7 +134,7 @@ class Broken:
         await asyncio.Event().wait()
 
 
-async def test_a_silent_source_hides_no_other_one(questions):
+async def test_failing_source_does_not_hide_other_sources(questions):
     waiting = await asked(questions, "refund?")
     several = Several(lambda: {"anna": Broken(), "bert": questions})
     (question,) = await several.list()
@@ -152,7 +152,7 @@ def remote(server):
     return RemoteQuestions(find)
 
 
-async def test_news_over_a_connection(questions):
+async def test_changes_are_notified_over_a_connection(questions):
     there = remote(QuestionsServer(questions))
     assert await there.list() == []
     news = asyncio.ensure_future(there.changed())
@@ -165,7 +165,7 @@ async def test_news_over_a_connection(questions):
     assert await waiting == [1, b"x"]
 
 
-async def test_the_user_of_a_program_answers(tmp_path, monkeypatch):
+async def test_user_answers_through_the_control_socket(tmp_path, monkeypatch):
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path / ("long" * 20)))
     monkeypatch.setattr(local.getpass, "getuser", lambda: "ada")
     here = questions_here()
@@ -183,7 +183,7 @@ async def test_the_user_of_a_program_answers(tmp_path, monkeypatch):
     await given_up(waiting[2])
 
 
-async def test_on_another_node(tmp_path, monkeypatch):
+async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_path, monkeypatch):
     """The node on which a question lies decides whom it asks; both nodes of this test have the same ones."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     ada = key_of("ada").peer
@@ -203,7 +203,7 @@ async def test_on_another_node(tmp_path, monkeypatch):
             await given_up(each)
 
 
-async def test_a_question_while_the_door_closes(tmp_path, monkeypatch):
+async def test_request_made_while_the_control_socket_closes_is_visible(tmp_path, monkeypatch):
     """It is seen, too, in whichever turn of the loop it comes."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     questions = questions_here()

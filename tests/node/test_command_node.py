@@ -1,4 +1,4 @@
-"""A node for one program, whose code finds traps by signals: what a process promises holds there, too."""
+"""A single-program node, whose code detects traps with signals, keeps all process guarantees."""
 
 import asyncio
 import subprocess
@@ -37,12 +37,12 @@ async def command_node():
         ("unreachable", Trapped("unreachable instruction executed")),
     ],
 )
-async def test_how_programs_end(command_node, body, reason):
+async def test_exit_reasons_are_reported(command_node, body, reason):
     process = await command_node.spawn((START % body).encode())
     assert await process.monitor() == reason
 
 
-async def test_it_is_killed_and_limited(command_node):
+async def test_process_can_be_killed_and_limited(command_node):
     program = await command_node.load(SPIN.encode())
     process = await command_node.spawn(program)
     process.kill()
@@ -51,7 +51,7 @@ async def test_it_is_killed_and_limited(command_node):
     assert isinstance(await process.monitor(), Limit)
 
 
-async def test_a_memory_grows_to_its_limit_alone(command_node):
+async def test_memory_grows_only_to_its_limit(command_node):
     grow = (
         START
         % """(loop $more (br_if $more (i32.ne (memory.grow (i32.const 1)) (i32.const -1))))
@@ -61,7 +61,7 @@ async def test_a_memory_grows_to_its_limit_alone(command_node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_its_code_is_kept_apart(tmp_path):
+async def test_native_code_is_cached_separately(tmp_path):
     for command in (False, True, False, True):
         async with Node(command=command, cache_dir=tmp_path / "cache") as node:
             assert await (await node.spawn((START % "").encode())).wait() == 0
@@ -69,7 +69,7 @@ async def test_its_code_is_kept_apart(tmp_path):
     assert len(list((tmp_path / "cache").glob("*.cwasm"))) == 2
 
 
-async def test_an_isolated_component(tmp_path):
+async def test_isolated_component_runs(tmp_path):
     """Its worker takes the node's code."""
     async with Node(command=True, cache_dir=tmp_path / "cache") as node:
         assert await (await node.spawn(COMPONENT, isolation="process")).wait() == 0
@@ -77,7 +77,7 @@ async def test_an_isolated_component(tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(900)
-async def test_python_goes_on_without_checks(tmp_path, monkeypatch):
+async def test_python_runs_and_resumes_sessions_on_unchecked_code(tmp_path, monkeypatch):
     """Sessions of before go on, and are saved, beside those of the quicker interpreter."""
     monkeypatch.setattr("wetware.wasm.python.interpreters.LATER", 3600)
     where = {"command": True, "cache_dir": tmp_path / "cache", "blob_dir": tmp_path / "blobs"}
@@ -111,7 +111,7 @@ asyncio.run(main())
 """
 
 
-def test_it_runs_with_few_addresses():
+def test_node_runs_with_limited_address_space():
     command = [sys.executable, "-c", LIMITED % (START % "").encode()]
     ended = subprocess.run(command, capture_output=True, text=True, check=False)
     assert ended.stdout == "[0, 0, 0, 0, 0]\n", ended.stderr

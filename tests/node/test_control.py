@@ -1,4 +1,4 @@
-"""Kill and pause in every state a process can be in; several nodes; nodes that close."""
+"""Killing and pausing processes in every state, several nodes at once, and closing nodes."""
 
 import asyncio
 import gc
@@ -31,7 +31,7 @@ from wetware.process.reasons import Exited, Killed
 # --- kill ---
 
 
-async def test_leaving_the_block_of_a_process_ends_it(node):
+async def test_leaving_the_context_manager_kills_the_process(node):
     async with await node.spawn(SPIN) as process:
         assert process.info().reason is None
     assert process.reason == Killed()
@@ -40,7 +40,7 @@ async def test_leaving_the_block_of_a_process_ends_it(node):
     assert process.reason == Exited(3)
 
 
-async def test_a_cancelled_wait_ends_no_process(node):
+async def test_cancelled_wait_does_not_end_the_process(node):
     """Neither that of its only waiter nor that of one of several."""
     process = await node.spawn(SLEEPING)
     for wait in (process.wait, process.monitor):
@@ -66,7 +66,7 @@ STATES = {
 
 
 @pytest.mark.parametrize("state", STATES)
-async def test_kill(node, state):
+async def test_kill_works_in_every_state(node, state):
     program, options, shown = STATES[state]
     process = await node.spawn(program, **options)
     watcher = Watcher(process)
@@ -87,7 +87,7 @@ async def test_kill(node, state):
 
 
 @pytest.mark.parametrize("state", STATES)
-async def test_kill_at_once(node, state):
+async def test_kill_works_immediately_after_spawn(node, state):
     """Before its first instruction, or wherever it is by then."""
     program, options, _ = STATES[state]
     program = await node.load(program)
@@ -99,7 +99,7 @@ async def test_kill_at_once(node, state):
 
 
 @pytest.mark.parametrize("state", STATES)
-async def test_kill_while_paused(node, state):
+async def test_kill_works_while_paused(node, state):
     program, options, shown = STATES[state]
     process = await node.spawn(program, **options)
     if shown:
@@ -111,7 +111,7 @@ async def test_kill_while_paused(node, state):
     assert await process.wait() == KILLED
 
 
-async def test_kill_of_what_has_just_ended_by_itself(node):
+async def test_kill_racing_with_exit_reports_one_reason(node):
     """Both come at the same time; whichever was first, there is one end, told once."""
     program = await node.load(exiting(3))
     for _ in range(100):
@@ -125,7 +125,7 @@ async def test_kill_of_what_has_just_ended_by_itself(node):
         assert watcher.told == [reason]
 
 
-async def test_nothing_is_written_once_the_end_is_told(node):
+async def test_no_output_is_written_after_exit_is_reported(node):
     program = await node.load(FLOODING)
     for _ in range(20):
         process = await node.spawn(program, stdout="capture")
@@ -139,7 +139,7 @@ async def test_nothing_is_written_once_the_end_is_told(node):
         assert process.info().output == written
 
 
-async def test_nothing_is_read_once_the_end_is_told(node):
+async def test_stdin_write_after_exit_raises(node):
     process = await node.spawn(READING, stdin="pipe")
     await settled(process, "waiting")
     process.kill()
@@ -148,14 +148,14 @@ async def test_nothing_is_read_once_the_end_is_told(node):
         await process.stdin.write(b"too late")
 
 
-async def test_a_thousand_kills_of_one_process(node):
+async def test_repeated_kill_is_idempotent(node):
     process = await node.spawn(SPIN)
     for _ in range(1000):
         process.kill()
     assert await process.wait() == KILLED
 
 
-async def test_kill_many_spinning_at_once(node):
+async def test_many_spinning_processes_can_be_killed_at_once(node):
     program = await node.load(SPIN)
     crowd = [await node.spawn(program) for _ in range(50)]
     for process in crowd:
@@ -166,7 +166,7 @@ async def test_kill_many_spinning_at_once(node):
 # --- pause ---
 
 
-async def test_pause_and_resume_a_busy_loop(node):
+async def test_busy_loop_can_be_paused_and_resumed(node):
     process = await node.spawn(SPIN)
     await settled(process, "running")
     process.pause()
@@ -182,7 +182,7 @@ async def test_pause_and_resume_a_busy_loop(node):
     await process.wait()
 
 
-async def test_pause_is_pausing_once_and_resume_of_what_runs_is_nothing(node):
+async def test_pause_and_resume_are_idempotent(node):
     process = await node.spawn(SLEEPING)
     process.resume()
     for _ in range(3):
@@ -195,7 +195,7 @@ async def test_pause_is_pausing_once_and_resume_of_what_runs_is_nothing(node):
     await process.wait()
 
 
-async def test_pause_while_waiting_for_input(node):
+async def test_input_arriving_during_a_pause_is_kept(node):
     """What arrives meanwhile is there afterwards."""
     process = await node.spawn(b"".join([READING]), stdin="pipe", limits=Limits(deadline=CAP))
     await settled(process, "waiting")
@@ -208,7 +208,7 @@ async def test_pause_while_waiting_for_input(node):
     assert await process.wait() == 0
 
 
-async def test_pause_before_the_first_instruction(node):
+async def test_pause_right_after_spawn_loses_nothing(node):
     """It is paused before it runs if that comes in time, and it is whole either way."""
     program = await node.load(saying("said\n"))
     for _ in range(50):
@@ -220,7 +220,7 @@ async def test_pause_before_the_first_instruction(node):
         assert process.stdout.read_nowait() == b"said\n"
 
 
-async def test_resume_storm(node):
+async def test_rapid_pause_and_resume_leaves_the_process_controllable(node):
     process = await node.spawn(SPIN)
     for _ in range(2000):
         process.pause()
@@ -232,7 +232,7 @@ async def test_resume_storm(node):
     assert await process.wait() == KILLED
 
 
-async def test_everything_paused_leaves_the_runners_free(node):
+async def test_paused_processes_do_not_occupy_runners(node):
     crowd = [await node.spawn(SPIN) for _ in range(10)]
     for process in crowd:
         process.pause()
@@ -242,7 +242,7 @@ async def test_everything_paused_leaves_the_runners_free(node):
         await process.wait()
 
 
-async def test_pause_of_what_has_ended_is_nothing(node):
+async def test_pausing_an_ended_process_has_no_effect(node):
     process = await node.spawn(EMPTY)
     await process.wait()
     process.pause(force=True)
@@ -253,7 +253,7 @@ async def test_pause_of_what_has_ended_is_nothing(node):
 # --- several nodes ---
 
 
-async def test_processes_of_another_node_are_strangers(node):
+async def test_process_of_another_node_is_rejected(node):
     async with Node(runners=1) as other:
         here, there = await node.spawn(SLEEPING), await other.spawn(SLEEPING)
         for refused in (here.link, here.unlink):
@@ -269,7 +269,7 @@ async def test_processes_of_another_node_are_strangers(node):
         await here.wait()
 
 
-async def test_nodes_side_by_side():
+async def test_several_nodes_close_independently():
     async with asyncio.timeout(CAP):
         nodes = [Node(runners=1) for _ in range(4)]
         for node in nodes:
@@ -280,7 +280,7 @@ async def test_nodes_side_by_side():
         assert {process.reason.kind for process in crowd} == {"shutdown"}
 
 
-async def test_a_node_in_another_thread(node):
+async def test_node_runs_in_another_thread(node):
     def other():
         async def main():
             async with Node(runners=1) as there:
@@ -300,7 +300,7 @@ async def test_a_node_in_another_thread(node):
 # --- the end of a node ---
 
 
-async def test_closing_while_everything_runs():
+async def test_close_ends_all_running_processes():
     node = Node(runners=2)
     async with asyncio.timeout(CAP), node:
         crowd = [
@@ -324,7 +324,7 @@ async def test_closing_while_everything_runs():
         node.ps()
 
 
-async def test_spawning_while_the_node_closes():
+async def test_spawn_during_close_is_refused_or_shut_down():
     """Whoever spawns at that moment gets a process that ends, or a typed refusal."""
     node = Node(runners=2)
     outcomes = []
@@ -347,7 +347,7 @@ async def test_spawning_while_the_node_closes():
     assert set(outcomes) == {"refused", "shutdown"}
 
 
-async def test_a_node_can_be_used_again():
+async def test_node_can_be_restarted():
     node = Node(runners=1)
     for _ in range(3):
         async with node:
@@ -357,7 +357,7 @@ async def test_a_node_can_be_used_again():
             await node.__aenter__()
 
 
-async def test_leaving_by_an_error_closes_as_well():
+async def test_exception_in_the_block_closes_the_node():
     processes = []
 
     async def main():
@@ -370,7 +370,7 @@ async def test_leaving_by_an_error_closes_as_well():
     assert processes[0].reason.kind == "shutdown"
 
 
-async def test_leaving_by_cancellation_closes_as_well():
+async def test_cancellation_closes_the_node():
     processes = []
 
     async def main():
@@ -386,7 +386,7 @@ async def test_leaving_by_cancellation_closes_as_well():
     assert processes[0].reason.kind == "shutdown"
 
 
-async def test_handles_outlive_their_node_and_go_with_their_holder():
+async def test_process_handle_outlives_its_node():
     async with asyncio.timeout(CAP), Node(runners=1) as node:
         process = await node.spawn(saying("kept"), stdout="capture")
         await process.wait()
@@ -397,7 +397,7 @@ async def test_handles_outlive_their_node_and_go_with_their_holder():
     gc.collect()
 
 
-async def test_a_closing_node_logs_the_last_events(caplog):
+async def test_closing_node_logs_recent_events_at_debug_level(caplog):
     """For whoever looks for a fault in the field; only at the level for that."""
     for level, told in ((logging.INFO, False), (logging.DEBUG, True)):
         caplog.clear()

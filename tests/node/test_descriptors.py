@@ -1,4 +1,4 @@
-"""Descriptors are numbered, renumbered and closed as on other hosts; a session that was granted is 3."""
+"""Descriptors are numbered, renumbered and closed as on other hosts. A granted session is descriptor 3."""
 
 import asyncio
 import struct
@@ -63,25 +63,25 @@ def run(node, tmp_path):
     return running
 
 
-async def test_a_file_takes_the_place_of_stdout(run, tmp_path):
+async def test_file_can_be_renumbered_onto_stdout(run, tmp_path):
     steps = [opening(3), (0, "fd_renumber", "opened", 1), writing(1), stat_of("opened", abi.EBADF)]
     assert await run(*steps) == (Exited(0), b"")
     assert (tmp_path / "file").read_text() == "text"
 
 
 @pytest.mark.parametrize("stream", [0, 1, 2])
-async def test_a_stream_takes_the_place_of_a_file(run, stream):
+async def test_stream_can_be_renumbered_onto_a_file(run, stream):
     steps = [opening(3), (0, "fd_renumber", stream, "opened"), stat_of("opened"), stat_of(stream, abi.EBADF)]
     assert (await run(*steps))[0] == Exited(0)
 
 
-async def test_stdout_that_was_moved_is_stdout(run, tmp_path):
+async def test_renumbered_stdout_still_writes_to_stdout(run, tmp_path):
     steps = [opening(3), (0, "fd_renumber", 1, "opened"), writing("opened"), writing(1, abi.EBADF)]
     assert await run(*steps) == (Exited(0), b"text")
     assert (tmp_path / "file").read_text() == ""
 
 
-async def test_a_directory_takes_the_place_of_a_granted_one(run):
+async def test_directory_can_be_renumbered_onto_a_preopen(run):
     steps = [
         opening(3, name=(528, 3), flags=2, rights=0),
         (0, "fd_renumber", "opened", 3),
@@ -93,13 +93,13 @@ async def test_a_directory_takes_the_place_of_a_granted_one(run):
     assert (await run((0, "path_create_directory", 3, 528, 3), *steps))[0] == Exited(0)
 
 
-async def test_a_number_that_was_closed_is_given_again(run, tmp_path):
+async def test_closed_descriptor_number_is_reused(run, tmp_path):
     steps = [(0, "fd_close", 1), opening(3), writing(1)]
     assert await run(*steps) == (Exited(0), b"")
     assert (tmp_path / "file").read_text() == "text"
 
 
-async def test_nothing_moves_to_where_nothing_is(run):
+async def test_renumber_to_an_unused_descriptor_is_ebadf(run):
     for dirs in (False, True):
         steps = [(abi.EBADF, "fd_renumber", 1, 40), (0, "fd_renumber", 1, 1), writing(1)]
         assert await run(*steps, dirs=dirs) == (Exited(0), b"text")
@@ -108,7 +108,7 @@ async def test_nothing_moves_to_where_nothing_is(run):
 # --- descriptor 3 ---
 
 
-async def test_who_was_granted_nothing_finds_nothing_on_3(run):
+async def test_descriptor_3_is_ebadf_without_grants(run):
     steps = [
         (abi.EBADF, "fd_prestat_get", 3, 1024),
         stat_of(3, abi.EBADF),
@@ -118,7 +118,7 @@ async def test_who_was_granted_nothing_finds_nothing_on_3(run):
     assert (await run(*steps, dirs=False))[0] == Exited(0)
 
 
-async def test_who_was_granted_directories_finds_the_first_one_on_3(run):
+async def test_first_granted_directory_is_descriptor_3(run):
     steps = [
         (0, "fd_prestat_get", 3, 1024),
         (0, "fd_prestat_dir_name", 3, 1024, 1),
@@ -129,7 +129,7 @@ async def test_who_was_granted_directories_finds_the_first_one_on_3(run):
 
 
 @pytest.mark.parametrize("dirs", [False, True])
-async def test_who_writes_to_3_reaches_its_session(run, dirs):
+async def test_write_to_descriptor_3_reaches_the_session(run, dirs):
     steps = [writing(3), stat_of(3), (0, "fd_close", 3)]
     if dirs:  # … and the directory stays where it is
         steps[2:2] = [opening(3), (0, "fd_prestat_get", 3, 1024)]
@@ -137,7 +137,7 @@ async def test_who_writes_to_3_reaches_its_session(run, dirs):
     assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
-async def test_who_accepts_on_3_reaches_its_session(run):
+async def test_accept_on_descriptor_3_reaches_the_session(run):
     for dirs in (False, True):
         steps = [(0, "sock_accept", 3, 0, 64), writing("opened"), (0, "fd_close", 3)]
         if dirs:
@@ -145,14 +145,14 @@ async def test_who_accepts_on_3_reaches_its_session(run):
         assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
-async def test_who_asks_for_flags_before_it_accepts_reaches_its_session(run):
+async def test_reading_flags_before_accept_still_reaches_the_session(run):
     """As guests in Go do, which know their descriptor 3."""
     for dirs in (False, True):
         steps = [stat_of(3), (0, "fd_fdstat_set_flags", 3, 0), (0, "sock_accept", 3, 0, 64)]
         assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
-async def test_what_was_opened_on_3_is_a_file(run, tmp_path):
+async def test_file_opened_as_descriptor_3_is_not_the_session(run, tmp_path):
     """… also for who could have had a session there."""
     steps = [
         opening(3, name=(528, 3), flags=2, rights=0),
@@ -165,7 +165,7 @@ async def test_what_was_opened_on_3_is_a_file(run, tmp_path):
     assert (tmp_path / "sub" / "file").read_text() == "text"
 
 
-async def test_a_session_and_directories_are_told_apart(run):
+async def test_session_descriptor_is_distinguished_from_preopens(run):
     """Whatever `fd_prestat_get` knows has a name: Zig's programs end where it has none."""
     steps = [
         (0, "fd_prestat_get", 3, 1024),

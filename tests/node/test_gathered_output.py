@@ -1,4 +1,4 @@
-"""Programs that gather what they write: others see it as if each write were one."""
+"""Output buffering inserted into programs is indistinguishable from separate writes."""
 
 import asyncio
 import errno
@@ -61,7 +61,7 @@ async def ended(node, body, **options):
     return await process.monitor(), await process.stdout.read()
 
 
-def test_calls_are_replaced_and_nothing_else():
+def test_rewrite_changes_only_write_calls_and_is_idempotent():
     before = writer("(call $lines (i32.const 9) (i32.const 1))")
     after = gather(before)
     old, new = read_module(before), read_module(after)
@@ -72,25 +72,25 @@ def test_calls_are_replaced_and_nothing_else():
     assert gather(silent) is silent
 
 
-async def test_everything_arrives_in_its_order(node):
+async def test_all_output_arrives_in_order(node):
     assert await ended(node, "(call $lines (i32.const 100000) (i32.const 1))") == (
         Exited(0),
         b"line\n" * 100_000,
     )
 
 
-async def test_a_line_is_written_once_though_a_slice_ends_within_it(node):
+async def test_preemption_within_a_write_does_not_duplicate_output(node):
     process = await node.spawn(writer("(call $lines (i32.const 2000000) (i32.const 1))"), stdout="null")
     assert await process.monitor() == Exited(0)
     assert process.info().output == 10_000_000
 
 
-async def test_nothing_is_lost_with_the_process(node):
+async def test_buffered_output_is_flushed_on_a_trap(node):
     said = await ended(node, "(call $lines (i32.const 10) (i32.const 1)) unreachable")
     assert said == (Trapped("unreachable instruction executed"), b"line\n" * 10)
 
 
-async def test_who_computes_is_read_meanwhile(node):
+async def test_output_is_flushed_while_the_guest_computes(node):
     process = await node.spawn(writer(f"(call $lines (i32.const 9) (i32.const 1)) {SPIN}"), stdout="capture")
     said = b""
     async with asyncio.timeout(60):
@@ -100,7 +100,7 @@ async def test_who_computes_is_read_meanwhile(node):
     assert await process.monitor() == Killed()
 
 
-async def test_who_waits_has_shown_everything(node):
+async def test_output_is_flushed_before_the_guest_blocks(node):
     body = f"(call $lines (i32.const 9) (i32.const 1)) {READ}"
     process = await node.spawn(writer(body), stdin="pipe", stdout="capture")
     said = b""
@@ -111,7 +111,7 @@ async def test_who_waits_has_shown_everything(node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_a_closed_descriptor_is_closed(node):
+async def test_write_to_a_closed_descriptor_fails(node):
     body = """(call $lines (i32.const 9) (i32.const 1)) (drop (call $close (i32.const 1)))
         (if (i32.ne (call $line (i32.const 1)) (i32.const 8)) (then unreachable))"""
     assert await ended(node, body) == (Exited(0), b"line\n" * 9)
@@ -126,7 +126,7 @@ async def test_two_streams_keep_their_order(node, tmp_path):
     assert (tmp_path / "errors").read_bytes() == b"line\n" * 2
 
 
-async def test_a_limit_on_output_is_exact(node):
+async def test_output_limit_is_exact(node):
     reason, said = await ended(node, "(call $lines (i32.const 1000) (i32.const 1))", limits=Limits(output=52))
     assert isinstance(reason, Limit)
     assert said == (b"line\n" * 11)[:52]
@@ -139,7 +139,7 @@ async def test_a_limit_on_output_is_exact(node):
         ("(if (i32.ne (call $line (i32.const 1)) (i32.const 51)) (then unreachable))", Exited(0)),
     ],
 )
-async def test_what_could_not_be_written_is_told(tmp_path, monkeypatch, then, reason):
+async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then, reason):
     def full(_self, _content):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
@@ -150,7 +150,7 @@ async def test_what_could_not_be_written_is_told(tmp_path, monkeypatch, then, re
         assert await process.monitor() == reason
 
 
-async def test_who_writes_to_the_gathered_bytes_himself_prints_no_more_than_those(node):
+async def test_guest_tampering_with_the_buffer_cannot_exceed_its_size(node):
     """Before it is prepared, such a module names a memory that it does not have."""
     wrong = """(module
         (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
@@ -169,7 +169,7 @@ async def test_who_writes_to_the_gathered_bytes_himself_prints_no_more_than_thos
         assert len(await process.stdout.read()) <= 5 * 9 + ROOM
 
 
-async def test_a_program_in_c_with_files(node, tmp_path):
+async def test_c_program_with_directories_has_the_same_output(node, tmp_path):
     """Its calls go through the router."""
     program = build.c_program("lines")
     shared = await node.spawn(program, args=["1000"], stdout="capture")
@@ -178,7 +178,7 @@ async def test_a_program_in_c_with_files(node, tmp_path):
     assert await shared.stdout.read() == await routed.stdout.read() != b""
 
 
-async def test_reading_outside_of_memory_is_still_an_error(node):
+async def test_out_of_bounds_write_source_is_still_an_error(node):
     body = """(call $lines (i32.const 9) (i32.const 1)) (i32.store (i32.const 32) (i32.const 200000))
         (if (i32.ne (call $line (i32.const 1)) (i32.const 21)) (then unreachable))
         (i32.store (i32.const 32) (i32.const 0)) (call $lines (i32.const 2) (i32.const 1))

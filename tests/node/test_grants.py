@@ -1,4 +1,4 @@
-"""A process has what it was given and nothing else: directories, environment, arguments."""
+"""A process can access only the directories, environment and arguments that it was given."""
 
 import os
 import socket
@@ -47,13 +47,13 @@ def open_descriptors():
 @pytest.mark.parametrize(
     "path", ["/etc/passwd", "etc/passwd", ".", "/", "..", "/dev/null", "/proc/self/environ"]
 )
-async def test_no_file_system(files, path):
+async def test_no_file_system_by_default(files, path):
     code, said = await files("read", path)
     assert code == 1
     assert "root:" not in said
 
 
-async def test_every_call_on_files_is_answered_without_any(node):
+async def test_file_calls_without_directories_return_ebadf(node):
     """A process without directories calls all that WASI has on descriptors it does not have."""
     for name, kinds in abi.SIGNATURES.items():
         if not name.startswith(("fd_", "path_", "sock_")):
@@ -67,14 +67,14 @@ async def test_every_call_on_files_is_answered_without_any(node):
             assert fd < 3 or reason.code == abi.EBADF, (name, fd, reason)
 
 
-async def test_no_environment(node, c_program, monkeypatch):
+async def test_host_environment_is_not_inherited(node, c_program, monkeypatch):
     monkeypatch.setenv("SECRET", "of this program")
     process = await node.spawn(c_program("env_args"), name="me", stdout="capture")
     assert await process.wait() == 0
     assert await process.stdout.read() == b"arg 0: me\n"
 
 
-async def test_no_sockets(node):
+async def test_socket_calls_fail_without_a_channel(node):
     for name in ("sock_accept", "sock_recv", "sock_send", "sock_shutdown"):
         zeros = "(i32.const 0) " * (len(abi.SIGNATURES[name]) - 1)
         for fd in (0, 3):
@@ -133,14 +133,14 @@ async def test_environment_arrives_exactly(node, c_program):
         {"args": "one string"},
     ],
 )
-async def test_what_wasi_cannot_say_is_refused(node, c_program, options):
+async def test_values_that_wasi_cannot_represent_are_refused(node, c_program, options):
     with pytest.raises(LocalError) as caught:
         await node.spawn(c_program("env_args"), stdout="null", **options)
     assert "\n" not in str(caught.value)
     assert node.ps() == []
 
 
-async def test_a_megabyte_of_arguments(node, c_program):
+async def test_megabyte_of_arguments_is_passed(node, c_program):
     args = ["x" * 1000] * 1000
     process = await node.spawn(c_program("env_args"), args=args, stdout="capture")
     assert await process.wait() == 0
@@ -150,7 +150,7 @@ async def test_a_megabyte_of_arguments(node, c_program):
 # --- directories ---
 
 
-async def test_reading_a_granted_directory(files, shared):
+async def test_granted_directory_is_readable(files, shared):
     dirs = [Dir(shared, "/data")]
     assert await files("read", "/data/file", dirs=dirs) == (0, "content")
     assert await files("list", "/data", dirs=dirs) == (0, "file\n")
@@ -158,7 +158,7 @@ async def test_reading_a_granted_directory(files, shared):
     assert await files("stat", "/data", dirs=dirs) == (0, "dir\n")
 
 
-async def test_the_guest_sees_the_path_of_the_host_by_default(files, shared):
+async def test_guest_path_defaults_to_the_host_path(files, shared):
     assert await files("read", f"{shared}/file", dirs=[Dir(shared)]) == (0, "content")
 
 
@@ -174,14 +174,14 @@ async def test_the_guest_sees_the_path_of_the_host_by_default(files, shared):
         ("symlink", "/data/new", "file"),
     ],
 )
-async def test_a_read_only_directory_is_not_changed(files, shared, command):
+async def test_read_only_directory_cannot_be_modified(files, shared, command):
     code, said = await files(*command, dirs=[Dir(shared, "/data")])
     assert (code, said[:5]) == (1, "error")
     assert [path.name for path in shared.iterdir()] == ["file"]
     assert (shared / "file").read_text() == "content"
 
 
-async def test_a_writable_directory_is_changed(files, shared):
+async def test_writable_directory_can_be_modified(files, shared):
     dirs = [Dir(shared, "/data", writable=True)]
     assert await files("write", "/data/new", "text", dirs=dirs) == (0, "wrote 4\n")
     assert await files("append", "/data/new", "more", dirs=dirs) == (0, "wrote 4\n")
@@ -212,7 +212,7 @@ ESCAPES = [
 
 @pytest.mark.parametrize("path", ESCAPES)
 @pytest.mark.parametrize("writable", [False, True])
-async def test_nothing_above_or_beside_is_reached(files, shared, path, writable):
+async def test_paths_outside_the_directory_are_inaccessible(files, shared, path, writable):
     (shared / "sub").mkdir()
     (shared / "up").symlink_to("..")
     (shared / "absolute").symlink_to(shared.parent / "secret")
@@ -227,7 +227,7 @@ async def test_nothing_above_or_beside_is_reached(files, shared, path, writable)
     assert (shared.parent / "secret").read_text() == "secret"
 
 
-async def test_links_out_are_not_made(files, shared):
+async def test_escaping_links_cannot_be_created(files, shared):
     dirs = [Dir(shared, "/data", writable=True)]
     code, _ = await files("symlink", "/data/out", "/etc/passwd", dirs=dirs)
     assert code == 1
@@ -239,7 +239,7 @@ async def test_links_out_are_not_made(files, shared):
     assert not (shared.parent / "moved").exists()
 
 
-async def test_who_removes_what_it_reads_leaves_nothing(files, shared):
+async def test_deleting_while_listing_removes_all_entries(files, shared):
     for number in range(1500):
         (shared / f"file-with-a-name-{number}").touch()
     assert await files("list", "/data", dirs=[Dir(shared, "/data")]) == (
@@ -264,7 +264,7 @@ async def test_several_directories_are_kept_apart(files, tmp_path):
 
 
 @pytest.mark.parametrize("kind", ["fifo", "socket", "fifo behind a link"])
-async def test_what_is_no_file_is_refused_without_hanging(files, shared, kind, monkeypatch):
+async def test_special_file_is_refused_without_hanging(files, shared, kind, monkeypatch):
     path = shared / "odd"
     if kind == "socket":
         listener = socket.socket(socket.AF_UNIX)
@@ -330,7 +330,7 @@ async def test_open_descriptors_are_limited(files, shared):
 
 
 @pytest.mark.parametrize("descriptors", [0, 3, 4, 2**31, 2**40])
-async def test_limits_of_any_size(files, shared, descriptors):
+async def test_any_descriptor_limit_is_handled(files, shared, descriptors):
     reason, _ = await files(
         "read", "/data/file", dirs=[Dir(shared, "/data")], limits=Limits(descriptors=descriptors)
     )
@@ -340,7 +340,7 @@ async def test_limits_of_any_size(files, shared, descriptors):
         assert reason.which == "descriptors"
 
 
-async def test_descriptors_of_this_program_do_not_grow(files, shared):
+async def test_host_descriptors_do_not_leak(files, shared):
     dirs = [Dir(shared, "/data", writable=True)]
     await files("open", "/data/file", "20", dirs=dirs)
     before = open_descriptors()
@@ -364,14 +364,14 @@ async def test_only_directories_can_be_granted(tmp_path):
         Dir(tmp_path, "\ud800")
 
 
-async def test_a_path_that_is_no_unicode_cannot_be_granted(tmp_path):
+async def test_non_unicode_path_cannot_be_granted(tmp_path):
     odd = tmp_path / os.fsdecode(b"\xff")
     odd.mkdir()
     with pytest.raises(LocalError, match=r"Unicode"):
         Dir(odd, "/data")
 
 
-async def test_a_directory_that_is_gone_is_told_at_the_spawn(node, c_program, tmp_path):
+async def test_deleted_directory_fails_the_spawn(node, c_program, tmp_path):
     (tmp_path / "gone").mkdir()
     grant = Dir(tmp_path / "gone", "/data")
     (tmp_path / "gone").rmdir()
@@ -380,7 +380,7 @@ async def test_a_directory_that_is_gone_is_told_at_the_spawn(node, c_program, tm
     assert node.ps() == []
 
 
-async def test_a_directory_that_vanishes_while_it_starts_ends_the_process_alone(files, shared, monkeypatch):
+async def test_directory_deleted_during_startup_ends_only_that_process(files, shared, monkeypatch):
     grant = Dir(shared, "/data")
     shared.rename(shared.parent / "moved")
     monkeypatch.setattr("pathlib.Path.is_dir", lambda path: True)
@@ -392,7 +392,7 @@ async def test_a_directory_that_vanishes_while_it_starts_ends_the_process_alone(
     assert await files("list", "/data", dirs=[grant]) == (0, "file\n")
 
 
-async def test_the_cache_of_native_code_is_never_granted(tmp_path, c_program):
+async def test_native_code_cache_cannot_be_granted(tmp_path, c_program):
     cache = tmp_path / "cache"
     async with Node(runners=1, cache_dir=cache) as node:
         program = await node.load(c_program("files"))
@@ -401,7 +401,7 @@ async def test_the_cache_of_native_code_is_never_granted(tmp_path, c_program):
                 await node.spawn(program, args=["list", "/x"], dirs=[Dir(path, "/x", writable=True)])
 
 
-async def test_crowds_with_directories_start_at_once(node, c_program, shared):
+async def test_concurrent_starts_with_directories_succeed(node, c_program, shared):
     """Many starting on several threads at the same time: each gets all its functions."""
     program = await node.load(c_program("files"))
     dirs = [Dir(shared, "/data")]

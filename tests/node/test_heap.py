@@ -1,4 +1,4 @@
-"""A node gives memory back that native code has freed."""
+"""A node returns memory freed by native code to the OS."""
 
 import asyncio
 import ctypes
@@ -29,7 +29,7 @@ def libc():
     return library
 
 
-async def test_what_a_burst_has_needed_is_given_back(node, libc, monkeypatch):
+async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
     monkeypatch.setattr(heap, "QUIET", 0.0)
     blocks = [libc.malloc(BLOCK) for _ in range(COUNT)]
     last = libc.malloc(BLOCK)  # lies above them, and lives on

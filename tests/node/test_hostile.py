@@ -1,4 +1,4 @@
-"""A gauntlet of guests that mean harm: each is contained, ends with a typed result, and the node goes on."""
+"""Hostile guests are contained and end with a typed exit reason, and the node keeps running."""
 
 import itertools
 import random
@@ -66,7 +66,7 @@ def rounds_of(name, seed, count):
 
 
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
-async def test_wild_arguments(node, name):
+async def test_random_wasi_arguments_are_contained(node, name):
     """Lengths, pointers, counts and descriptors all over the range, on streams and on none."""
     # there is one connection to accept: who wants another waits for ever
     limits = Limits(deadline=0.1) if name == "sock_accept" else LIMITS
@@ -76,7 +76,7 @@ async def test_wild_arguments(node, name):
 
 
 @pytest.mark.parametrize("name", sorted(name for name in abi.SIGNATURES if name.startswith(("fd_", "path_"))))
-async def test_wild_arguments_with_directories(node, name, tmp_path):
+async def test_random_wasi_arguments_with_directories_are_contained(node, name, tmp_path):
     (tmp_path / "file").write_text("content")
     dirs = [Dir(tmp_path, "/data", writable=True)]
     await contained(node, calling(name, rounds_of(name, 1, 200)), stdin=b"x" * 100, dirs=dirs)
@@ -87,7 +87,7 @@ async def test_wild_arguments_with_directories(node, name, tmp_path):
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
 @pytest.mark.parametrize("seed", range(2, 12))
-async def test_many_wild_arguments(node, name, seed, tmp_path):
+async def test_long_run_of_random_wasi_arguments_is_contained(node, name, seed, tmp_path):
     dirs = [Dir(tmp_path, "/data", writable=True)] if seed % 2 else []
     await contained(node, calling(name, rounds_of(name, seed, 2000)), stdin=b"x" * 100, dirs=dirs)
 
@@ -96,7 +96,7 @@ POINTERS = [0, 65520, 65529, 65536, 2**31, 2**32 - 48, 2**32 - 1]
 
 
 @pytest.mark.parametrize("count", [0, 1, 2, 1024, 1025, 2**20, 2**31, 2**32 - 1])
-async def test_poll_of_any_number_of_subscriptions(node, count):
+async def test_poll_with_any_subscription_count_returns_an_errno(node, count):
     """Memory holds no subscription at all, so that nothing is waited for."""
     for subscriptions, events in itertools.product(POINTERS, POINTERS):
         program = guest(
@@ -113,7 +113,7 @@ async def test_poll_of_any_number_of_subscriptions(node, count):
         )
 
 
-async def test_poll_of_a_thousand_mixed_subscriptions(node):
+async def test_poll_with_a_thousand_mixed_subscriptions_succeeds(node):
     rng = random.Random(4)
     body = "".join(
         f"(i32.store8 (i32.const {48 * i + 8}) (i32.const {rng.randrange(5)}))"
@@ -134,7 +134,7 @@ VECTORS = [(0, 2**32 - 1), (65535, 1), (65536, 0), (65536, 1), (2**32 - 1, 2**32
 
 @pytest.mark.parametrize("name", ["fd_read", "fd_write"])
 @pytest.mark.parametrize("count", [0, 1, 2, 1023, 1024, 1025, 2**29, 2**32 - 1])
-async def test_vectors_of_any_size(node, name, count):
+async def test_iovecs_of_any_size_return_an_errno(node, name, count):
     for pointer, length in VECTORS:
         fill = f"""(loop $fill
               (i32.store (local.get $at) (i32.const {pointer}))
@@ -153,7 +153,7 @@ async def test_vectors_of_any_size(node, name, count):
         assert reason in (Exited(abi.SUCCESS), Exited(abi.EFAULT)), (pointer, length)
 
 
-async def test_results_written_over_the_call_s_own_vectors(node):
+async def test_results_overlapping_their_iovecs_are_contained(node):
     program = guest(
         """(i32.store (i32.const 0) (i32.const 0)) (i32.store (i32.const 4) (i32.const 16))
         (drop (call $fd_read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 4)))
@@ -168,7 +168,7 @@ async def test_results_written_over_the_call_s_own_vectors(node):
 
 
 @pytest.mark.parametrize("seed", range(20))
-async def test_closing_and_renumbering_stdio(node, seed, tmp_path):
+async def test_closing_and_renumbering_stdio_is_contained(node, seed, tmp_path):
     rng = random.Random(seed)
     numbers = [0, 1, 2, 3, 4, 5, 100, 2**31, 2**32 - 1, abi.ACCEPTED]
     calls = []
@@ -189,7 +189,7 @@ async def test_closing_and_renumbering_stdio(node, seed, tmp_path):
     assert reason == Exited(0)
 
 
-async def test_any_descriptors_may_take_each_others_place(node, tmp_path):
+async def test_renumbering_any_descriptors_returns_an_errno(node, tmp_path):
     """Streams, a directory, numbers that nobody has: whatever comes of it, it is an errno."""
     rng = random.Random(11)
     types = {"i": "i32", "l": "i64"}
@@ -211,7 +211,7 @@ async def test_any_descriptors_may_take_each_others_place(node, tmp_path):
 # --- too much of everything ---
 
 
-async def test_random_numbers_over_the_whole_memory(node):
+async def test_random_get_over_the_whole_memory_is_contained(node):
     program = guest(
         """(drop (memory.grow (i32.const 200)))
         (call $proc_exit (call $random_get (i32.const 0) (i32.mul (memory.size) (i32.const 65536))))""",
@@ -227,7 +227,7 @@ async def test_random_numbers_over_the_whole_memory(node):
         "(call_indirect (param i32) (i32.const 0) (i32.const 0))",
     ],
 )
-async def test_deep_recursion(node, body):
+async def test_deep_recursion_traps(node, body):
     program = guest(
         body,
         before=f"""(table 1 funcref) (elem (i32.const 0) $deeper)
@@ -236,7 +236,7 @@ async def test_deep_recursion(node, body):
     assert await contained(node, program) == Trapped("call stack exhausted")
 
 
-async def test_deep_recursion_that_calls_the_host_at_its_bottom(node):
+async def test_host_call_at_maximum_recursion_depth_traps(node):
     """The host function runs on what is left of the guest's stack."""
     program = guest(
         "(call $deeper (i32.const 0))",
@@ -248,7 +248,7 @@ async def test_deep_recursion_that_calls_the_host_at_its_bottom(node):
     assert await contained(node, program) == Trapped("call stack exhausted")
 
 
-async def test_big_frames_that_call_the_host(node):
+async def test_host_calls_from_large_frames_are_contained(node):
     """Each call keeps a kilobyte: the last host call happens anywhere near the stack's end."""
     keep = " ".join(f"(local $k{i} i64)" for i in range(128))
     use = " ".join(f"(local.set $k{i} (i64.load (i32.const {8 * i})))" for i in range(128))
@@ -262,14 +262,14 @@ async def test_big_frames_that_call_the_host(node):
     assert isinstance(reason, Trapped | Limit)
 
 
-async def test_memory_bomb(node):
+async def test_memory_grow_loop_hits_the_cpu_limit(node):
     for pages in (1, 100, 10_000, 65_536, 2**31):
         program = guest(f"(loop $more (drop (memory.grow (i32.const {pages}))) (br $more))")
         reason = await contained(node, program, limits=Limits(cpu=0.05, memory=16 << 20))
         assert reason.which == "cpu"
 
 
-async def test_bulk_operations_over_all_memory(node):
+async def test_bulk_memory_loop_hits_the_cpu_limit(node):
     program = guest(
         """(drop (memory.grow (i32.const 255)))
         (loop $e (memory.fill (i32.const 0) (i32.const 1) (i32.const 16777216))
@@ -287,7 +287,7 @@ async def test_bulk_operations_over_all_memory(node):
         "$clock_time_get (i32.const 0) (i64.const 0) (i32.const 0))",
     ],
 )
-async def test_tight_loops_of_host_calls_leave_the_others_their_turns(node, call):
+async def test_host_call_loop_does_not_starve_other_guests(node, call):
     name = call.split()[0].strip("$)")
     program = await node.load(guest(f"(loop $e (drop (call {call}) (br $e))", name))
     crowd = [await node.spawn(program, stdout="null") for _ in range(8)]
@@ -299,7 +299,7 @@ async def test_tight_loops_of_host_calls_leave_the_others_their_turns(node, call
         assert await process.monitor() == Killed()
 
 
-async def test_very_many_functions(node):
+async def test_module_with_10000_functions_runs(node):
     assert await contained(node, guest("(call 9999)", before="(func)" * 10_000)) == Exited(0)
 
 
@@ -307,12 +307,12 @@ async def test_very_many_functions(node):
     ("before", "after"),
     [("(block ", ")"), ("(if (i32.const 1) (then ", "))"), ("(drop (i32.eqz (i32.const 0)))", "")],
 )
-async def test_deep_nesting(node, before, after):
+async def test_deeply_nested_blocks_run(node, before, after):
     assert await contained(node, guest(before * 20_000 + after * 20_000)) == Exited(0)
 
 
 @pytest.mark.parametrize("text", ["(" * 100_000, "(;" * 100_000, "(module " + "(@x " * 100_000])
-async def test_deep_texts(node, text):
+async def test_deeply_nested_wat_text_is_refused(node, text):
     with pytest.raises(LocalError):
         await node.spawn(text.encode())
 
@@ -329,7 +329,7 @@ async def test_deep_texts(node, text):
     ],
 )
 @pytest.mark.parametrize("name", ["fd_write", "poll_oneoff", "args_get", "sched_yield"])
-async def test_a_memory_that_is_none(node, export, name):
+async def test_invalid_memory_export_is_refused(node, export, name):
     kinds = "i32 " * len(abi.SIGNATURES[name])
     zeros = "(i32.const 0)" * len(abi.SIGNATURES[name])
     program = f"""(module (import "{abi.MODULE}" "{name}" (func $f (param {kinds}) (result i32))) {export}
@@ -338,14 +338,14 @@ async def test_a_memory_that_is_none(node, export, name):
         await node.spawn(program.encode())
 
 
-async def test_a_64_bit_memory(node):
+async def test_memory64_guest_is_contained(node):
     program = f"""(module (import "{abi.MODULE}" "random_get" (func $f (param i32 i32) (result i32)))
         (memory (export "memory") i64 1)
         (func (export "_start") (drop (call $f (i32.const 0) (i32.const 8)))))"""
     await contained(node, program.encode())
 
 
-async def test_a_64_bit_memory_with_directories(node, tmp_path):
+async def test_memory64_guest_with_directories_is_contained(node, tmp_path):
     program = f"""(module (import "{abi.MODULE}" "fd_tell" (func $f (param i32 i32) (result i32)))
         (memory (export "memory") i64 1)
         (func (export "_start") (drop (call $f (i32.const 3) (i32.const 8)))))"""
@@ -365,7 +365,7 @@ async def test_a_64_bit_memory_with_directories(node, tmp_path):
         "(table (export {}) 1 funcref)",
     ],
 )
-async def test_exports_named_like_our_counters(node, name, export, tmp_path):
+async def test_exports_named_like_internal_counters_do_not_affect_the_reason(node, name, export, tmp_path):
     """They are the guest's own, and no reason is made from them."""
     fields = export.format(f'"{name}"')
     grow = "(drop (memory.grow (i32.const 1)))"
@@ -375,7 +375,7 @@ async def test_exports_named_like_our_counters(node, name, export, tmp_path):
             assert reason == expected or type(reason) is expected
 
 
-async def test_names_of_any_kind(node):
+async def test_unusual_import_and_export_names_are_handled(node):
     """Exports and imports named with escapes, nothing at all, or a kilobyte."""
     for name in ("", "\\00", "\\1b[2J", "x" * 1000, "\\e2\\80\\ae"):
         assert await contained(node, guest("", before=f'(func (export "{name}"))')) == Exited(0)
@@ -397,12 +397,12 @@ STARTS = {
 
 
 @pytest.mark.parametrize("name", STARTS)
-async def test_functions_called_from_a_start_function(node, name):
+async def test_start_function_can_call_wasi(node, name):
     program = guest("", name, before=f"(func $init {STARTS[name]}) (start $init)")
     assert await contained(node, program) == Exited(0)
 
 
-async def test_functions_called_from_a_start_function_with_directories(node, tmp_path):
+async def test_start_function_can_call_wasi_with_directories(node, tmp_path):
     """A start function runs once the way to files exists (see `test_outcomes.py`)."""
     program = guest(
         "", "fd_tell", before="(func $init (drop (call $fd_tell (i32.const 3) (i32.const 0)))) (start $init)"
@@ -410,7 +410,7 @@ async def test_functions_called_from_a_start_function_with_directories(node, tmp
     assert await contained(node, program, dirs=[Dir(tmp_path, "/data")]) == Exited(0)
 
 
-async def test_start_called_again_from_inside(node):
+async def test_recursive_host_calls_trap_or_hit_a_limit(node):
     program = guest(
         "(call $again)",
         "sched_yield",
@@ -424,7 +424,7 @@ async def test_start_called_again_from_inside(node):
 
 
 @pytest.mark.parametrize("seed", range(30))
-async def test_mutated_modules(node, seed, wat_program):
+async def test_mutated_modules_are_refused_or_end_normally(node, seed, wat_program):
     """One module with bytes changed here and there: refused, or run to some end."""
     rng = random.Random(seed)
     whole = wat_to_wasm(wat_program(rng.choice(["cat", "hello", "alloc", "sleep", "flood"])).read_bytes())

@@ -1,6 +1,6 @@
-"""Nothing is left behind: threads, descriptors, tasks, memory maps, memory; whatever ran, failed or died.
+"""No threads, descriptors, tasks, memory maps or memory leak, however processes end.
 
-Memory is compared after a first round of the same, since caches fill and the allocator keeps what it has had.
+Memory is compared after a warm-up round, because caches fill and the allocator retains freed memory.
 """
 
 import asyncio
@@ -146,7 +146,7 @@ async def crowd(node, kind, count):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_many_spawns(node, kind):
+async def test_repeated_spawns_do_not_leak(node, kind):
     small = ROUND // 4 if kind in ("spinning", "paused", "flooding", "yielding", "limited") else ROUND
     await crowd(node, kind, small)
     before = Footprint()
@@ -156,14 +156,14 @@ async def test_many_spawns(node, kind):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("kind", KINDS)
-async def test_very_many_spawns(node, kind):
+async def test_20000_spawns_do_not_leak(node, kind):
     await crowd(node, kind, ROUND)
     before = Footprint()
     await crowd(node, kind, 20_000)
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
-async def test_spawns_with_directories(node, tmp_path, c_program):
+async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
     (tmp_path / "file").write_text("content")
     program = await node.load(c_program("files"))
     dirs = [Dir(tmp_path, "/data")]
@@ -180,7 +180,7 @@ async def test_spawns_with_directories(node, tmp_path, c_program):
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
-async def test_many_programs():
+async def test_unreferenced_programs_are_freed():
     """Programs that nobody holds are let go, with their native code."""
     async with Node(runners=1, cache=False) as node:
 
@@ -194,7 +194,7 @@ async def test_many_programs():
         Footprint().assert_no_more_than(before, megabytes=30)
 
 
-async def test_many_nodes():
+async def test_repeated_nodes_do_not_leak():
     async def one():
         async with Node(runners=2) as node:
             await ends(node, exiting(0))
@@ -210,7 +210,7 @@ async def test_many_nodes():
     assert not [thread.name for thread in threading.enumerate() if thread.name.startswith("ww-")]
 
 
-async def test_what_nobody_holds_is_collected(node):
+async def test_ended_process_is_freed_without_gc(node):
     """A process that has ended is held by its holder alone, and goes with it, without a collection."""
     gc.collect()
     gc.disable()
@@ -240,7 +240,7 @@ async def _hold_and_let_go(node):
     assert [reference() for reference in references if reference() is not None] == []
 
 
-async def test_a_node_and_all_that_was_its_own_is_collected():
+async def test_closed_node_and_its_objects_are_collected():
     async with Node(runners=2) as node:
         processes = [await node.spawn(program) for program in (SPIN, SLEEPING, READING)]
     references = [weakref.ref(process) for process in processes]
@@ -249,7 +249,7 @@ async def test_a_node_and_all_that_was_its_own_is_collected():
     assert [reference() for reference in references if reference() is not None] == []
 
 
-def test_a_storm_of_garbage_collection():
+def test_gc_at_every_allocation_is_safe():
     """Collection at every allocation, also in the middle of host calls, on a fiber's stack."""
     done = run_python(
         """
@@ -307,7 +307,7 @@ print("done")
     assert (done.returncode, done.stdout) == (0, b"done\n"), done.stderr.decode()[-3000:]
 
 
-def test_leaving_without_closing_ends_the_program():
+def test_program_exits_without_closing_its_node():
     """The event loop is gone before the node: not how it is meant, but no reason to hang."""
     done = run_python(
         """

@@ -1,4 +1,4 @@
-"""Every limit ends or refuses at its exact value, says so in the reason, and costs the node nothing."""
+"""Each limit applies at its exact value, appears in the exit reason, and leaves the node unaffected."""
 
 import asyncio
 from pathlib import Path
@@ -40,7 +40,7 @@ async def end_of(node, program, limits, **options):
 
 
 @pytest.mark.parametrize("name", ["alloc", "alloc_many_memories", "alloc_table"])
-async def test_refused_growth_then_a_trap_is_the_memory_limit(node, wat_program, name):
+async def test_trap_after_refused_growth_is_a_memory_limit(node, wat_program, name):
     reason = await end_of(node, wat_program(name), Limits(memory=4 * MIB))
     assert isinstance(reason, Limit)
     assert (reason.which, reason.allowed) == ("memory", 4 * MIB)
@@ -48,11 +48,11 @@ async def test_refused_growth_then_a_trap_is_the_memory_limit(node, wat_program,
     assert reason.wait_code == 0xCFFFFFFF
 
 
-async def test_refused_growth_survived_is_a_normal_end(node, wat_program):
+async def test_surviving_refused_growth_exits_normally(node, wat_program):
     assert await end_of(node, wat_program("alloc_survives"), Limits(memory=4 * MIB)) == Exited(0)
 
 
-async def test_a_growth_that_the_program_itself_forbids_is_no_limit(node, wat_program):
+async def test_growth_beyond_the_declared_maximum_is_not_a_limit(node, wat_program):
     assert isinstance(await end_of(node, wat_program("alloc_own_maximum"), Limits(memory=4 * MIB)), Trapped)
 
 
@@ -65,7 +65,7 @@ async def test_a_c_program_runs_out_of_memory(node, c_program, mode, kind):
 
 
 @pytest.mark.parametrize("pages", [1, 2, 7, 16, 64])
-async def test_memory_up_to_the_last_page(node, pages):
+async def test_memory_limit_is_exact_to_the_page(node, pages):
     """A program may have exactly as many pages as fit, and not one more."""
     program = guest(
         f"""(if (i32.eq (memory.grow (i32.const {pages - 1})) (i32.const -1))
@@ -97,11 +97,11 @@ async def test_a_program_without_memory_needs_none(node, memory):
 
 
 @pytest.mark.parametrize("memory", [2**40, 2**62, 2**63, 2**64, 2**80])
-async def test_limits_beyond_what_can_be(node, memory):
+async def test_huge_memory_limit_is_accepted(node, memory):
     assert await end_of(node, guest(""), Limits(memory=memory)) == Exited(0)
 
 
-async def test_many_memories_together(node):
+async def test_multiple_memories_share_one_limit(node):
     """A hundred memories share one limit, whichever of them grows."""
     memories = "".join(f"(memory $m{i} 0)" for i in range(99))
     grow = "".join(
@@ -122,7 +122,7 @@ async def test_many_memories_together(node):
     assert 99 <= grown < 250
 
 
-async def test_a_table_bomb(node):
+async def test_huge_table_hits_the_memory_limit(node):
     bomb = "(drop (table.grow $t (ref.null func) (i32.const 0x7fffffff))) unreachable"
     reason = await end_of(node, guest(bomb, before="(table $t 1 funcref)"), Limits(memory=MIB))
     assert isinstance(reason, Limit)
@@ -135,20 +135,20 @@ async def test_a_table_bomb(node):
 
 
 @pytest.mark.parametrize("output", [0, 1, 4095, 4096, 4097, 10_000, 300_000])
-async def test_output_to_the_byte(node, output):
+async def test_output_limit_is_exact_to_the_byte(node, output):
     process = await node.spawn(FLOODING, stdout="capture", limits=Limits(output=output))
     assert await process.monitor() == Limit("output", output, output)
     assert len(await process.stdout.read()) == output
     assert process.info().output == output
 
 
-async def test_output_within_its_limit(node):
+async def test_output_at_the_limit_is_allowed(node):
     for output in (5, 6):
         assert await end_of(node, saying("12345"), Limits(output=output)) == Exited(0)
     assert await end_of(node, saying("12345"), Limits(output=4)) == Limit("output", 4, 4)
 
 
-async def test_both_streams_count(node, c_program):
+async def test_stdout_and_stderr_share_the_output_limit(node, c_program):
     process = await node.spawn(
         c_program("stderr"), stdout="capture", stderr="capture", limits=Limits(output=15)
     )
@@ -156,7 +156,7 @@ async def test_both_streams_count(node, c_program):
     assert len(await process.stdout.read() + await process.stderr.read()) == 15
 
 
-async def test_output_to_nowhere_counts_too(node):
+async def test_discarded_output_counts_toward_the_limit(node):
     assert await end_of(node, FLOODING, Limits(output=MIB)) == Limit("output", MIB, MIB)
 
 
@@ -164,7 +164,7 @@ async def test_output_to_nowhere_counts_too(node):
 
 
 @pytest.mark.parametrize("program", [SPIN, YIELDING, FLOODING])
-async def test_cpu(node, program):
+async def test_cpu_limit_terminates_the_process(node, program):
     reason = await end_of(node, program, Limits(cpu=0.02))
     assert isinstance(reason, Limit)
     assert (reason.which, reason.allowed) == ("cpu", 0.02)
@@ -186,14 +186,14 @@ async def test_sleeping_and_pausing_use_no_cpu(node):
     assert await sleeper.monitor() == Killed()
 
 
-async def test_what_ends_within_its_budget_is_left_alone(node):
+async def test_process_within_its_limits_exits_normally(node):
     assert await end_of(node, exiting(3), Limits(cpu=10, deadline=3600, output=0)) == Exited(3)
 
 
 # --- children, processes ---
 
 
-async def test_children(node):
+async def test_children_limit_is_enforced(node):
     parent = await node.spawn(SLEEPING, limits=Limits(children=3))
     children = [await node.spawn(SLEEPING, parent=parent) for _ in range(3)]
     with pytest.raises(LimitError) as caught:
@@ -207,7 +207,7 @@ async def test_children(node):
         assert (await child.monitor()) == Killed(by=parent.pid)
 
 
-async def test_no_children_at_all(node):
+async def test_zero_children_limit_refuses_any_child(node):
     parent = await node.spawn(SLEEPING, limits=Limits(children=0))
     with pytest.raises(LimitError):
         await node.spawn(SLEEPING, parent=parent)
@@ -215,14 +215,14 @@ async def test_no_children_at_all(node):
     await parent.wait()
 
 
-async def test_spawning_in_a_row_meets_no_limit_that_ended_processes_hold():
+async def test_ended_processes_do_not_count_toward_the_process_limit():
     async with Node(runners=1, max_processes=8) as node:
         program = await node.load(saying("x", "(drop (call $sched_yield))", "sched_yield"))
         processes = [await node.spawn(program, stdout="null") for _ in range(300)]
         assert {await process.wait() for process in processes} == {0}
 
 
-async def test_spawning_in_a_row_waits_for_what_a_runner_is_about_to_end(monkeypatch):
+async def test_spawn_waits_for_a_process_that_is_about_to_end(monkeypatch):
     """Whether it waits for its turn, has it now, or has had one: it is not through yet."""
     monkeypatch.setattr(Program, "observe_first_slice", lambda *_, **__: None)  # all begin on a runner
     yielding = saying("x", "(drop (call $sched_yield))" * 50, "sched_yield")
@@ -232,7 +232,7 @@ async def test_spawning_in_a_row_waits_for_what_a_runner_is_about_to_end(monkeyp
         assert {await process.wait() for process in processes} == {0}
 
 
-async def test_live_processes_of_a_node():
+async def test_node_process_limit_is_enforced():
     async with Node(runners=1, max_processes=5) as node:
         crowd = [await node.spawn(SLEEPING) for _ in range(5)]
         for _ in range(3):
@@ -247,7 +247,7 @@ async def test_live_processes_of_a_node():
 
 
 @IN_THE_NODE
-async def test_who_reads_directories_counts_with_the_memory_for_that(node, tmp_path):
+async def test_directory_access_counts_extra_memory_maps(node, tmp_path):
     before, counted = MAPS.used, []
     for function, dirs in (("fd_readdir", []), ("fd_read", [Dir(tmp_path)]), ("fd_readdir", [Dir(tmp_path)])):
         process = await node.spawn(guest(SLEEP_BODY, "poll_oneoff", function), dirs=dirs)
@@ -259,7 +259,7 @@ async def test_who_reads_directories_counts_with_the_memory_for_that(node, tmp_p
 
 
 @IN_THE_NODE
-async def test_many_memories_meet_the_wall_of_maps(node, monkeypatch):
+async def test_many_memories_hit_the_map_limit(node, monkeypatch):
     """A process counts with what it holds: a few with a hundred memories do not take the others' place."""
     many = await node.load(guest(SLEEP_BODY, "poll_oneoff", before="(memory 1)" * 99))
     before = MAPS.used
@@ -279,7 +279,7 @@ def maps_now():
     return len(Path("/proc/self/maps").read_text().splitlines())
 
 
-async def test_a_process_takes_no_more_maps_than_it_counts(node):
+async def test_process_uses_no_more_maps_than_it_is_charged(node):
     memories = "".join(f"(memory $m{i} 1)" for i in range(99))
     grow = "".join(f"(drop (memory.grow $m{i} (i32.const 1)))" for i in range(99))
     for source in (
@@ -299,7 +299,7 @@ async def test_a_process_takes_no_more_maps_than_it_counts(node):
             await process.wait()
 
 
-async def test_a_refused_spawn_leaves_its_streams_closed(node):
+async def test_refused_spawn_closes_its_streams(node):
     parent = await node.spawn(SLEEPING, limits=Limits(children=0))
     before = len(asyncio.all_tasks())
     for _ in range(50):
@@ -315,12 +315,12 @@ async def test_a_refused_spawn_leaves_its_streams_closed(node):
 
 @pytest.mark.parametrize("name", ["memory", "children", "descriptors", "deadline", "cpu", "output"])
 @pytest.mark.parametrize("value", [-1, -0.5, float("nan"), "many"])
-def test_what_is_no_limit(name, value):
+def test_invalid_limit_value_is_rejected(name, value):
     with pytest.raises(LocalError, match=name):
         Limits(**{name: value})
 
 
-async def test_several_limits_at_once(node):
+async def test_first_limit_reached_is_the_reason(node):
     """The one that is reached first is the reason, and only that one."""
     reasons = set()
     for _ in range(10):
@@ -330,7 +330,7 @@ async def test_several_limits_at_once(node):
     assert reasons <= {"cpu", "deadline"}
 
 
-async def test_the_node_is_whole_after_a_crowd_at_its_limits(node, wat_program):
+async def test_node_is_clean_after_many_processes_hit_limits(node, wat_program):
     programs = [await node.load(program) for program in (SPIN, FLOODING, YIELDING)]
     programs.append(await node.load(wat_program("alloc")))
     limits = Limits(cpu=0.005, memory=MIB)

@@ -111,7 +111,7 @@ async def spawned(node, **options):
     return Peer(node, await node.spawn(ECHO, raw=True, channel="stream", **options))
 
 
-async def test_a_guest_that_answers_at_once_goes_on_where_it_was_woken(node):
+async def test_quickly_replying_guest_runs_on_the_loop_thread(node):
     peer = await spawned(node)
     async with asyncio.timeout(CAP):
         while peer.on_loop < 20:
@@ -120,7 +120,7 @@ async def test_a_guest_that_answers_at_once_goes_on_where_it_was_woken(node):
     assert await peer.process.monitor() == Killed()
 
 
-async def test_who_holds_the_loop_owes_short_turns(node):
+async def test_guest_with_long_slices_is_kept_off_the_loop(node):
     peer = await spawned(node)
     program = peer.process.fiber.program
     while not peer.on_loop:
@@ -136,7 +136,7 @@ async def test_who_holds_the_loop_owes_short_turns(node):
     assert peer.on_loop == before
 
 
-async def test_a_guest_and_its_host_go_on_without_turns_of_the_loop_and_leave_it_some(node):
+async def test_guest_host_exchanges_skip_loop_iterations_without_starving_it(node):
     process = await node.spawn(ECHO, raw=True, channel="stream")
     trips = 0
 
@@ -157,7 +157,7 @@ async def test_a_guest_and_its_host_go_on_without_turns_of_the_loop_and_leave_it
     assert await process.monitor() == Killed()
 
 
-async def test_one_that_never_waits_moves_to_the_loop_and_is_answered_when_it_looks(node):
+async def test_polling_guest_moves_to_the_loop_and_gets_replies(node):
     process = await node.spawn(LOOKING, raw=True, channel="stream")
     within = asyncio.Event()
 
@@ -173,7 +173,7 @@ async def test_one_that_never_waits_moves_to_the_loop_and_is_answered_when_it_lo
     assert await process.monitor() == Killed()
 
 
-async def test_an_answer_that_is_read_byte_by_byte_is_one():
+async def test_reply_read_byte_by_byte_counts_once():
     """Else what a guest computes would be divided by the number of its reads, and look short."""
     reader = Reader(asyncio.get_running_loop())
     reader.put(bytes(30))
@@ -182,7 +182,7 @@ async def test_an_answer_that_is_read_byte_by_byte_is_one():
     assert reader.emptied == 1
 
 
-async def test_one_that_only_yields_leaves_the_loop(node):
+async def test_guest_that_only_yields_leaves_the_loop(node):
     process = await node.spawn(YIELDING, raw=True, channel="stream")
     peer = Peer(node, process)
     async with asyncio.timeout(CAP):
@@ -197,14 +197,14 @@ async def test_one_that_only_yields_leaves_the_loop(node):
     assert await process.monitor() == Killed()
 
 
-async def test_files_are_left_to_the_runners(node, tmp_path):
+async def test_guest_with_directories_stays_on_runner_threads(node, tmp_path):
     peer = await spawned(node, dirs=[Dir(tmp_path)])
     for _ in range(AFFINITY_AFTER + 50):
         await peer.trip()
     assert not peer.on_loop
 
 
-async def test_it_is_killed_and_paused_there_as_anywhere(node):
+async def test_guest_on_the_loop_can_be_paused_and_killed(node):
     peer = await spawned(node)
     while not peer.on_loop:
         await peer.trip()
@@ -219,7 +219,7 @@ async def test_it_is_killed_and_paused_there_as_anywhere(node):
         assert await peer.process.monitor() == Killed()
 
 
-async def test_many_on_the_loop_leave_it_responsive(node):
+async def test_many_guests_on_the_loop_keep_it_responsive(node):
     """Fifty that never rest have the loop only for a moment at a time: everybody else gets their turns."""
     peers = [await spawned(node) for _ in range(50)]
     running = True
@@ -238,7 +238,7 @@ async def test_many_on_the_loop_leave_it_responsive(node):
         await asyncio.gather(*tasks)
 
 
-async def test_which_processes_begin_there(node):
+async def test_only_eligible_processes_start_on_the_loop(node):
     loop_thread = node._parts[2]._scheduler.loop_thread
     program = SimpleNamespace(brief=True, first_ns=APART.tiny, reads_first=False)
     fiber = SimpleNamespace(program=program, suspended=False, has_files=False, store=0)

@@ -1,4 +1,4 @@
-"""What all processes of a node hold together is counted and bounded, however they come to it."""
+"""The total memory of a node's processes is counted and limited."""
 
 import asyncio
 from pathlib import Path
@@ -38,7 +38,7 @@ async def refused(node, source, **options):
     return caught.value
 
 
-async def test_a_spawn_without_room_is_refused(node):
+async def test_spawn_beyond_the_node_memory_limit_is_refused(node):
     """And leaves nothing; with room again, it is not."""
     crowd = [await node.spawn(HOLDING) for _ in range(10)]
     assert node.info().memory == node.info().max_memory == 10 * MIB
@@ -53,7 +53,7 @@ async def test_a_spawn_without_room_is_refused(node):
     await refused(node, HOLDING)
 
 
-async def test_children_do_not_fill_the_node(node):
+async def test_children_cannot_exceed_the_node_memory_limit(node):
     """Each is within its own limit, and within its parent's."""
     parent = await node.spawn(SLEEPING, limits=Limits(memory=9 * MIB))
     for _ in range(9):
@@ -87,7 +87,7 @@ async def test_children_do_not_fill_the_node(node):
         "bit by bit",
     ],
 )
-async def test_who_grows_beyond_it_is_ended(node, source):
+async def test_process_growing_beyond_the_node_limit_is_ended(node, source):
     calm = await node.spawn(HOLDING)
     greedy = await node.spawn(source)
     reason = await greedy.monitor()
@@ -123,12 +123,12 @@ async def test_every_memory_is_counted(node):
     assert node.info().memory == 19 * PAGE
 
 
-async def test_tables_count_with_all_they_may_come_to(node):
+async def test_tables_are_charged_at_their_maximum_size(node):
     await node.spawn(guest(SLEEP_BODY, "poll_oneoff", before="(table 1000 20000 funcref)"))
     assert node.info().memory == PAGE + 8 * 20_000
 
 
-async def test_every_end_gives_back_what_was_taken(node, tmp_path):
+async def test_memory_is_released_on_every_exit_and_failed_start(node, tmp_path):
     """And every failure to begin."""
     for source in (EMPTY, TRAP, exiting(3), saying("x"), HOLDING, guest(SPREAD.format(100))):
         loaded = await node.load(source)
@@ -142,13 +142,13 @@ async def test_every_end_gives_back_what_was_taken(node, tmp_path):
     assert node.info().memory == 0
 
 
-async def test_the_reason_is_told_to_whoever_waits(node):
+async def test_node_memory_limit_is_reported_to_waiters(node):
     process = await node.spawn(guest(SPREAD.format(200)))
     assert await process.wait() == 0xCFFFFFFF
     assert process.reason.exit_status == 125
 
 
-async def test_no_limit_below_nothing():
+async def test_negative_limit_is_rejected_and_zero_is_allowed():
     with pytest.raises(LocalError, match="-1"):
         Node(max_memory=-1)
     async with Node(runners=1, max_memory=0) as node:
@@ -156,7 +156,7 @@ async def test_no_limit_below_nothing():
         await refused(node, HOLDING)
 
 
-def test_the_default_is_what_the_container_has(tmp_path, monkeypatch):
+def test_default_limit_follows_the_cgroup_limit(tmp_path, monkeypatch):
     own = tmp_path / "cgroup"
     root = tmp_path / "fs"
     deep = root / "system.slice" / "node.service"

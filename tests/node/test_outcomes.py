@@ -1,4 +1,4 @@
-"""Every way in which a program can end or fail to begin is told apart, and none of them hurts the node."""
+"""Each way for a program to end or fail to start has a distinct result, and none harms the node."""
 
 import os
 import textwrap
@@ -36,7 +36,7 @@ async def next_pid(node):
 @pytest.mark.parametrize(
     "code", [0, 1, 7, 124, 125, 126, 127, 128, 137, 200, 254, 255, 256, 65536, 2**31, 2**32 - 1]
 )
-async def test_exit_codes(node, code):
+async def test_exit_code_is_reported(node, code):
     reason = await end_of(node, exiting(code))
     assert reason == Exited(code)
     assert reason.wait_code == code
@@ -68,11 +68,11 @@ def trapping(told):
 
 
 @pytest.mark.parametrize("told", TRAPS)
-async def test_traps(node, told):
+async def test_trap_is_reported_with_its_message(node, told):
     assert await end_of(node, trapping(told)) == Trapped(told)
 
 
-def test_a_handler_of_signals_that_comes_later_leaves_traps_alone():
+def test_later_signal_handler_does_not_intercept_traps():
     """`faulthandler` prints where a program is and lets it die, whoever was there before."""
     program = """
         import asyncio, faulthandler, sys
@@ -92,7 +92,7 @@ def test_a_handler_of_signals_that_comes_later_leaves_traps_alone():
     assert (done.stdout, done.stderr, done.returncode) == (b"lives\n", b"", 0)
 
 
-async def test_trap_at_the_edge_of_memory(node):
+async def test_load_past_the_end_of_memory_traps(node):
     assert await end_of(node, guest("(drop (i32.load (i32.const 65532)))")) == Exited(0)
     assert await end_of(node, guest("(drop (i32.load (i32.const 65533)))")) == Trapped(
         "out-of-bounds memory access"
@@ -114,7 +114,7 @@ async def test_data_segment_out_of_bounds_traps(node):
     )
 
 
-async def test_a_trap_quotes_no_terminal_escape(node):
+async def test_trap_reason_contains_no_terminal_escapes(node):
     """Whatever a program calls its functions, its reason is one printable line."""
     program = b'(module (func $"\\1b[2J\\n" (export "_start") unreachable))'
     reason = await end_of(node, program)
@@ -122,14 +122,14 @@ async def test_a_trap_quotes_no_terminal_escape(node):
 
 
 @pytest.mark.parametrize("kind", ["unreachable", "divide", "bounds", "call"])
-async def test_traps_of_c_programs(node, c_program, kind):
+async def test_c_program_traps_are_reported(node, c_program, kind):
     process = await node.spawn(c_program("trap"), args=[kind], stdout="capture", stderr="null")
     reason = await process.monitor()
     assert isinstance(reason, Trapped)
     assert await process.stdout.read() == b"trapping\n"
 
 
-async def test_stack_overflow_of_a_c_program(node, c_program):
+async def test_c_stack_overflow_traps(node, c_program):
     """C's own stack lies in memory: it runs out there or on the engine's stack, and either is a trap."""
     reason = await end_of(node, c_program("stack_overflow"))
     assert reason in (Trapped("call stack exhausted"), Trapped("out-of-bounds memory access"))
@@ -152,7 +152,7 @@ NOTHING_TO_RUN = {
 
 
 @pytest.mark.parametrize("case", NOTHING_TO_RUN)
-async def test_no_program(node, case):
+async def test_invalid_program_is_refused_without_using_a_pid(node, case):
     program, error = NOTHING_TO_RUN[case]
     with pytest.raises(error) as caught:
         await node.spawn(program)
@@ -168,15 +168,15 @@ async def first_problem(node, program):
     return caught.value.problems[0]
 
 
-async def test_missing_start(node, wat_program):
+async def test_missing_start_export_is_refused(node, wat_program):
     assert isinstance(await first_problem(node, wat_program("no_start")), MissingStartError)
 
 
-async def test_start_of_another_type(node, wat_program):
+async def test_start_export_with_the_wrong_signature_is_refused(node, wat_program):
     assert isinstance(await first_problem(node, wat_program("wrong_start")), MissingStartError)
 
 
-async def test_start_that_is_no_function(node):
+async def test_non_function_start_export_is_refused(node):
     program = b'(module (global (export "_start") i32 (i32.const 0)))'
     assert isinstance(await first_problem(node, program), MissingStartError)
 
@@ -187,41 +187,41 @@ async def test_unknown_import_is_named(node, wat_program):
     assert "env.launch_missiles" in str(problem)
 
 
-async def test_import_of_another_type(node, wat_program):
+async def test_import_with_the_wrong_signature_is_refused(node, wat_program):
     assert isinstance(await first_problem(node, wat_program("wrong_import")), ImportTypeError)
 
 
-async def test_import_of_a_memory_or_table(node):
+async def test_imported_memory_table_or_global_is_refused(node):
     for what in ("(memory 1)", "(table 1 funcref)", "(global i32)"):
         program = f'(module (import "env" "x" {what}) (func (export "_start")))'.encode()
         assert isinstance(await first_problem(node, program), UnknownImportError)
 
 
-async def test_wasi_without_a_memory(node):
+async def test_wasi_import_without_a_memory_is_refused(node):
     program = b"""(module (import "wasi_snapshot_preview1" "sched_yield" (func (result i32)))
         (func (export "_start")))"""
     assert isinstance(await first_problem(node, program), MissingMemoryError)
 
 
-async def test_every_problem_is_told(node):
+async def test_all_problems_are_reported(node):
     with pytest.raises(NotRunnableError, match=r"and 2 more") as caught:
         await node.spawn(b'(module (import "a" "b" (func)) (import "c" "d" (func)))')
     assert len(caught.value.problems) == 3
 
 
-async def test_no_such_file(node, tmp_path):
+async def test_missing_file_raises_not_found(node, tmp_path):
     with pytest.raises(NotFoundError, match=r"no file"):
         await node.spawn(tmp_path / "absent.wasm")
 
 
-async def test_a_directory_and_a_fifo_are_no_programs(node, tmp_path):
+async def test_directory_and_fifo_are_not_runnable(node, tmp_path):
     os.mkfifo(tmp_path / "fifo")
     for path in (tmp_path, tmp_path / "fifo"):
         with pytest.raises(NotRunnableError, match=r"no regular file|no __main__.py"):
             await node.spawn(path)
 
 
-async def test_an_unreadable_file(node, tmp_path):
+async def test_unreadable_file_raises_unreadable_error(node, tmp_path):
     path = tmp_path / ("x" * 300)
     with pytest.raises(UnreadableError):
         await node.spawn(path)
@@ -239,20 +239,20 @@ async def test_a_module_over_the_size_limit_is_refused_before_it_is_read(node, t
     assert await next_pid(node) == 2
 
 
-async def test_two_hundred_megabytes_of_nonsense_are_no_program(node):
+async def test_200_megabytes_of_garbage_are_refused(node):
     with pytest.raises(NotRunnableError):
         await node.spawn(b"\0asm\1\0\0\0".ljust(200 * 1024 * 1024, b"\1"))
     assert await next_pid(node) == 2
 
 
-async def test_declared_memory_beyond_the_limit(node, wat_program):
+async def test_declared_memory_above_the_limit_is_refused(node, wat_program):
     with pytest.raises(LimitError) as caught:
         await node.spawn(wat_program("big_minimum"))
     assert (caught.value.limit, caught.value.used) == ("memory", 1 << 30)
     assert await next_pid(node) == 2
 
 
-async def test_failed_spawns_burn_no_pid_and_leave_no_process(node, wat_program, tmp_path):
+async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, tmp_path):
     first = await next_pid(node)
     cases = [
         (b"", {}),
@@ -280,14 +280,14 @@ async def test_failed_spawns_burn_no_pid_and_leave_no_process(node, wat_program,
 # --- the program's object ---
 
 
-async def test_a_held_program_runs_however_many_others_were_loaded(node):
+async def test_held_program_survives_cache_eviction(node):
     program = await node.load(EMPTY)
     for number in range(300):
         await node.load(b'(module (func (export "_start") (drop (i32.const %d))))' % number)
     assert await end_of(node, program) == Exited(0)
 
 
-async def test_a_program_belongs_to_its_node(node):
+async def test_program_from_another_node_is_refused(node):
     async with Node(runners=1) as other:
         program = await other.load(EMPTY)
         with pytest.raises(LocalError, match=r"another node"):
@@ -297,21 +297,21 @@ async def test_a_program_belongs_to_its_node(node):
     assert node.ps() == []
 
 
-async def test_a_file_that_changed_is_loaded_anew(node, tmp_path):
+async def test_changed_file_is_reloaded(node, tmp_path):
     path = tmp_path / "program.wat"
     for code in (3, 4):
         path.write_bytes(exiting(code) + b" " * code)
         assert await end_of(node, path) == Exited(code)
 
 
-async def test_spinning_at_start_is_starting_no_longer_than_it_takes_to_run(node):
+async def test_spinning_start_function_counts_as_running(node):
     process = await node.spawn(SPIN_AT_START)
     await settled(process, "running")
     process.kill()
     assert await process.wait() == 0xFFFFFFFF
 
 
-async def test_the_node_lives_on_after_all_of_it(node, wat_program):
+async def test_node_keeps_working_after_traps_and_limits(node, wat_program):
     for name in ("trap_unreachable", "trap_bounds", "trap_divide", "stack_overflow", "trap_start"):
         assert isinstance(await end_of(node, wat_program(name)), Trapped)
     refused = await end_of(node, wat_program("alloc"), limits=Limits(memory=1 << 20))

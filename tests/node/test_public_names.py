@@ -1,4 +1,4 @@
-"""What `import wetware` offers."""
+"""The names that `import wetware` exports."""
 
 import ast
 import os
@@ -12,12 +12,12 @@ import wetware
 
 
 @pytest.mark.parametrize("name", wetware.__all__)
-def test_every_public_name_is_there_and_listed(name):
+def test_every_public_name_resolves_and_is_listed(name):
     assert getattr(wetware, name) is getattr(wetware, name)
     assert name in dir(wetware)
 
 
-def test_another_name_is_an_attribute_error():
+def test_unknown_name_raises_attribute_error():
     with pytest.raises(AttributeError, match="module 'wetware' has no attribute 'Nodes'"):
         wetware.Nodes  # noqa: B018 - asking for it is the test
 
@@ -35,17 +35,17 @@ def modules_after(statement):
     return sorted(ast.literal_eval(told.stdout))
 
 
-def test_to_import_it_loads_nothing_else():
+def test_import_loads_no_other_modules():
     assert modules_after("import wetware") == ["wetware", "wetware._moved"]
 
 
-def test_a_client_of_a_cluster_loads_neither_a_node_nor_the_engine():
+def test_cluster_client_imports_neither_host_nor_engine():
     loaded = modules_after("from wetware import Limits, ProcessInfo, RemoteNode, RemoteProcess, connect")
     assert "wetware.client.remote" in loaded
     assert [name for name in loaded if name.startswith(("wetware.host", "wetware.wasm.engine"))] == []
 
 
-def test_a_node_that_only_runs_programs_loads_no_cap_n_proto():
+def test_plain_node_does_not_import_capnp():
     """`ww run` starts a third slower with it."""
     statement = (
         "import asyncio, wetware\n"

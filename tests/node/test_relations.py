@@ -1,4 +1,4 @@
-"""Who is told of an end, and who ends with it: links, the tree, waits and monitors through the Python API."""
+"""Exit notification and propagation through the Python API: links, the process tree, waits and monitors."""
 
 import asyncio
 import sys
@@ -23,7 +23,7 @@ from wetware.process.reasons import Exited, Killed, Linked, Trapped
 # --- links ---
 
 
-async def test_the_end_of_one_ends_the_linked(node):
+async def test_kill_propagates_to_linked_processes(node):
     one, other = await node.spawn(SLEEPING), await node.spawn(SPIN)
     one.link(other)
     one.link(other)
@@ -33,7 +33,7 @@ async def test_the_end_of_one_ends_the_linked(node):
 
 
 @pytest.mark.parametrize("program", [EMPTY, exiting(1), TRAP])
-async def test_any_end_ends_the_linked(node, program):
+async def test_any_exit_propagates_to_linked_processes(node, program):
     other = await node.spawn(SLEEPING)
     one = await node.spawn(program, link=other)
     reason = await other.monitor()
@@ -65,14 +65,14 @@ async def test_unlinked_processes_end_alone(node):
     await other.wait()
 
 
-async def test_a_link_to_the_dead_ends_the_living(node):
+async def test_linking_to_an_ended_process_ends_the_caller(node):
     dead, living = await node.spawn(EMPTY), await node.spawn(SLEEPING)
     await dead.wait()
     living.link(dead)
     assert await living.monitor() == Linked(dead.pid, dead.pid)
 
 
-async def test_spawning_linked_to_the_dead_is_refused(node):
+async def test_spawn_linked_to_an_ended_process_is_refused(node):
     dead = await node.spawn(EMPTY)
     await dead.wait()
     with pytest.raises(ClosedError):
@@ -83,7 +83,7 @@ async def test_spawning_linked_to_the_dead_is_refused(node):
 # --- the tree ---
 
 
-async def test_the_end_of_a_parent_ends_all_below_it(node):
+async def test_parent_exit_ends_all_descendants(node):
     root = await node.spawn(SLEEPING)
     child = await node.spawn(SPIN, parent=root)
     grandchild = await node.spawn(READING, parent=child.pid, stdin="pipe")
@@ -103,7 +103,7 @@ async def test_the_end_of_a_parent_ends_all_below_it(node):
     await stranger.wait()
 
 
-async def test_the_normal_end_of_a_parent_ends_its_children(node):
+async def test_normal_parent_exit_ends_its_children(node):
     parent = await node.spawn(READING, stdin="pipe")
     child = await node.spawn(SLEEPING, parent=parent)
     parent.stdin.write_eof()
@@ -111,7 +111,7 @@ async def test_the_normal_end_of_a_parent_ends_its_children(node):
     assert await child.monitor() == Killed(by=parent.pid)
 
 
-async def test_an_unknown_parent_is_process_1(node):
+async def test_unknown_parent_defaults_to_pid_1(node):
     for parent in (0, 1, 12345, 2**31):
         process = await node.spawn(SLEEPING, parent=parent)
         assert process.info().ppid == 1
@@ -119,7 +119,7 @@ async def test_an_unknown_parent_is_process_1(node):
         await process.wait()
 
 
-async def test_what_is_found_and_what_is_not(node):
+async def test_find_returns_only_live_guest_processes(node):
     process = await node.spawn(SLEEPING)
     assert node.find(process.pid) is process
     assert node.find(1) is None
@@ -129,7 +129,7 @@ async def test_what_is_found_and_what_is_not(node):
     assert node.find(process.pid) is None
 
 
-async def test_info(node):
+async def test_info_describes_the_process(node):
     process = await node.spawn(saying("12345"), name="talker", args=["a", "b"], stdout="null")
     assert await process.wait() == 0
     info = process.info()
@@ -161,7 +161,7 @@ async def test_every_wait_and_monitor_is_answered(node):
     assert await process.wait() == KILLED
 
 
-async def test_waits_and_monitors_are_limited_and_cancelled_ones_make_room(node):
+async def test_waits_and_monitors_are_limited_and_cancellation_frees_a_slot(node):
     process = await node.spawn(SLEEPING)
     for wait in (process.wait, process.monitor):
         tasks = [asyncio.create_task(wait()) for _ in range(1024)]
@@ -192,7 +192,7 @@ async def test_a_wait_that_times_out_leaves_nothing(node):
     await process.wait()
 
 
-async def test_spawning_and_killing_inside_callbacks(node):
+async def test_spawn_works_from_loop_callbacks(node):
     """The end of one process spawns the next, from a callback of the loop, a hundred times."""
     program = await node.load(exiting(5))
     finished = asyncio.get_running_loop().create_future()
@@ -214,7 +214,7 @@ async def test_spawning_and_killing_inside_callbacks(node):
     await finished
 
 
-async def test_spawning_deep_in_calls(node):
+async def test_spawn_near_the_recursion_limit_succeeds_or_is_refused(node):
     """At any depth it works or is refused, and the node is whole: no slice lacks room for its end."""
     program = await node.load(saying("x"))
     for _ in range(5):
@@ -237,7 +237,7 @@ async def test_spawning_deep_in_calls(node):
     assert node.ps() == []
 
 
-async def test_no_child_of_a_process_that_has_ended(node):
+async def test_spawn_under_an_ended_parent_fails(node):
     """Nobody would end the child."""
     parent = await node.spawn(SLEEPING)
     parent.kill()

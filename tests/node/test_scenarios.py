@@ -1,7 +1,7 @@
-"""Random lives of a node: everything that can be done, to guests of every kind, in any order.
+"""Random sequences of all operations on guests of every kind.
 
-At the end nothing is left: the table is empty, every monitor was told exactly once, and what each was told
-is a possible end of its guest. A failing seed is its own reproduction.
+At the end, the process table must be empty, and every monitor must have been notified exactly once with an
+exit reason that is possible for its guest. The seed reproduces a failure.
 """
 
 import asyncio
@@ -229,7 +229,7 @@ def open_descriptors():
 
 
 @pytest.mark.parametrize("seed", range(6))
-async def test_a_life(seed, tmp_path):
+async def test_random_operations_leave_the_node_clean(seed, tmp_path):
     await live(seed, 300, tmp_path)
     before = open_descriptors()
     await live(seed, 300, tmp_path)
@@ -239,5 +239,5 @@ async def test_a_life(seed, tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(100, 140))
-async def test_a_long_life(seed, tmp_path):
+async def test_long_random_sequence_leaves_the_node_clean(seed, tmp_path):
     await live(seed, 1500, tmp_path)

@@ -57,19 +57,19 @@ def test_interrupts_end_the_program(name, count):
 
 
 @pytest.mark.parametrize("name", ["alarm", "alarm_installed_late"])
-def test_a_handler_that_raises_leaves_the_node_whole(name):
+def test_raising_signal_handler_leaves_the_node_consistent(name):
     code, output, errors = ended(start(name))
     assert (code, output) == (0, "code 0 left 0\n"), errors
 
 
-def test_a_handler_may_kill():
+def test_signal_handler_can_kill_a_process():
     code, output, errors = ended(start("handler_kills"))
     assert (code, output) == (0, "done\n"), errors
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(30))
-def test_interrupts_at_random_moments(seed):
+def test_interrupts_at_random_moments_do_not_crash(seed):
     rng = random.Random(seed)
     process = start(rng.choice(["interrupt", "interrupt_raising"]))
     assert process.stdout.readline() == b"ready\n"

@@ -1,4 +1,4 @@
-"""The arguments of a spawn: one declaration, both forms of directories, clear refusals."""
+"""Spawn arguments: one declaration, both forms of directories, and clear errors."""
 
 from pathlib import Path
 
@@ -10,12 +10,12 @@ from wetware.errors import LocalError
 HELLO = Path(__file__).parents[2] / "examples" / "hello.wat"
 
 
-async def test_an_unknown_argument_is_refused_as_python_does(node):
+async def test_unknown_argument_raises_type_error(node):
     with pytest.raises(TypeError, match="unexpected keyword argument 'argv'; it takes args"):
         await node.spawn(HELLO, argv=["x"])
 
 
-async def test_a_spec_serves_several_spawns(node):
+async def test_spec_can_be_reused_and_is_not_modified(node):
     spec = {"stdout": "capture", "limits": {"memory": 1 << 20}}
     for _ in range(2):
         process = await node.spawn(HELLO, **spec)
@@ -24,20 +24,20 @@ async def test_a_spec_serves_several_spawns(node):
     assert spec == {"stdout": "capture", "limits": {"memory": 1 << 20}}
 
 
-async def test_an_unknown_limit_is_told(node):
+async def test_unknown_limit_is_rejected(node):
     with pytest.raises(LocalError, match="no limit 'ram'; there are memory"):
         await node.spawn(HELLO, limits={"ram": 1})
 
 
 @pytest.mark.parametrize("as_mapping", [True, False])
-async def test_directories_by_path_or_in_a_row(node, c_program, tmp_path, as_mapping):
+async def test_dirs_accepts_a_mapping_or_a_sequence(node, c_program, tmp_path, as_mapping):
     (tmp_path / "note").write_text("x")
     dirs = {"/data": tmp_path} if as_mapping else [Dir(tmp_path, "/data")]
     process = await node.spawn(c_program("files"), args=["list", "/data"], dirs=dirs, stdout="capture")
     assert await process.stdout.read() == b"note\n"
 
 
-async def test_a_name_is_no_directory_of_this_machine(node):
+async def test_string_is_rejected_as_a_host_directory(node):
     with pytest.raises(LocalError, match="give a Dir, or a Path"):
         await node.spawn(HELLO, dirs={"/data": "data"})
 
@@ -57,7 +57,7 @@ async def test_a_name_is_no_directory_of_this_machine(node):
         ({"link": 3}, "3 is no process of this node"),
     ],
 )
-async def test_what_is_no_such_argument_is_told(node, spec, says):
+async def test_invalid_argument_value_is_rejected(node, spec, says):
     with pytest.raises(LocalError, match=says):
         await node.spawn(HELLO, **spec)
     assert node.ps() == []

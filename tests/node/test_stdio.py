@@ -1,4 +1,4 @@
-"""Where a process's streams come from and lead to: through this program, to files, to memory, to nowhere."""
+"""Sources and destinations of a process's standard streams: inherited, files, memory and null."""
 
 import asyncio
 import os
@@ -58,7 +58,7 @@ class Program:
 # --- inherited ---
 
 
-def test_lines_of_several_processes_never_mix(c_program):
+def test_lines_of_several_processes_do_not_interleave(c_program):
     names = [letter * 40 for letter in "abcdefgh"]
     with Program("lines", c_program("lines"), ",".join(names), 200) as program:
         output, errors = program.end()
@@ -69,7 +69,7 @@ def test_lines_of_several_processes_never_mix(c_program):
         assert [line for line in lines if line.startswith(name)] == [f"{name} {i} of 200" for i in range(200)]
 
 
-def test_stdout_and_stderr_of_one_pipe_never_mix(c_program):
+def test_stdout_and_stderr_lines_on_one_pipe_do_not_interleave(c_program):
     with Program("lines_on_both", c_program("lines"), "abc,def", 100, stderr=subprocess.STDOUT) as program:
         output, _ = program.end()
     for line in output.decode().splitlines():
@@ -83,14 +83,14 @@ def test_everything_passes_from_stdin_to_stdout(c_program):
     assert (output, errors) == (content, "0\n")
 
 
-def test_stdin_from_a_file(c_program, tmp_path):
+def test_inherited_stdin_can_be_a_file(c_program, tmp_path):
     (tmp_path / "in").write_bytes(b"from a file")
     with (tmp_path / "in").open("rb") as file, Program("cat", c_program("cat"), stdin=file) as program:
         output, _ = program.end()
     assert output == b"from a file"
 
 
-def test_stdout_to_a_file_and_to_nowhere(c_program, tmp_path):
+def test_inherited_stdout_can_be_a_file_or_null(c_program, tmp_path):
     with (tmp_path / "out").open("wb") as file, Program("cat", c_program("cat"), stdout=file) as program:
         program.end(b"to a file")
     assert (tmp_path / "out").read_bytes() == b"to a file"
@@ -104,12 +104,12 @@ def test_a_partial_line_is_shown_while_its_process_waits():
         program.end()
 
 
-def test_the_mode_of_the_pipe_is_left_alone():
+def test_inherited_pipe_flags_are_not_changed():
     with Program("modes") as program:
         assert program.end() == (b"x\n", "same\n")
 
 
-def test_a_program_without_stdio_says_so():
+def test_missing_host_stdio_is_reported():
     close = (
         "import os,sys; os.close(0); os.close(1); os.execv(sys.executable, [sys.executable, *sys.argv[1:]])"
     )
@@ -142,7 +142,7 @@ def blocked_outputs():
 
 
 @pytest.mark.parametrize("kind", ["pipe", "terminal", "socket"])
-def test_a_reader_that_does_not_read_holds_up_its_writers_alone(kind):
+def test_stalled_reader_blocks_only_its_writers(kind):
     for name, descriptor, ends in blocked_outputs():
         try:
             if name == kind:
@@ -181,7 +181,7 @@ def test_a_terminal_that_is_read_slowly_gets_everything():
     assert received == (b"x" * 199 + b"\r\n") * 5000
 
 
-def test_a_reader_that_is_gone_is_epipe():
+def test_closed_reader_gives_epipe():
     reader, writer = os.pipe()
     with Program("broken", stdout=writer) as program:
         os.close(writer)
@@ -192,7 +192,7 @@ def test_a_reader_that_is_gone_is_epipe():
 # --- captured ---
 
 
-async def test_captured(node, c_program):
+async def test_stdout_and_stderr_are_captured_separately(node, c_program):
     process = await node.spawn(c_program("stderr"), stdout="capture", stderr="capture")
     assert await process.stdout.read() == b"to stdout\n"
     assert await process.stderr.read() == b"to stderr\n"
@@ -200,7 +200,7 @@ async def test_captured(node, c_program):
     assert await process.stdout.read() == b""
 
 
-async def test_a_capture_keeps_the_last_bytes_and_counts_the_others(node, c_program):
+async def test_full_capture_keeps_the_tail_and_counts_dropped_bytes(node, c_program):
     total = CAPTURE_BUFFER + 300_000
     process = await node.spawn(c_program("flood"), args=[str(total)], stdout="capture")
     assert await process.wait() == 0
@@ -217,7 +217,7 @@ async def test_a_capture_that_is_read_drops_nothing(node, c_program):
 
 
 @pytest.mark.parametrize("limit", [1, 3, 7, 10_000])
-async def test_reading_a_capture_in_pieces(node, limit):
+async def test_capture_can_be_read_in_chunks(node, limit):
     process = await node.spawn(saying("0123456789"), stdout="capture")
     pieces = []
     while piece := await process.stdout.read(limit):
@@ -227,7 +227,7 @@ async def test_reading_a_capture_in_pieces(node, limit):
     assert await process.stdout.read(0) == b""
 
 
-async def test_a_capture_of_small_writes_costs_what_it_holds(node):
+async def test_small_writes_do_not_inflate_capture_memory(node):
     """A guest that writes two bytes a time fills no more memory than one that writes blocks."""
     two = guest(
         """(i32.store (i32.const 0) (i32.const 64)) (i32.store (i32.const 4) (i32.const 2))
@@ -244,7 +244,7 @@ async def test_a_capture_of_small_writes_costs_what_it_holds(node):
 # --- files ---
 
 
-async def test_to_a_file(node, tmp_path):
+async def test_stdout_file_is_truncated_and_written(node, tmp_path):
     path = tmp_path / "out"
     path.write_text("older and longer than what comes")
     process = await node.spawn(saying("to a file"), stdout=path)
@@ -252,14 +252,14 @@ async def test_to_a_file(node, tmp_path):
     assert path.read_text() == "to a file"
 
 
-async def test_both_streams_to_one_file(node, c_program, tmp_path):
+async def test_both_streams_can_share_one_file(node, c_program, tmp_path):
     path = tmp_path / "out"
     process = await node.spawn(c_program("stderr"), stdout=path, stderr=path)
     assert await process.wait() == 0
     assert sorted(path.read_text().splitlines()) == ["to stderr", "to stdout"]
 
 
-async def test_what_is_no_file_is_refused(node, tmp_path):
+async def test_non_regular_output_file_is_refused(node, tmp_path):
     os.mkfifo(tmp_path / "fifo")
     (tmp_path / "dir").mkdir()
     for path in ("fifo", "dir", "absent/file"):
@@ -281,7 +281,7 @@ REFUSALS = {
 
 
 @pytest.mark.parametrize("why", REFUSALS)
-async def test_a_spawn_that_is_refused_changes_no_file(node, tmp_path, why):
+async def test_refused_spawn_does_not_modify_output_files(node, tmp_path, why):
     options, error = REFUSALS[why]
     old, new = tmp_path / "old", tmp_path / "new"
     old.write_bytes(b"precious")
@@ -297,14 +297,14 @@ async def test_a_spawn_that_is_refused_changes_no_file(node, tmp_path, why):
     assert old.read_bytes() == b"x"
 
 
-async def test_a_link_that_leads_nowhere_yet_is_written_through(node, tmp_path):
+async def test_dangling_symlink_is_written_through(node, tmp_path):
     (tmp_path / "link").symlink_to(tmp_path / "target")
     assert await (await node.spawn(saying("x"), stdout=tmp_path / "link")).wait() == 0
     assert (tmp_path / "target").read_bytes() == b"x"
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full device")
-async def test_a_full_device_is_refused(node):
+async def test_device_is_refused_as_output(node):
     with pytest.raises(LocalError, match=r"no regular file"):
         await node.spawn(saying("x"), stdout=Path("/dev/full"))
 
@@ -312,7 +312,7 @@ async def test_a_full_device_is_refused(node):
 # --- stdin ---
 
 
-async def test_closed_bytes_and_null(node, c_program):
+async def test_closed_and_bytes_stdin_and_null_stdout_work(node, c_program):
     for stdin, expected in (("closed", b""), (b"", b""), (b"some bytes", b"some bytes")):
         process = await node.spawn(c_program("cat"), stdin=stdin, stdout="capture")
         assert await process.stdout.read() == expected
@@ -322,13 +322,13 @@ async def test_closed_bytes_and_null(node, c_program):
     assert process.info().output == 1_000_000
 
 
-async def test_a_megabyte_of_stdin(node, c_program):
+async def test_megabyte_of_stdin_is_delivered(node, c_program):
     content = os.urandom(1 << 20)
     process = await node.spawn(c_program("cat"), stdin=content, stdout="capture")
     assert await process.stdout.read() == content
 
 
-async def test_a_piped_stdin(node, c_program):
+async def test_piped_stdin_accepts_writes_until_closed(node, c_program):
     process = await node.spawn(c_program("cat"), stdin="pipe", stdout="capture")
     for piece in (b"one ", b"", b"two ", b"x" * 10):
         await process.stdin.write(piece)
@@ -341,7 +341,7 @@ async def test_a_piped_stdin(node, c_program):
     assert await process.wait() == 0
 
 
-async def test_a_writer_waits_for_a_slow_guest(node):
+async def test_stdin_writer_blocks_on_a_slow_guest(node):
     process = await node.spawn(SLEEPING, stdin="pipe")
     await process.stdin.write(b"x" * INPUT_BUFFER)
     writers = [asyncio.create_task(process.stdin.write(b"x" * (INPUT_BUFFER + 1))) for _ in range(3)]
@@ -354,7 +354,7 @@ async def test_a_writer_waits_for_a_slow_guest(node):
             await writer
 
 
-async def test_several_writers_of_much(node):
+async def test_concurrent_large_stdin_writes_complete(node):
     """They take turns, nothing is lost, and all of them get to their end."""
     process = await node.spawn(READING, stdin="pipe")
     writers = [asyncio.create_task(process.stdin.write(bytes([i]) * 1_000_000)) for i in range(4)]
@@ -380,7 +380,7 @@ async def test_a_guest_that_closes_its_stdin_breaks_the_pipe(node):
 # --- descriptors of the guest ---
 
 
-async def test_a_closed_stdout_is_no_descriptor(node):
+async def test_write_to_closed_stdout_is_ebadf(node):
     program = guest(
         """(drop (call $fd_close (i32.const 1)))
         (call $proc_exit (call $fd_write (i32.const 1) (i32.const 0) (i32.const 0) (i32.const 8)))""",
@@ -391,7 +391,7 @@ async def test_a_closed_stdout_is_no_descriptor(node):
     assert await process.stdout.read() == b""
 
 
-async def test_stderr_renumbered_to_stdout(node):
+async def test_stderr_can_be_renumbered_onto_stdout(node):
     program = saying(
         "x",
         """(call $proc_exit (call $fd_renumber (i32.const 2) (i32.const 1)))""",
@@ -403,7 +403,7 @@ async def test_stderr_renumbered_to_stdout(node):
     assert await process.stderr.read() == b""
 
 
-async def test_many_vectors_are_written_in_order(node):
+async def test_many_iovecs_are_written_in_order(node):
     """More of them than are taken at once: the first ones go, and the number says how many."""
     store = "".join(
         f"""(i32.store (i32.const {8 * i}) (i32.const {60_000 + i % 26}))
@@ -431,7 +431,7 @@ async def test_flooding_leaves_the_loop_responsive(node):
     await settled(crowd[0], "exited")
 
 
-async def test_memory_that_grew_since_the_last_call_is_written_from(node):
+async def test_write_works_after_memory_growth(node):
     """The host looks a guest's memory up once, and asks at each call where it is and how large."""
     growing = saying(
         "small\n",

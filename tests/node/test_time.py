@@ -1,4 +1,4 @@
-"""Time as guests see it: sleeping, polling, deadlines; and that none of it costs threads or memory."""
+"""Sleeping, polling and deadlines in guests, none of which may cost a thread or leak memory."""
 
 import asyncio
 import threading
@@ -58,7 +58,7 @@ async def code_of(node, program, **options):
 FIRST_USERDATA = answer("(i32.load (i32.const 512))")
 
 
-async def test_sleeping_sleeps_at_least_so_long(node):
+async def test_sleep_lasts_at_least_the_requested_time(node):
     begun = time.monotonic_ns()
     assert await code_of(node, sleeping(30_000_000)) == 0
     assert time.monotonic_ns() - begun >= 30_000_000
@@ -77,12 +77,12 @@ async def test_a_go_program_sleeps_in_many_goroutines(node, go_program):
 
 
 @pytest.mark.parametrize("nanoseconds", [0, 1])
-async def test_no_time_at_all(node, nanoseconds):
+async def test_zero_sleep_returns(node, nanoseconds):
     assert await code_of(node, sleeping(nanoseconds)) == 0
 
 
 @pytest.mark.parametrize("nanoseconds", [-1, 2**63 - 1, 2**62, 10**18])
-async def test_longest_sleep(node, nanoseconds):
+async def test_maximum_sleep_does_not_affect_other_timers(node, nanoseconds):
     """A sleep of centuries hurts nobody else's clock: preemption, deadlines and short sleeps go on."""
     forever = await node.spawn(sleeping(nanoseconds))
     await settled(forever, "waiting")
@@ -94,7 +94,7 @@ async def test_longest_sleep(node, nanoseconds):
     assert await forever.wait() == 0xFFFFFFFF
 
 
-async def test_absolute_monotonic_clock(node):
+async def test_sleep_until_an_absolute_monotonic_time(node):
     """Its zero is the guest's own: a time read from the clock, plus a little, is slept until."""
     now = "(drop (call $clock_time_get (i32.const 1) (i64.const 0) (i32.const 2048)))"
     until = "(i64.add (i64.load (i32.const 2048)) (i64.const 5000000))"
@@ -104,12 +104,12 @@ async def test_absolute_monotonic_clock(node):
     assert await code_of(node, program) == 0
 
 
-async def test_absolute_monotonic_clock_in_the_past_answers_at_once(node):
+async def test_absolute_time_in_the_past_returns_immediately(node):
     program = polling(clock_subscription(0, MONOTONIC, "(i64.const 1)", absolute=True), 1, FIRST_USERDATA)
     assert await code_of(node, program) == 7
 
 
-async def test_absolute_realtime_clock(node):
+async def test_sleep_until_an_absolute_realtime(node):
     soon = time.time_ns() + 20_000_000
     program = polling(
         clock_subscription(0, REALTIME, f"(i64.const {soon})", absolute=True), 1, FIRST_USERDATA
@@ -118,7 +118,7 @@ async def test_absolute_realtime_clock(node):
     assert time.time_ns() >= soon
 
 
-async def test_clocks_that_cannot_be_waited_for(node):
+async def test_polling_cpu_or_unknown_clocks_is_einval(node):
     """The two clocks of processor time, and numbers that are no clock, are refused in their event."""
     for clock in (2, 3, 4, 2**31):
         program = polling(
@@ -129,7 +129,7 @@ async def test_clocks_that_cannot_be_waited_for(node):
         assert await code_of(node, program) == abi.EINVAL
 
 
-async def test_the_earliest_of_several_clocks(node):
+async def test_poll_returns_the_earliest_clock(node):
     far, near = "(i64.const 3600000000000)", "(i64.const 1000000)"
     program = polling(
         clock_subscription(0, MONOTONIC, far, absolute=False, userdata=1)
@@ -157,7 +157,7 @@ async def test_poll_of_stdin_times_out(node):
     assert await code_of(node, poll_stdin(5_000_000), stdin="pipe") == 7
 
 
-async def test_poll_of_stdin_sees_bytes_the_end_and_closed(node):
+async def test_poll_of_stdin_reports_data_eof_and_closed(node):
     hour = 3600 * 10**9
     assert await code_of(node, poll_stdin(hour), stdin=b"x") == 8
     assert await code_of(node, poll_stdin(hour), stdin="closed") == 8
@@ -182,13 +182,13 @@ async def test_a_c_program_polls_its_stdin(node, c_program, milliseconds, conten
     assert await process.stdout.read() == f"polling\n{said}\n".encode()
 
 
-async def test_poll_of_what_is_no_stream(node):
+async def test_poll_of_an_invalid_descriptor_is_ebadf(node):
     for tag, fd in ((1, 1), (1, 5), (2, 0), (2, 5), (1, 2**32 - 1), (9, 0)):
         program = polling(stream_subscription(0, tag, fd), 1, answer("(i32.load16_u (i32.const 520))"))
         assert await code_of(node, program) == abi.EBADF
 
 
-async def test_nonblocking_read_says_again(node):
+async def test_nonblocking_read_returns_eagain(node):
     """`fd_fdstat_set_flags` makes an empty pipe answer EAGAIN, and taking it back makes it wait again."""
     program = guest(
         f"""(i32.store (i32.const 0) (i32.const 64)) (i32.store (i32.const 4) (i32.const 8))
@@ -247,7 +247,7 @@ def size(clock):
     return len(clock._heap)
 
 
-async def test_heap_stays_small():
+async def test_timer_heap_stays_bounded():
     """No pattern of sleeps, woken early and slept again, leaves more behind than there are sleepers."""
     now = time.monotonic_ns()
     patterns = {
@@ -283,7 +283,7 @@ async def test_ended_sleepers_leave_the_heap():
         assert size(clock) < 300
 
 
-async def test_the_clock_rests_when_nothing_runs(node):
+async def test_timer_thread_sleeps_when_idle(node):
     process = await node.spawn(SLEEPING)
     await settled(process, "waiting")
     clock = node._running[2]._scheduler.clock
@@ -303,7 +303,7 @@ WAYS = {
 
 
 @pytest.mark.parametrize("way", WAYS)
-async def test_deadline(node, way):
+async def test_deadline_ends_a_process_in_any_state(node, way):
     program, stdin, _ = WAYS[way]
     process = await node.spawn(program, stdin=stdin, limits=Limits(deadline=0.02))
     reason = await process.monitor()
@@ -319,22 +319,22 @@ async def test_deadline_runs_while_paused(node, way):
     assert await process.monitor() == Limit("deadline", 0.05, 0.05)
 
 
-async def test_deadline_of_nothing_ends_what_waits(node):
+async def test_zero_deadline_ends_a_waiting_process(node):
     process = await node.spawn(SLEEPING, limits=Limits(deadline=0))
     assert await process.monitor() == Limit("deadline", 0, 0)
 
 
-async def test_deadline_that_is_not_reached_changes_nothing(node):
+async def test_distant_deadline_has_no_effect(node):
     for deadline in (3600, 1e12, 1e300, float("inf")):
         assert await code_of(node, sleeping(1_000_000), limits=Limits(deadline=deadline)) == 0
 
 
-async def test_deadline_at_start(node, wat_program):
+async def test_deadline_applies_to_the_start_function(node, wat_program):
     process = await node.spawn(wat_program("spin_start"), limits=Limits(deadline=0.02))
     assert (await process.monitor()).which == "deadline"
 
 
-async def test_deadlines_of_a_crowd(node):
+async def test_many_simultaneous_deadlines_all_fire(node):
     """Many expire at the same moment while the processors are busy."""
     busy = [await node.spawn(SPIN) for _ in range(4)]
     program = await node.load(SLEEPING)
@@ -346,7 +346,7 @@ async def test_deadlines_of_a_crowd(node):
         await process.wait()
 
 
-async def test_two_nodes_keep_their_own_time():
+async def test_two_nodes_have_independent_timers():
     async with asyncio.timeout(CAP), Node(runners=1) as one, Node(runners=1) as other:
         spinning = await one.spawn(SPIN)
         sleepers = [await other.spawn(sleeping(5_000_000)) for _ in range(5)]

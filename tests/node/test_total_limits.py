@@ -1,4 +1,4 @@
-"""What a process and all below it may use together: processes, memory, processor time."""
+"""Limits on a whole process subtree: processes, memory and CPU time."""
 
 import pytest
 from node_guests import SLEEP_BODY, SLEEPING, SPIN, guest, until
@@ -11,7 +11,7 @@ PAGE = 65536
 GROWS = guest("(drop (memory.grow (i32.const 15)))" + SLEEP_BODY, "poll_oneoff")
 
 
-async def test_processes(node):
+async def test_total_processes_limit_covers_the_subtree(node):
     """However they are spread over the tree."""
     root = await node.spawn(SLEEPING, limits=Limits(total_processes=4, children=2))
     child = await node.spawn(SLEEPING, parent=root)
@@ -28,7 +28,7 @@ async def test_processes(node):
     await until(lambda: not node.ps())
 
 
-async def test_memory_at_first(node):
+async def test_total_memory_is_checked_at_spawn(node):
     root = await node.spawn(SLEEPING, limits=Limits(total_memory=3 * PAGE))
     children = [await node.spawn(SLEEPING, parent=root) for _ in range(2)]
     with pytest.raises(LimitError, match="total_memory") as caught:
@@ -44,7 +44,7 @@ async def test_memory_at_first(node):
     await root.wait()
 
 
-async def test_growth(node):
+async def test_growth_beyond_total_memory_ends_the_process(node):
     """Who grows beyond it is ended; what it held can be used by the others."""
     root = await node.spawn(SLEEPING, limits=Limits(total_memory=33 * PAGE))
     fits = [await node.spawn(GROWS, parent=root) for _ in range(2)]
@@ -60,7 +60,7 @@ async def test_growth(node):
     assert node.info().memory == 0
 
 
-async def test_processor_time(node):
+async def test_total_cpu_limit_ends_the_subtree(node):
     """When it is used up, the process that has the budget ends, and all below it with it."""
     root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
     idle, busy = await node.spawn(SLEEPING, parent=root), await node.spawn(SPIN, parent=root)
@@ -71,7 +71,7 @@ async def test_processor_time(node):
     assert await idle.monitor() == Killed(by=root.pid)
 
 
-async def test_processor_time_of_ended_processes_counts(node):
+async def test_cpu_time_of_ended_children_counts(node):
     root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
     for _ in range(1000):
         if root.reason is not None or not root.entry.live:
@@ -81,12 +81,12 @@ async def test_processor_time_of_ended_processes_counts(node):
     assert (await root.monitor()).which == "total-cpu"
 
 
-async def test_a_process_without_children_has_it_too(node):
+async def test_total_limits_apply_to_a_process_without_children(node):
     process = await node.spawn(SPIN, limits=Limits(total_cpu=0.02, total_processes=1, total_memory=PAGE))
     assert (await process.monitor()).which == "total-cpu"
 
 
-async def test_a_refused_spawn_takes_nothing(node):
+async def test_refused_spawn_consumes_no_budget(node):
     root = await node.spawn(SLEEPING, limits=Limits(total_memory=10 * PAGE, total_processes=1))
     with pytest.raises(LimitError):
         await node.spawn(SLEEPING, parent=root)

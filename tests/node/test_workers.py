@@ -1,4 +1,4 @@
-"""Workers: what happens to them is the end of one guest, and never of the node."""
+"""A failure of an isolated worker process ends only its guest, never the node."""
 
 import asyncio
 import contextlib
@@ -44,19 +44,19 @@ def descriptors_of(pid):
     return len(list(Path(f"/proc/{pid}/fd").iterdir()))
 
 
-async def test_both_ways_beside_each_other(node):
+async def test_shared_and_isolated_processes_run_side_by_side(node):
     processes = [await node.spawn(exiting(3), isolation=kind) for kind in ("shared", "process")]
     assert [process.isolated for process in processes] == [False, True]
     assert [await process.monitor() for process in processes] == [Exited(3), Exited(3)]
 
 
-async def test_an_unknown_way_is_refused(node):
+async def test_unknown_isolation_mode_is_refused(node):
     with pytest.raises(LocalError, match="'shared' or 'process'"):
         await node.spawn(EMPTY, isolation="container")
 
 
 @pytest.mark.parametrize("program", [SPIN, SLEEPING], ids=["busy", "asleep"])
-async def test_a_worker_that_crashes_is_the_end_of_its_guest_alone(node, program):
+async def test_worker_crash_ends_only_its_guest(node, program):
     other = await running(node, SLEEPING)
     process = await running(node, program)
     os.kill(process.fiber.worker.pid, signal.SIGABRT)
@@ -65,7 +65,7 @@ async def test_a_worker_that_crashes_is_the_end_of_its_guest_alone(node, program
     assert await (await node.spawn(exiting(5))).wait() == 5
 
 
-async def test_a_worker_that_hangs_is_ended_all_the_same(node):
+async def test_hung_worker_can_be_killed_and_timed_out(node):
     killed, late = await running(node, SPIN), await running(node, SPIN, limits=Limits(deadline=0.5))
     for process in (killed, late):
         os.kill(process.fiber.worker.pid, signal.SIGSTOP)
@@ -74,7 +74,7 @@ async def test_a_worker_that_hangs_is_ended_all_the_same(node):
     assert await late.monitor() == Limit("deadline", 0.5, 0.5)
 
 
-async def test_without_the_fork_server_guests_end_and_the_next_one_has_another(node):
+async def test_fork_server_is_restarted_after_it_dies(node):
     process = await running(node, SLEEPING)
     os.kill(workers_of(node)._server._process.pid, signal.SIGKILL)
     reason = await process.monitor()
@@ -83,7 +83,7 @@ async def test_without_the_fork_server_guests_end_and_the_next_one_has_another(n
     assert await (await node.spawn(exiting(5))).wait() == 5
 
 
-async def test_nothing_is_left_behind_by_a_closed_node():
+async def test_closed_node_leaves_no_worker_processes():
     async with IsolatedNode(runners=1) as node:
         await running(node, SPIN)
         server = workers_of(node)._server._process.pid
@@ -93,7 +93,7 @@ async def test_nothing_is_left_behind_by_a_closed_node():
 
 
 @pytest.mark.nightly
-async def test_1000_spawns_leave_nothing_behind(node):
+async def test_1000_spawns_do_not_leak(node):
     program = await node.load(exiting(7))
     assert await (await node.spawn(program)).wait() == 7
     server = workers_of(node)._server._process.pid
@@ -156,13 +156,13 @@ async def served(*said, stdin=CLOSED):
     ],
     ids=["kind", "length", "size", "no descriptor", "no JSON", "deep", "endless", "noise"],
 )
-async def test_what_no_worker_says_is_refused(said):
+async def test_invalid_worker_message_is_refused(said):
     async with served(said) as (_, heard, *_):
         async with asyncio.timeout(30):
             assert (await heard)[0] == "refused"
 
 
-async def test_it_reaches_its_own_streams_alone():
+async def test_worker_can_access_only_its_own_streams():
     said = [message(WRITE, bytes([number]) + b"x") for number in (0, 1, 2, 3, 255)]
     said += [message(HOLDS, (1 << 63).to_bytes(8, "little")), message(ENDED, b"{}")]
     async with served(*said) as (_, heard, output, _):
@@ -170,7 +170,7 @@ async def test_it_reaches_its_own_streams_alone():
         assert output.read_nowait() == b"xx"
 
 
-async def test_it_cannot_have_its_node_keep_answers():
+async def test_unread_replies_to_a_worker_are_bounded():
     async with served(stdin=BytesInput(bytes(64 << 20))) as (worker, heard, _, server):
         worker.setblocking(False)
         with contextlib.suppress(BlockingIOError):
@@ -182,7 +182,7 @@ async def test_it_cannot_have_its_node_keep_answers():
 
 
 @pytest.mark.nightly  # the interpreter is compiled
-async def test_isolated_python_gets_code_without_checks(tmp_path):
+async def test_isolated_python_uses_unchecked_code(tmp_path):
     async with IsolatedNode(runners=1, cache_dir=tmp_path) as node:
         codes = node._parts[3].worker_codes
         source = "n = 0\nfor i in range(200_000): n += i\nn"

@@ -1,4 +1,4 @@
-"""The queue of a pool: transcripts that a person can read, and generated histories."""
+"""A pool's dispatch queue, checked with readable transcripts and generated histories."""
 
 import random
 from collections import Counter
@@ -52,7 +52,7 @@ class Story:
         return lambda name, **facts: self._told(getattr(self.queue, what)(self.runs[name], self.now, **facts))
 
 
-def test_first_come_first_served():
+def test_runs_are_dispatched_in_fifo_order():
     story = Story(node("a"), node("b"))
     assert story.ask("uvwxyz", tries=2) == "u>a v>b w>a x>b"
     assert {name: story.queue.places().get(run) for name, run in story.runs.items() if name in "xyz"} == {
@@ -68,7 +68,7 @@ def test_first_come_first_served():
     assert story.queue.running == 2  # `u`, and `w`, of which nobody has told that it is lost
 
 
-def test_room_goes_by_processors():
+def test_node_capacity_follows_its_cpu_count():
     story = Story(node("a", 1), node("b", 3), Candidate("c"))
     begun = story.ask("abcdefghijklmnop").split()
     assert Counter(order[-1] for order in begun) == {"a": 2, "b": 6, "c": 4}
@@ -76,7 +76,7 @@ def test_room_goes_by_processors():
     assert Story(node("a", 2, load=3), node("b", 2, load=0)).ask("xyz") == "x>b y>b z>b"
 
 
-def test_a_full_node():
+def test_full_node_is_retried_when_it_has_capacity():
     story = Story(node("a", 2))
     assert story.ask("vwx") == "v>a w>a x>a"
     assert story.refused("x") == ""
@@ -87,7 +87,7 @@ def test_a_full_node():
     assert story.seen(node("a", 2)) == "y>a"
 
 
-def test_only_what_may_have_begun_is_a_try():
+def test_only_possibly_started_runs_count_as_attempts():
     story = Story(node("a"), node("b"), node("c"))
     assert story.ask("xy") == "x>a y>b"
     assert story.lost("x", begun=False) == "x>c"
@@ -99,7 +99,7 @@ def test_only_what_may_have_begun_is_a_try():
     assert story.lost("z", begun=True) == "z!lost"
 
 
-def test_a_lost_node_is_shunned():
+def test_lost_node_is_avoided_until_it_restarts():
     story = Story(node("a", server=1))
     assert story.ask("xyz", tries=9) == "x>a y>a"
     assert story.lost("x", begun=True) == ""
@@ -112,7 +112,7 @@ def test_a_lost_node_is_shunned():
     assert story.seen(node("a", server=2)) == "y>a"
 
 
-def test_nowhere_to_go():
+def test_run_fails_when_no_node_can_take_it():
     story = Story()
     story.ask("x")
     assert story.seen() == "x!nowhere"  # nothing has ever fitted
@@ -132,7 +132,7 @@ def test_nowhere_to_go():
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_histories(seed):
+def test_every_run_completes_or_fails_exactly_once(seed):
     """Nodes that die, refuse and come back: each run is done once or given up."""
     chance, now = random.Random(seed), 0.0
     servers = dict.fromkeys("abcd"[: chance.randint(1, 4)], 1)

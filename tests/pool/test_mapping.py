@@ -1,4 +1,4 @@
-"""The runs of `Pool.map`: their order, their number, and their end."""
+"""`Pool.map`: result order, concurrency and cancellation."""
 
 import asyncio
 
@@ -18,7 +18,7 @@ def total(order):
     return str(sum(decimal.Decimal(price) * count for price, count in order["lines"]))
 
 
-async def test_values_in_and_results_out():
+async def test_map_returns_a_result_for_each_item():
     orders = [{"lines": [["0.1", number], ["2", 1]]} for number in range(6)]
     async with Node() as node:
         pool = node.pool()
@@ -53,7 +53,7 @@ class Work:
         assert len(self.ends) == count
 
 
-async def test_items_wait_for_their_reader():
+async def test_slow_reader_applies_backpressure():
     work = Work()
     results = each_of(range(1000), work, at_once=3, ordered=False)
     first = asyncio.ensure_future(anext(results))
@@ -68,7 +68,7 @@ async def test_items_wait_for_their_reader():
     assert sorted(work.cancelled) == [0, 3]
 
 
-async def test_results_in_order():
+async def test_ordered_map_yields_in_input_order():
     work = Work()
     results = each_of("ab", work, at_once=9, ordered=True)
     first = asyncio.ensure_future(anext(results))
@@ -82,7 +82,7 @@ async def test_results_in_order():
         await anext(results)
 
 
-async def test_a_reader_that_stops():
+async def test_failure_cancels_pending_runs():
     """Also where a run fails, or taking an item does."""
     work = Work()
 

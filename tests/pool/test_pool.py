@@ -1,4 +1,4 @@
-"""Pools over one node alone, and over nodes that behave as they are told; `test_lost_nodes` has real ones."""
+"""Pools over a single node and over scripted nodes. `test_lost_nodes` uses real nodes."""
 
 import asyncio
 from contextlib import nullcontext
@@ -56,7 +56,7 @@ class Some:
         return await answer(source) if callable(answer) else answer
 
 
-async def test_one_try():
+async def test_possibly_started_run_is_retried_only_with_max_attempts():
     """What may have begun is not begun again, unless that was asked for; what has not begun is."""
     nodes = Some(a=NodeLostError("it is frozen", node="a"), b=7)
     with pytest.raises(NodeLostError, match="it is frozen"):
@@ -68,7 +68,7 @@ async def test_one_try():
     assert nodes.asked == ["a", "b", "c"]
 
 
-async def test_errors_that_another_node_would_not_change():
+async def test_permanent_errors_are_not_retried():
     for error in (LocalError("no such package"), LimitError("the files are too large", limit="files")):
         nodes = Some(a=error, b=7)
         with pytest.raises(type(error), match=str(error)):
@@ -80,13 +80,13 @@ async def test_errors_that_another_node_would_not_change():
         await Pool(Some(a=7)).run("x", max_attempts=0)
 
 
-async def test_a_node_without_room_is_not_asked_again_at_once():
+async def test_full_node_is_skipped():
     nodes = Some(a=OverloadedError("there are 100 processes, and no more are allowed"), b=7)
     assert await asyncio.gather(*[Pool(nodes).run("x")]) == [7]
     assert nodes.asked == ["a", "b"]
 
 
-async def test_places_in_the_queue():
+async def test_waiting_runs_are_notified_of_their_queue_position():
     """Each who waits is told his place, and nobody else."""
     go, places = asyncio.Event(), {number: [] for number in range(5)}
 
