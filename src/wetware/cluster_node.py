@@ -25,6 +25,7 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
+from wetware import __version__
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
@@ -381,7 +382,7 @@ class Cluster:
     def _builtin_metadata(self) -> list[str]:
         """Return the built-in heartbeat fields: addresses, CPU count, and the fields of extensions."""
         stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
-        stated.append(f"{PROCESSORS_KEY}={os.cpu_count() or 1}")
+        stated += [f"{PROCESSORS_KEY}={os.cpu_count() or 1}", f"ww.version={__version__}"]
         return [*stated, *(entry for each in self.node.guests.extensions for entry in each.metadata())]
 
     def _heartbeat(self) -> Heartbeat:

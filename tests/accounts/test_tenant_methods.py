@@ -225,6 +225,14 @@ def probes(bob, ada):
     add("Accounts.list", REFUSED, bob.accounts.list)
     add("Accounts.purge", REFUSED, lambda: bob.accounts.purge(id=ada.id))
     add("Accounts.secrets_needing", REFUSED, bob.accounts.secrets_needing)
+    add("Accounts.monitor", BLIND, bob.accounts.monitor)
+    monitor = bob.accounts.monitor().monitor
+    add("Monitor.overview", lambda r: ada.id not in r.json and '"waiting": 1' not in r.json, monitor.overview)
+    for kind in ("queues", "jobs", "services", "functions", "schedules", "runs", "problems"):
+        add("Monitor.list", lambda r: ada.id not in r.json, lambda k=kind: monitor.list(kind=k, name="q"))
+        add("Monitor.list", REFUSED, lambda k=kind: monitor.list(kind=k, name="q", account=ada.id))
+    add("Monitor.work", REFUSED, lambda: monitor.work(account=ada.id))
+    add("Monitor.clock", BLIND, monitor.clock)
     return table
 
 

@@ -55,7 +55,7 @@ def test_a_runtime_directory_that_others_can_enter(here):
 
 @pytest.mark.parametrize(
     ("what", "name", "value"),
-    [("cache", "_LITTLE_ROOM", 1 << 70), ("memory maps", "_FEW_PROCESSES", 1 << 40)],
+    [("cache", "MIN_FREE_BYTES", 1 << 70), ("memory maps", "MIN_PROCESSES", 1 << 40)],
 )
 def test_too_little_of_something(what, name, value, monkeypatch):
     monkeypatch.setattr(checks, name, value)
@@ -65,7 +65,7 @@ def test_too_little_of_something(what, name, value, monkeypatch):
 
 
 def test_too_few_addresses_cost_speed_alone(monkeypatch):
-    assert "isolated programs need none" in examine("checks of memory").found
+    assert "need no bounds checks" in examine("checks of memory").found
     monkeypatch.setattr("wetware.wasm.memories.has_addresses", lambda: False)
     found = examine("checks of memory")
     assert (found.state, found.todo.split()[0]) == ("missing", "ulimit")

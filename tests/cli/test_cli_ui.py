@@ -1,7 +1,9 @@
-"""The page of `ww ui`: what it shows, what it does, and who may ask for that."""
+"""`ww ui`: its views, its actions and its protection. `test_backoffice_faults.py` visits every view."""
 
 import asyncio
 import json
+import math
+from urllib.parse import urlencode
 
 import pytest
 from browser import NEEDS_BROWSER, opened
@@ -9,7 +11,9 @@ from http_client import Client, get
 from node_fleet import SPIN
 
 from wetware import Cluster, Node, connect, leash
+from wetware.base import plain_data
 from wetware.capnp.client import hook_of
+from wetware.cli.approve import of_cluster
 from wetware.cli.fleet import Fleet
 from wetware.cli.http_server import HttpServer
 from wetware.cli.nodes import NodeRow
@@ -19,7 +23,10 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.leashes.approvals.doors import Doors
+from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject
+from wetware.work.core.functions import Ended, Function
+from wetware.work.results import pack
 
 TOKEN = "secret"
 KEY = ephemeral_key()
@@ -90,8 +97,87 @@ async def test_services_and_jobs_are_shown(page, tmp_path):
     assert (queue["name"], queue["what"], queue["state"][:2]) == ("letters", "jobs", "1 ")
 
 
+@pytest.fixture
+async def client(page, tmp_path):
+    async with connect(key=KEY, ns="ui", runtime=RuntimeDirectory(tmp_path / "run")) as client:
+        yield client
+
+
+async def post(page, **fields):
+    body = json.dumps(fields).encode()
+    return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", page)])
+
+
+async def test_work_summary_counts_functions(page, client):
+    failed = Ended(pack(Exited(1), None, begun=1), 2e9)
+    await (await client.reached()).work.put("functions/ended/f", failed.content())
+    assert [row["state"] for row in (await ask(page, "/work"))[1]["work"]] == ["1 failed"]
+
+
+async def test_operator_cancels_retries_and_removes_a_job_of_another_account(page, node):
+    jobs = await node.jobs("letters")
+    await jobs.add({"a/b?": {"to": "ada"}})
+    (problem,) = (await ask(page, "/overview"))[1]["problems"]
+    subject = dict(zip(("kind", "account", "queue", "name"), problem["target"], strict=True))
+    assert (problem["kind"], subject["name"], bool(problem["owner"])) == ("blocked", "a/b?", True)
+    for action, state in (("cancel", "cancelled"), ("retry", "waiting")):
+        assert await post(page, what=action, **subject) == (200, {})
+        view = (await ask(page, f"/detail?{urlencode(subject)}"))[1]
+        assert (view["state"], view["item"]) == (state, "{'to': 'ada'}")
+    assert "nothing to retry" in (await post(page, what="retry", **subject))[1]["error"]
+    assert await post(page, what="remove", **subject) == (200, {})
+    assert (await ask(page, f"/detail?{urlencode(subject)}"))[0] == 404
+    assert (await ask(page, "/overview"))[1]["problems"] == []
+
+
+async def test_pictures_and_files_need_a_signature_and_are_sandboxed(page, client):
+    result = pack(Exited(0), None, begun=1, display=[{"text/html": SCRIPT}], files={'é"\r\n.exe': b"MZ"})
+    work = (await client.reached()).work
+    await work.put("q/done/a", result)
+    view = (await ask(page, "/detail?kind=job&queue=q&name=a"))[1]
+    frame, file = await get(page, view["pictures"][0]["frame"]), await get(page, view["files"][0]["url"])
+    assert (frame.body, file.body) == (SCRIPT.encode(), b"MZ")
+    assert frame.headers["content-security-policy"].startswith("sandbox; default-src 'none'")
+    assert file.headers["content-disposition"] == "attachment; filename*=UTF-8''%C3%A9%22%0D%0A.exe"
+    assert (await get(page, view["files"][0]["url"].replace("?", "?type=text/html&"))).status == 401
+    await work.delete("q/done/a")
+    assert (await get(page, view["files"][0]["url"])).status == 404
+
+
+async def test_approvals_page_answers_with_a_reason_and_does_nothing_else(
+    client, node, tmp_path, monkeypatch
+):
+    monkeypatch.setenv("WW_RUNTIME", str(tmp_path / "programs"))
+    asks = {"1": ["ada", "Refund?", 1.0], "2": ["ada", "Colour?", 2.0]}
+    work = (await client.reached()).work
+    await work.put("functions/function/f", Function(due=math.inf, asks=asks, approvals=["1"]).content())
+    process, hosts = await node.spawn(SPIN), []
+    async with Doors() as doors:
+        programs = Programs(doors, of_cluster(client))
+        routes = Page(Fleet(client, [], 60.0), TOKEN, hosts, programs, approvals_only=True)
+        async with HttpServer(Address("127.0.0.1", 0), routes.answer) as server:
+            hosts.append(f"127.0.0.1:{server.port}")
+            page = f"http://{hosts[0]}"
+            overview = (await ask(page, "/overview"))[1]
+            assert "problems" not in overview
+            for path in ("/state", "/work", "/list?kind=queues", "/detail", "/blobs", "/store", "/output?2"):
+                assert (await ask(page, path))[0] == 403
+            for action in ("kill", "retry", "take back"):
+                assert (await post(page, what=action, process=str(process.pid), leash=""))[0] == 403
+            approval, question = (each["key"] for each in overview["questions"])
+            # For `ask`, a refusal with a reason would be a true value.
+            assert (await post(page, what="answer", question=question, answer=False, reason="no"))[0] == 502
+            revision = await work.revision()
+            assert (await post(page, what="answer", question=approval, answer=False, reason="fraud"))[
+                0
+            ] == 200
+    (written, *_), _ = await work.changes("functions/answer/", revision)
+    assert plain_data.decode(written.value) == {"approved": False, "reason": "fraud"}
+    process.kill()
+
+
 async def test_questions_and_leashes_without_a_cluster(tmp_path, monkeypatch):
-    """What the user's own programs show; `test_leashed_agent.py` has the page itself."""
+    """`test_leashed_agent.py` tests the same in a browser."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     held = leash(len, shown=True, ask=True)
     waiting = asyncio.ensure_future(HostObject(hook_of(held.client)).call(method="", arguments=b"[[],{}]"))
@@ -134,7 +220,7 @@ async def test_questions_and_leashes_without_a_cluster(tmp_path, monkeypatch):
     ],
     ids=["no token", "another token", "no origin", "another page"],
 )
-async def test_who_can_change_nothing(page, node, headers, status):
+async def test_change_without_token_or_origin_is_rejected(page, node, headers, status):
     process = await node.spawn(SPIN)
     body = json.dumps({"what": "kill", "process": str(process.pid)}).encode()
     found, content = await ask(page, "/act", method="POST", body=body, headers=headers)
@@ -143,7 +229,7 @@ async def test_who_can_change_nothing(page, node, headers, status):
     process.kill()
 
 
-async def test_another_name_for_this_machine_is_refused(page):
+async def test_unexpected_host_header_is_rejected(page):
     async with Client(page) as client:
         client.name = "rebound.test"
         assert (await client.ask("/", headers=[GIVEN])).status == 421
@@ -152,13 +238,13 @@ async def test_another_name_for_this_machine_is_refused(page):
 @pytest.mark.parametrize(
     "body", [b"", b"[]", b'{"what": "kill"}', b'{"what": "buy", "process": "2"}', b"\xff"]
 )
-async def test_requests_that_say_nothing(page, body):
+async def test_malformed_action_is_rejected(page, body):
     status, content = await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", page)])
     assert status == 400
     assert "process" in content["error"]
 
 
-async def test_the_files_of_the_page(page):
+async def test_static_files_have_a_content_security_policy(page):
     for path in ("/", "/style.css", "/script.js"):
         answer = await get(page, path)
         assert answer.status == 200
@@ -168,15 +254,19 @@ async def test_the_files_of_the_page(page):
 
 @pytest.mark.slow
 @NEEDS_BROWSER
-async def test_in_a_browser(page, node, tmp_path):
-    """Text of others stays text; a process is killed by the keyboard alone."""
+async def test_browser_shows_arguments_as_text_and_kills_after_confirmation(page, node, tmp_path):
     process = await node.spawn(SPIN, args=[SCRIPT])
-    async with opened(f"{page}/#{TOKEN}", tmp_path / "browser") as browser:
+    async with opened(f"{page}/#expired", tmp_path / "browser") as browser:
+        await browser.shows("open the address that `ww ui` printed")
+        await browser.run(f"location.hash = '{TOKEN}'")  # a new token does not reload the page
+        await browser.shows("Nothing needs attention")
+        assert await browser.run("location.hash") == ""
+        await browser.run("location.hash = '/processes'")
         await browser.shows("1 process on 1 node", SCRIPT, "anna")
-        assert await browser.run("document.title + location.hash") == "wetware"
+        assert await browser.run("document.title") == "wetware"
         await browser.run("document.querySelector('button[aria-label^=Kill]').click()")
         await browser.shows("Kill process")
-        assert await browser.run("document.activeElement.textContent") == "Cancel"
+        assert await browser.run("document.activeElement.textContent") == "Go back"
         await browser.run("document.getElementById('ask-yes').click()")
-        await browser.shows("Nothing runs")
+        await browser.shows("No process is running")
     assert str(await process.monitor()) == "killed"

@@ -57,7 +57,7 @@ async def test_a_head_alone(port):
     ("text", "status"),
     [
         ("nonsense\r\n\r\n", "400"),
-        (get("/", more=f"X: {'x' * 2 * http_server.HEAD}\r\n"), "431"),
+        (get("/", more=f"X: {'x' * 2 * http_server.MAX_HEADER_BYTES}\r\n"), "431"),
         (get("/", more="Content-Length: 70000\r\n") + "x" * 70000, "413"),
         (get("/fails"), "500"),
     ],
@@ -72,7 +72,7 @@ async def test_what_is_refused(port, text, status, caplog):
 
 
 async def test_silent_clients_are_let_go(port, monkeypatch):
-    monkeypatch.setattr(http_server, "SECONDS", 0.01)
+    monkeypatch.setattr(http_server, "TIMEOUT_SECONDS", 0.01)
     assert await ask(port, "GET / HT") == ""
 
 

@@ -58,16 +58,18 @@ async def test_user_denies_a_call_and_revokes_the_leash_in_the_browser(tmp_path)
             assert "await mail.email(to: str, text: str) -> str (Send an e-mail)" in tool.description
             several = "[await mail.email(f'{n}@site.test', '<img src=x>') for n in range(5)]"
             assert (await called(client, several))["value"] == str(["sent"] * 5)
-            await page.shows("On a leash", "email('4@site.test', '<img src=x>') -> 'sent'", ", process ")
+            await page.shows(
+                "Leashed capabilities", "email('4@site.test', '<img src=x>') -> 'sent'", ", process "
+            )
             sixth = asyncio.ensure_future(called(client, "await mail.email('eve@site.test', 'Hello')"))
-            await page.shows("You are asked", "email('eve@site.test', 'Hello')")
+            await page.shows("Waiting for your approval", "email('eve@site.test', 'Hello')")
             if shots := os.environ.get("WW_TEST_SCREENSHOTS"):
                 await page.pictures(shots)
             await page.run("document.querySelector('[aria-label^=No]').click()")
             assert "PermissionError: the user did not permit it" in (await sixth)["stderr"]
             await page.shows("refused: the user did not permit it")
             await page.run("document.getElementById('take-back').click()")
-            await page.shows("Taken back")
+            await page.shows("Revoked.")
             assert "the capability was revoked" in (await called(client, several))["stderr"]
         assert len(sent.read_text().splitlines()) == 5
     finally:

@@ -259,3 +259,11 @@ def test_a_long_answer_may_begin_before_its_request_has_ended():
     talk.says(b"he")
     talk.waits(20)
     assert talk.transport.end is None
+
+
+def test_responses_are_counted_by_status_class():
+    talk = Talk()
+    talk.says(GET)
+    talk.answer()
+    talk.says(b"not HTTP\r\n\r\n")
+    assert talk.responses == [0, 0, 1, 0, 1, 0]

@@ -65,7 +65,21 @@ class Browser:
             pieces.append(await self._socket.next())
         return json.loads("".join(piece.data for piece in pieces))["result"]
 
-    async def pictures(self, folder):
+    async def click(self, selector, text="", cap=120):
+        """Wait for an element that matches the selector and starts with the text, and click it."""
+        matches = f"[...document.querySelectorAll({json.dumps(selector)})]"
+        found = f"{matches}.find(each => each.textContent.startsWith({json.dumps(text)}))"
+        async with asyncio.timeout(cap):
+            while not await self.run(f"(each => (each?.click(), Boolean(each)))({found})"):  # noqa: ASYNC110
+                await asyncio.sleep(0.05)
+
+    async def overflow(self, width):
+        """Return by how many pixels the page is wider than a window of this width."""
+        size = {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False}
+        await self._ask("Emulation.setDeviceMetricsOverride", **size)
+        return await self.run("document.documentElement.scrollWidth - document.documentElement.clientWidth")
+
+    async def pictures(self, folder, name="page"):
         """Write pictures of the page into a folder: wide and 400 pixels narrow, light and dark."""
         for width in (1100, 400):
             size = {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False}
@@ -74,13 +88,16 @@ class Browser:
                 feature = {"name": "prefers-color-scheme", "value": scheme}
                 await self._ask("Emulation.setEmulatedMedia", features=[feature])
                 content = (await self._ask("Page.captureScreenshot"))["data"]
-                (Path(folder) / f"{width}-{scheme}.png").write_bytes(base64.b64decode(content))
+                (Path(folder) / f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(content))
 
     async def shows(self, *parts, cap=60):
-        """Wait until the page shows all these texts; returns all that it shows."""
-        async with asyncio.timeout(cap):
-            while True:
-                text = await self.run("document.body?.innerText ?? ''")
-                if all(part in text for part in parts):
-                    return text
-                await asyncio.sleep(0.05)
+        """Wait until the page shows all these texts, and return its whole text."""
+        text = ""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(cap):
+                while True:
+                    text = await self.run("document.body?.innerText ?? ''") or ""
+                    if all(part in text for part in parts):
+                        return text
+                    await asyncio.sleep(0.05)
+        raise AssertionError(f"the page lacks {[part for part in parts if part not in text]}:\n{text}")

@@ -22,8 +22,9 @@ from wetware.work.core.records import WORK
 from wetware.work.node import secret_store
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
+    from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Policy
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_store import ClusterStore
@@ -41,7 +42,7 @@ _COUNTED_KEYS: Final = "held/"
 class AccountsServer(Accounts_Server):
     """The accounts of a node, as one of them may see them."""
 
-    __slots__ = ("_account", "_guests", "_policy", "_secrets", "_store")
+    __slots__ = ("_account", "_guests", "_monitor", "_policy", "_secrets", "_store")
 
     def __init__(
         self,
@@ -50,7 +51,9 @@ class AccountsServer(Accounts_Server):
         secrets: secret_store.KeptSecrets,
         policy: Policy,
         account: PeerId,
+        monitor: Callable[[], Server],
     ) -> None:
+        self._monitor = monitor
         self._guests = guests
         self._store = store
         self._secrets = secrets
@@ -65,6 +68,9 @@ class AccountsServer(Accounts_Server):
         self._policy.decide(self._account)
         name = str(self._account)
         return {"account": self._describe(self._account, (await self._usage(f"{name}/"))[name])}
+
+    async def monitor(self, *, context: Any) -> Any:
+        return {"monitor": self._monitor()}
 
     async def list(self, *, context: Any) -> Any:
         self._require_operator()

@@ -37,6 +37,11 @@ class AccountsExtension(Extension):
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         from wetware.accounts.admin import AccountsServer
 
+        def monitor() -> Server:
+            from wetware.accounts.monitor import MonitorServer
+
+            return MonitorServer(self._work, self._policy, account, introduced=introduced)
+
         # Every account gets it for `whoami`. The other methods check the grant at each call.
-        server = AccountsServer(self._guests, self._kv.store, self._work.secrets, self._policy, account)
-        return {"accounts": server}
+        store, secrets = self._kv.store, self._work.secrets
+        return {"accounts": AccountsServer(self._guests, store, secrets, self._policy, account, monitor)}

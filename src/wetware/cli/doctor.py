@@ -1,14 +1,15 @@
-"""`ww doctor`: whether this machine can run nodes and programs, and what to do where it cannot."""
+"""`ww doctor`: checks this machine and its cluster, and suggests remedies."""
 
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
 from wetware.cli.app import json_option
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.joining import client_options
 from wetware.cli.results import Block, Text
 
 if TYPE_CHECKING:
@@ -45,14 +46,17 @@ class Health:
         return {"healthy": self.exit_code == 0, "checks": [asdict(each) for each in self.findings]}
 
 
-@click.command(short_help="Check this machine, and say what to do.", epilog="Example: ww doctor --json")
+@click.command(short_help="Check this machine and its cluster.", epilog="Example: ww doctor --json")
+@client_options
 @json_option
-def doctor() -> Health:
-    """Check whether this machine can run nodes and programs, and say what to do where it cannot.
+def doctor(**options: Any) -> Health:
+    """Check that this machine can run nodes and programs, and check its cluster's store, clocks and work.
 
-    What is wrong keeps them from running, or puts a key at risk, and makes the exit code 1. What is missing
-    can be done without.
+    The cluster is that of your nodes on this machine, or the one given with --peer. A finding is "wrong" if
+    it stops nodes, programs or work, or puts a key at risk; the exit code is then 1. "missing" is optional.
     """
     from wetware.cli.checks import CHECKS, examine
+    from wetware.cli.cluster_checks import Survey
 
-    return Health([examine(what) for what in CHECKS])
+    survey = Survey(options)
+    return Health([examine(what, survey) for what in CHECKS])

@@ -1,13 +1,10 @@
-"""A small HTTP server for whoever watches a command of ours: metrics, health, pages.
+"""A small HTTP/1.1 server for the metrics endpoint and `ww ui`. Users' applications are served by `serving/`.
 
-Rules that hold here:
+Invariants:
 
-1. A client can take neither much memory nor a place for ever: heads, bodies, connections and times are
-   bounded.
-2. A connection's requests are answered one after the other.
-3. A client learns of an error of ours that there was one. The log has it whole.
-
-Programs' own web applications are served by `serving/`, which has more to defend.
+1. Headers, bodies, the number of connections and the time for each request are limited.
+2. The requests of one connection are handled in order, one at a time.
+3. After an internal error, the client gets a plain 500. Only the log has the details.
 """
 
 from __future__ import annotations
@@ -30,12 +27,12 @@ if TYPE_CHECKING:
 
 __all__ = ["HttpServer", "Request", "Response"]
 
-CONNECTIONS: Final = 64
-HEAD: Final = 16 * 1024
-BODY: Final = 64 * 1024
-SECONDS: Final = 10.0
-"""The longest that a client may take for a request, or to read its answer."""
-_READ: Final = 16 * 1024
+MAX_CONNECTIONS: Final = 64
+MAX_HEADER_BYTES: Final = 16 * 1024
+MAX_BODY_BYTES: Final = 64 * 1024
+TIMEOUT_SECONDS: Final = 10.0
+"""How long a client may take to send a request, or to read a response."""
+_READ_BYTES: Final = 16 * 1024
 
 _log = logging.getLogger(__name__)
 
@@ -47,8 +44,8 @@ class Request:
     Attributes:
         method: `GET`, for example.
         path: the decoded path, without the query.
-        query: what stands behind the question mark, as it came.
-        headers: the headers by their names in lower case.
+        query: the query string, not decoded.
+        headers: the headers by lower-case name.
         body: the body.
     """
 
@@ -61,13 +58,13 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """An answer.
+    """A response.
 
     Attributes:
         status: its status code.
         body: its body.
         content_type: the type of the body.
-        headers: further headers.
+        headers: additional headers.
     """
 
     status: int = 200
@@ -77,11 +74,11 @@ class Response:
 
 
 class HttpServer:
-    """Answers requests at one address, for an `async with` block.
+    """Serves requests at one address during an `async with` block.
 
     Args:
-        address: the address to listen on; port 0 is any free one.
-        answer: makes the answer to a request.
+        address: the address to listen on; port 0 selects a free port.
+        answer: returns the response to a request.
 
     Attributes:
         port: the port that it listens on.
@@ -112,22 +109,22 @@ class HttpServer:
         assert task is not None
         self._connected.add(task)
         try:
-            if len(self._connected) <= CONNECTIONS:
+            if len(self._connected) <= MAX_CONNECTIONS:
                 with contextlib.suppress(OSError, TimeoutError, h11.LocalProtocolError):
-                    await self._converse(reader, writer)
-        except asyncio.CancelledError:  # of `__aexit__`, which waits for this task; asyncio would log it
+                    await self._handle_requests(reader, writer)
+        except asyncio.CancelledError:  # from `__aexit__`; if it propagated, asyncio would log it
             pass
         finally:
             self._connected.discard(task)
             writer.close()
 
-    async def _converse(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Answer the requests of a connection, one after the other."""
-        http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD)
+    async def _handle_requests(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Handle the requests of one connection until it closes."""
+        http = h11.Connection(h11.SERVER, max_incomplete_event_size=MAX_HEADER_BYTES)
         while True:
             try:
-                async with asyncio.timeout(SECONDS):
-                    request = await _request(http, reader)
+                async with asyncio.timeout(TIMEOUT_SECONDS):
+                    request = await _read_request(http, reader)
             except h11.RemoteProtocolError as error:
                 text = f"{error}\n".encode()
                 await _send(http, writer, Response(error.error_status_hint, text))
@@ -136,17 +133,17 @@ class HttpServer:
                 return
             try:
                 response = await self._answer(request)
-            except Exception:  # noqa: BLE001 - rule 3
+            except Exception:  # noqa: BLE001 - invariant 3
                 _log.exception("a request for %s failed", request.path)
-                response = Response(500, b"internal error; the log has more\n")
-            await _send(http, writer, response, whole=request.method != "HEAD")
+                response = Response(500, b"internal error; see the log\n")
+            await _send(http, writer, response, with_body=request.method != "HEAD")
             if (http.our_state, http.their_state) != (h11.DONE, h11.DONE):
                 return
             http.start_next_cycle()
 
 
-async def _request(http: h11.Connection, reader: asyncio.StreamReader) -> Request | None:
-    """The next request; None where the client has closed the connection.
+async def _read_request(http: h11.Connection, reader: asyncio.StreamReader) -> Request | None:
+    """Read the next request, or return None if the client has closed the connection.
 
     Raises `h11.RemoteProtocolError`.
     """
@@ -155,14 +152,14 @@ async def _request(http: h11.Connection, reader: asyncio.StreamReader) -> Reques
     while True:
         event = http.next_event()
         if event is h11.NEED_DATA:
-            http.receive_data(await reader.read(_READ))
+            http.receive_data(await reader.read(_READ_BYTES))
         elif isinstance(event, h11.Request):
             head = event
         elif isinstance(event, h11.Data):
             body += event.data
-            if len(body) > BODY:
+            if len(body) > MAX_BODY_BYTES:
                 raise h11.RemoteProtocolError(
-                    f"the request body is too large (maximum {BODY} bytes)", error_status_hint=413
+                    f"the request body is too large (maximum {MAX_BODY_BYTES} bytes)", error_status_hint=413
                 )
         elif isinstance(event, h11.EndOfMessage) and head is not None:
             path, _, query = head.target.decode("latin-1").partition("?")
@@ -173,9 +170,9 @@ async def _request(http: h11.Connection, reader: asyncio.StreamReader) -> Reques
 
 
 async def _send(
-    http: h11.Connection, writer: asyncio.StreamWriter, response: Response, *, whole: bool = True
+    http: h11.Connection, writer: asyncio.StreamWriter, response: Response, *, with_body: bool = True
 ) -> None:
-    """Send an answer: its head alone, or the whole."""
+    """Send a response."""
     headers = {
         "content-type": response.content_type,
         "content-length": str(len(response.body)),
@@ -184,10 +181,10 @@ async def _send(
         **response.headers,
     }
     events: list[h11.Event] = [h11.Response(status_code=response.status, headers=list(headers.items()))]
-    if whole:
+    if with_body:
         events.append(h11.Data(data=response.body))
     events.append(h11.EndOfMessage())
     for event in events:
         writer.write(http.send(event) or b"")
-    async with asyncio.timeout(SECONDS):
+    async with asyncio.timeout(TIMEOUT_SECONDS):
         await writer.drain()

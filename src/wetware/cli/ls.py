@@ -24,7 +24,7 @@ __all__ = ["Nodes", "ls"]
 
 @dataclass(frozen=True, slots=True)
 class Nodes:
-    """The nodes, by peer id, with short names that no other node of the cluster has."""
+    """The nodes, ordered by peer id, and their unique short names."""
 
     rows: Sequence[NodeRow]
     short: Mapping[str, str]
@@ -44,10 +44,11 @@ class Nodes:
                 row.host,
                 " ".join(row.addresses),
                 " ".join(row.meta),
+                row.version or "older",
             )
             for row in self.rows
         ]
-        return [Table("nodes", ("peer", "server", "host", "address", "meta"), rows)]
+        return [Table("nodes", ("peer", "server", "host", "address", "meta", "version"), rows)]
 
     def to_json(self) -> dict[str, object]:
         """Return the rows."""
@@ -61,7 +62,10 @@ class Nodes:
 def ls(
     *, where: tuple[str, ...], peers: tuple[str, ...], ns: str, cluster_key: Path | None, timeout: float
 ) -> Nodes:
-    """List the nodes of the cluster, as seen by the node that this command connects to."""
+    """List the nodes of the cluster, as seen by the node that this command connects to.
+
+    The version "older" means that the node is too old to report its version.
+    """
     wanted = [parse_condition(text) for text in where]
     rows = asyncio.run(_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
     _warn_of_two_stores(rows)
@@ -69,7 +73,7 @@ def ls(
 
 
 def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
-    """Print a warning if nodes of this cluster keep different stores."""
+    """Print a warning if nodes of this cluster have different key-value stores."""
     from wetware.cli.render import note
     from wetware.errors import WetwareError
     from wetware.kv.core.group import Copy, TwoStoresError, where
@@ -80,7 +84,7 @@ def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
     except TwoStoresError as problem:
         note(str(problem))
     except WetwareError:
-        pass  # there is no store, which is no fault
+        pass  # a cluster without a store is normal
 
 
 async def _nodes(**options: Any) -> list[NodeRow]:

@@ -1,27 +1,38 @@
-"""Metrics and health of a node over HTTP, as `ww start --metrics` serves them.
+"""Serves a node's metrics and health checks over HTTP, for `ww start --metrics`.
 
-Rules that hold here:
+Invariants:
 
-1. No label is anything that a user or a program has chosen: their number would have no bound, and whoever
-   reads metrics need not know who runs what.
-2. Nothing is counted for the metrics alone: they are read from the node when somebody asks.
+1. No label value comes from a user or a program. Their number would be unbounded, and the endpoint has no
+   authentication.
+2. A feature whose metrics are unavailable, for example without a quorum, does not fail the scrape.
 """
 
 from __future__ import annotations
 
+import asyncio
+import logging
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from itertools import accumulate
+from typing import TYPE_CHECKING, Final, Self
 
 from prometheus_client import CollectorRegistry, GCCollector, ProcessCollector, generate_latest
-from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily
+from prometheus_client.core import (
+    CounterMetricFamily,
+    GaugeMetricFamily,
+    HistogramMetricFamily,
+    InfoMetricFamily,
+)
 from prometheus_client.registry import Collector
 
+from wetware import __version__
+from wetware.base.metrics import Histogram, Metric
 from wetware.cli.http_server import HttpServer, Request, Response
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
-    from prometheus_client import Metric
+    from prometheus_client import Metric as Family
 
     from wetware.cluster.net.addresses import Address
     from wetware.cluster_node import Cluster
@@ -29,60 +40,127 @@ if TYPE_CHECKING:
 
 __all__ = ["metrics_server"]
 
-_FORMAT: Final = "text/plain; version=0.0.4; charset=utf-8"
+LAG_PROBE_INTERVAL_SECONDS: Final = 0.25
+_CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
+_EXIT_REASONS: Final = ("exited", "error", "killed", "shutdown", "linked", "limit", "trapped", "node-lost")
+
+_log: Final = logging.getLogger(__name__)
 
 
-class _NodeCollector(Collector):
-    """Reads the metrics of a node."""
+def _family(metric: Metric) -> Family:
+    name, value = f"wetware_{metric.name}", metric.value
+    if isinstance(value, Histogram):
+        bounds = [*map(str, value.bounds), "+Inf"]
+        buckets = list(zip(bounds, accumulate(value.counts), strict=True))
+        return HistogramMetricFamily(name, metric.help, buckets, value.total)
+    kind = CounterMetricFamily if metric.kind == "counter" else GaugeMetricFamily
+    if isinstance(value, int | float):
+        return kind(name, metric.help, value)
+    family = kind(name, metric.help, labels=[metric.label])
+    for label, number in value.items():
+        family.add_metric([label], number)
+    return family
 
-    def __init__(self, node: Node, cluster: Cluster) -> None:
-        self._node = node
-        self._cluster = cluster
 
-    def collect(self) -> Iterator[Metric]:
-        """The metrics as they are now."""
-        from wetware import __version__
+class _Scrape(Collector):
+    """The metrics of one scrape. They are gathered beforehand, because `collect` cannot await."""
+
+    def __init__(self, metrics: Sequence[Metric]) -> None:
+        self._metrics = metrics
+
+    def collect(self) -> Iterator[Family]:
         from wetware.wasm import capi
 
-        about = {"version": __version__, "engine": f"wasmtime {capi.VERSION}"}
-        yield InfoMetricFamily("wetware", "The versions of this node.", about)
-        info = self._node.info()
-        for name, help_, value in (
-            ("processes", "Live processes.", info.processes),
-            ("processes_max", "The most processes that may live at once.", info.max_processes),
-            ("memory_bytes", "Bytes that the memories and tables of all processes count with.", info.memory),
-            ("memory_max_bytes", "The most bytes that these may reach.", info.max_memory),
-            ("cluster_nodes", "Nodes of the cluster that this one sees, itself included.", self._members()),
-        ):
-            yield GaugeMetricFamily(f"wetware_{name}", help_, value)
+        versions = {"version": __version__, "engine": f"wasmtime {capi.VERSION}"}
+        yield InfoMetricFamily("wetware", "The versions of this node.", versions)
+        yield from map(_family, self._metrics)
 
-    def _members(self) -> int:
-        return len(self._cluster.members())
+
+class _MetricsServer(HttpServer):
+    def __init__(
+        self, address: Address, node: Node, cluster: Cluster, is_draining: Callable[[], bool]
+    ) -> None:
+        super().__init__(address, self._respond)
+        self._node = node
+        self._cluster = cluster
+        self._is_draining = is_draining
+        self._lag = Histogram()
+        self._runtime = CollectorRegistry()
+        ProcessCollector(registry=self._runtime)
+        GCCollector(registry=self._runtime)
+
+    async def __aenter__(self) -> Self:
+        await super().__aenter__()
+        self._probe = asyncio.create_task(self._measure_lag(), name="event loop lag")
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._probe.cancel()
+        await asyncio.wait([self._probe])
+        await super().__aexit__()
+
+    async def _measure_lag(self) -> None:
+        await self._gather()  # starts the counters, so that they include events before the first scrape
+        loop = asyncio.get_running_loop()
+        while True:
+            due = loop.time() + LAG_PROBE_INTERVAL_SECONDS
+            await asyncio.sleep(LAG_PROBE_INTERVAL_SECONDS)
+            self._lag.observe(max(loop.time() - due, 0.0))
+
+    async def _node_metrics(self) -> list[Metric]:
+        info, exits = self._node.info(), self._node.guests.executor.exits
+        by_reason = {reason: exits[reason] for reason in _EXIT_REASONS}
+        return [
+            Metric("processes", "Live processes.", info.processes),
+            Metric("processes_max", "Maximum number of live processes.", info.max_processes),
+            Metric("process_exits_total", "Processes that have ended.", by_reason, "reason"),
+            Metric("memory_bytes", "Size of the memories and tables of all processes.", info.memory),
+            Metric("memory_max_bytes", "Maximum size of those memories and tables.", info.max_memory),
+            Metric(
+                "cluster_nodes", "Nodes that this one sees, including itself.", len(self._cluster.members())
+            ),
+            Metric("event_loop_lag_seconds", "Delay of a timer on the node's event loop.", self._lag),
+        ]
+
+    async def _blob_metrics(self) -> list[Metric]:
+        space = (await self._node.guests.blobs.opened()).store.space
+        return [
+            Metric("blob_space_used_bytes", "Disk space of blobs.", await asyncio.to_thread(space.used)),
+            Metric("blob_space_max_bytes", "Maximum disk space of blobs.", space.max_bytes),
+        ]
+
+    async def _gather(self) -> list[Metric]:
+        features = [extension.metrics for extension in self._node.guests.extensions]
+        metrics: list[Metric] = []
+        failures = 0
+        for source in (self._node_metrics, self._blob_metrics, *features):
+            try:
+                metrics += await source()
+            except (WetwareError, OSError) as error:
+                failures += 1
+                _log.info("some metrics are unavailable: %s", error)
+        return [*metrics, Metric("collector_failures", "Features whose metrics are missing.", failures)]
+
+    async def _respond(self, request: Request) -> Response:
+        if request.method not in {"GET", "HEAD"}:
+            return Response(HTTPStatus.METHOD_NOT_ALLOWED, headers={"allow": "GET, HEAD"})
+        match request.path:
+            case "/metrics":
+                body = generate_latest(_Scrape(await self._gather())) + generate_latest(self._runtime)
+                return Response(body=body, content_type=_CONTENT_TYPE)
+            case "/healthz":
+                return Response(body=b"ok\n")
+            case "/readyz" if self._is_draining():
+                return Response(HTTPStatus.SERVICE_UNAVAILABLE, b"the node is stopping\n")
+            case "/readyz" if reason := await self._node.features.kv.store.not_ready():
+                return Response(HTTPStatus.SERVICE_UNAVAILABLE, f"{reason}\n".encode())
+            case "/readyz":
+                return Response(body=b"ok\n")
+        return Response(HTTPStatus.NOT_FOUND, b"not found: use /metrics, /healthz or /readyz\n")
 
 
 def metrics_server(
     address: Address, node: Node, cluster: Cluster, is_draining: Callable[[], bool]
 ) -> HttpServer:
-    """The server of `/metrics`, `/healthz` and `/readyz` for a node that has joined its cluster."""
-    registry = CollectorRegistry()
-    registry.register(_NodeCollector(node, cluster))
-    ProcessCollector(registry=registry)
-    GCCollector(registry=registry)
-
-    async def answer(request: Request) -> Response:
-        if request.method not in {"GET", "HEAD"}:
-            return Response(HTTPStatus.METHOD_NOT_ALLOWED, headers={"allow": "GET, HEAD"})
-        match request.path:
-            case "/metrics":
-                return Response(body=generate_latest(registry), content_type=_FORMAT)
-            case "/healthz":
-                return Response(body=b"ok\n")
-            case "/readyz" if is_draining():
-                return Response(HTTPStatus.SERVICE_UNAVAILABLE, b"the node is stopping\n")
-            case "/readyz" if reason := await node.features.kv.store.not_ready():
-                return Response(HTTPStatus.SERVICE_UNAVAILABLE, f"{reason}\n".encode())
-            case "/readyz":
-                return Response(body=b"ok\n")
-        return Response(HTTPStatus.NOT_FOUND, b"here are /metrics, /healthz and /readyz\n")
-
-    return HttpServer(address, answer)
+    """Return the server of `/metrics`, `/healthz` and `/readyz` for a node that has joined its cluster."""
+    return _MetricsServer(address, node, cluster, is_draining)

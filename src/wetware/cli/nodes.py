@@ -96,6 +96,11 @@ class NodeRow:
         return VOTER in self.own
 
     @property
+    def version(self) -> str:
+        """The node's version of wetware, or "" if the node is too old to report it."""
+        return next((entry.partition("=")[2] for entry in self.own if entry.startswith("ww.version=")), "")
+
+    @property
     def tail(self) -> str:
         """The part of the peer id in which nodes differ."""
         return self.peer.removeprefix(COMMON)
@@ -111,6 +116,7 @@ class NodeRow:
             "peer": self.peer,
             "server": f"{self.server:016x}",
             "host": self.host,
+            "version": self.version or None,
             "addresses": list(self.addresses),
             "meta": dict(entry.partition("=")[::2] for entry in self.meta),
         }

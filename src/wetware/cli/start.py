@@ -192,7 +192,7 @@ class _Entry(Kind):
 )
 @click.option(
     "--metrics",
-    type=ADDRESS,
+    type=ADDRESS_TO_LISTEN,
     metavar="HOST:PORT",
     help="Answer /metrics (for Prometheus), /healthz and /readyz there.",
 )
@@ -318,7 +318,7 @@ async def _serve(
                 guard_imports()
                 _say_started(log, cluster, ring)
                 tell_service_manager("READY=1", f"STATUS={cluster.me} listens on {cluster.address}")
-                async with _metrics(metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
+                async with _metrics(log, metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
                     watching = [tasks.create_task(tell(log.say, cluster))]
                     if key_path is not None:
                         watching.append(tasks.create_task(_follow_key(log, cluster, key_path)))
@@ -442,14 +442,17 @@ def _volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
 
 @contextlib.asynccontextmanager
 async def _metrics(
-    address: str | None, node: Node, cluster: Cluster, stop: asyncio.Future[signal.Signals]
+    log: Log, address: str | None, node: Node, cluster: Cluster, stop: asyncio.Future[signal.Signals]
 ) -> AsyncIterator[None]:
     """Answer questions about the node at an address, if one is given."""
     if address is None:
         yield
         return
     from wetware.cli.metrics import metrics_server
-    from wetware.cluster.net.addresses import parse_address
+    from wetware.cluster.net.addresses import Address, parse_address
 
-    async with metrics_server(parse_address(address), node, cluster, stop.done):
+    wanted = parse_address(address, default_port=0)
+    async with metrics_server(wanted, node, cluster, stop.done) as server:
+        bound = Address(wanted.host, server.port)
+        log.say("metrics", f"serving metrics at http://{bound}/metrics", address=str(bound))
         yield

@@ -1,4 +1,4 @@
-"""The part of `ww ui` about the user's own programs: questions, leashes, and what is done on them."""
+"""The views of `ww ui` on approval requests, and on the leashes of the user's local programs."""
 
 from __future__ import annotations
 
@@ -18,31 +18,31 @@ if TYPE_CHECKING:
 
 __all__ = ["Programs"]
 
-PATIENCE: Final = 2.0
-"""Seconds that a program has to tell of its leashes."""
+LIST_TIMEOUT_SECONDS: Final = 2.0
+_CLOSED: Final = "that approval request is no longer open"
 
 
 class Programs:
-    """The questions that ask this user, and what their programs have handed over on leashes.
+    """The approval requests addressed to this user, and the leashes of their programs on this machine.
 
     Args:
-        doors: the doors of the programs.
-        cluster: the questions of the cluster, where there is one.
+        doors: the control sockets of the programs.
+        cluster: the approval requests of the cluster, if there is one.
     """
 
     def __init__(self, doors: Doors, cluster: Source | None = None) -> None:
-        self._doors = doors
+        self._sockets = doors
         self._found: Mapping[str, Door] = {}
         self._cluster = {} if cluster is None else {"the cluster": cluster}
-        self._questions = Several(
-            lambda: {**{name: door.questions for name, door in self._found.items()}, **self._cluster}
+        self._requests = Several(
+            lambda: {**{name: each.questions for name, each in self._found.items()}, **self._cluster}
         )
 
     async def state(self) -> dict[str, Any]:
-        """The open questions and the leashes, as JSON."""
-        self._found = await self._doors.look()
-        questions, *leashes = await asyncio.gather(
-            self._questions.list(), *(_leashes(name, door) for name, door in self._found.items())
+        """Return the open requests, the sources that did not respond, and the leashes."""
+        self._found = await self._sockets.look()
+        requests, *leashes = await asyncio.gather(
+            self._requests.list(), *(_leashes(name, each) for name, each in self._found.items())
         )
         now = time.time()
         return {
@@ -51,34 +51,44 @@ class Programs:
                     "key": each.id,
                     "by": each.by,
                     "asks": str(each),
-                    "seconds": max(0, round(now - each.since)),
+                    "seconds": round(now - each.since) if 0 < each.since < now else 0,
+                    "approval": each.approval,
                 }
-                for each in questions
+                for each in requests
             ],
+            "silent": list(self._requests.silent),
             "leashes": [leash for found in leashes for leash in found],
         }
 
-    async def answer(self, question: str, answer: object) -> None:
-        """Answer a question. Raises `LocalError` where it is not open any more."""
-        if not await self._questions.answer(question, answer):
-            raise LocalError("that approval request is no longer open")
+    async def answer(self, question: str, answer: object, reason: str = "") -> None:
+        """Answer a request. Raises `LocalError` if it is closed, or takes no reason and one is given."""
+        if reason:
+            request = next((each for each in await self._requests.list() if each.id == question), None)
+            if request is None:
+                raise LocalError(_CLOSED)
+            # To a function that called `ask`, a mapping would be true even if it said no.
+            if not request.approval or not isinstance(answer, bool):
+                raise LocalError("this request takes yes, no or a text: use Reply, or clear the text")
+            answer = {"approved": answer, "reason": reason}
+        if not await self._requests.answer(question, answer):
+            raise LocalError(_CLOSED)
 
     async def revoke(self, key: str) -> None:
-        """Take back what is on a leash, by its key in `state`; with an empty one, on all of them."""
-        where, _, leash = key.partition("/")
-        doors = [door for name, door in self._found.items() if where in ("", name)]
-        await asyncio.gather(*(door.leashes.revoke(id=leash) for door in doors))
+        """Revoke a leash by its key in `state`, or all leashes if the key is empty."""
+        program, _, leash = key.partition("/")
+        sockets = [each for name, each in self._found.items() if program in ("", name)]
+        await asyncio.gather(*(each.leashes.revoke(id=leash) for each in sockets))
 
 
-async def _leashes(where: str, door: Door) -> list[dict[str, Any]]:
+async def _leashes(program: str, socket: Door) -> list[dict[str, Any]]:
     try:
-        async with asyncio.timeout(PATIENCE):
-            found = (await door.leashes.list()).leashes
-    except (WetwareError, TimeoutError):  # it ends just now, or hangs
+        async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
+            found = (await socket.leashes.list()).leashes
+    except (WetwareError, TimeoutError):  # the program is exiting, or hangs
         return []
     return [
         {
-            "key": f"{where}/{each.id}",
+            "key": f"{program}/{each.id}",
             "by": each.by,
             "name": each.name,
             "calls": list(each.calls),

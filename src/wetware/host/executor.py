@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
@@ -39,7 +39,7 @@ from wetware.process.instructions import (
     Stop,
     Suspend,
 )
-from wetware.process.reasons import ExitReason, Limit
+from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.process.states import Activity, Shown
 from wetware.process.stimuli import Kill, Released, ShutdownAll, Spawn, Started, Stimulus, Stopped
 from wetware.process.table import ProcessTable
@@ -119,6 +119,8 @@ class Executor:
         self._streams = ProcessStreams(clean)
         self._empty: asyncio.Event | None = None
         self._closed = False
+        self.exits = Counter[str]()
+        """The number of processes that have ended, by kind of exit reason; "error" is a non-zero code."""
         self.capability_of: Callable[[Process], Server] = _no_capability
         """Makes the capability of a process; set by the node."""
         self.deliver: Callable[[Process, bool], None] = _nobody
@@ -381,6 +383,7 @@ class Executor:
             self._ended(fiber, entry, reason)
 
     def _ended(self, fiber: Fiber | IsolatedGuest, entry: Entry, reason: ExitReason) -> None:
+        self.exits["error" if isinstance(reason, Exited) and reason.code else reason.kind] += 1
         entry.cpu_seconds = fiber.cpu_ns / 1e9
         entry.memory_bytes = fiber.memory_bytes
         entry.output_bytes = fiber.output_used

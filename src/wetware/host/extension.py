@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
+    from wetware.base.metrics import Metric
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.heartbeat import Heartbeat
@@ -111,6 +112,10 @@ class Extension:
 
     def metadata(self) -> Sequence[str]:
         """Return `key=value` entries for this node's heartbeat."""
+        return ()
+
+    async def metrics(self) -> Sequence[Metric]:
+        """Return this feature's metrics. This runs at each scrape, and must not wait for other nodes."""
         return ()
 
     def policy_changed(self, previous: Policy) -> None:

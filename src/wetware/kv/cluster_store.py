@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.errors import (
@@ -438,7 +439,10 @@ class ClusterStore:
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
-        return await self._change(lambda engine: engine.commit(transaction))
+        started = perf_counter()
+        outcome = await self._change(lambda engine: engine.commit(transaction))
+        self.service.write_seconds.observe(perf_counter() - started)
+        return outcome
 
     async def grant(self, lease: Lease) -> int:
         """See `Engine.grant`."""

@@ -11,6 +11,7 @@ Rules that hold here:
 from __future__ import annotations
 
 import asyncio
+from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.wire.builder import MessageBuilder, root_image
@@ -38,6 +39,7 @@ from wetware.schema.store_capnp import Store
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 
+    from wetware.base.metrics import Histogram
     from wetware.capnp.hooks import Context
     from wetware.errors import WetwareError
     from wetware.kv.core.keyspace import State
@@ -134,14 +136,18 @@ class CommitAnswer(DeferredAnswer):
 
     Attributes:
         node: the member that was asked.
+        latency: records the time since `started`.
     """
 
-    __slots__ = ("node",)
+    __slots__ = ("latency", "node", "started")
 
     node: RaftNode
+    latency: Histogram
+    started: float
 
     def set_result(self, value: Answer) -> None:
         """Answer the call; for a transaction that was done, without a look at the schema."""
+        self.latency.observe(perf_counter() - self.started)
         if value.verdict is Verdict.DONE and (revision := done_at(value.result)) is not None:
             self._context.finish(MessageBuilder(_DONE + revision + _NOTHING_FOUND), None)
         else:
@@ -259,13 +265,15 @@ class EmbeddedEngine:
         """See `Engine.commit`."""
         return await self._put(commit_entry(transaction))
 
-    def begin(self, transaction: Transaction, context: Context, told: Told) -> CommitAnswer:
+    def begin(
+        self, transaction: Transaction, context: Context, told: Told, latency: Histogram
+    ) -> CommitAnswer:
         """Begin to commit a transaction; the call of `context` is answered with `told` of the outcome.
 
         A task that waits for each outcome would cost more than all else that is done for a write.
         """
         answer = CommitAnswer(context, Store.CommitResults.Builder, told)
-        answer.node = self.node
+        answer.node, answer.latency, answer.started = self.node, latency, perf_counter()
         self.node.ask_put(answer, b"", commit_entry(transaction))
         return answer
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
     from pathlib import Path
 
+    from wetware.base.metrics import Metric
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant
     from wetware.cluster.keys.identity import PeerId
@@ -105,6 +106,11 @@ class KvExtension(Extension):
 
         voter, replica = [VOTER] if self.store.own.votes else [], self.store.copy
         return voter if replica is None else [*voter, f"{COPY_KEY}={replica}"]
+
+    async def metrics(self) -> Sequence[Metric]:
+        from wetware.kv.metrics import store_metrics
+
+        return store_metrics(self.store, self._cluster.members())
 
     async def close(self) -> None:
         if self._in_use:

@@ -23,6 +23,7 @@ import weakref
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
+from wetware.base.metrics import Histogram
 from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
 from wetware.cluster.core.policy import tenant_prefix
@@ -110,6 +111,7 @@ class StoreService(Generic[K]):
         self._recover = recover
         self.home = ""
         self.operations: Operations | None = None
+        self.write_seconds = Histogram()
         self.at_hand: Callable[[], EmbeddedEngine | None] = lambda: None
         self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
@@ -377,7 +379,7 @@ class StoreHandle(Store_Server):
         own = self._service.at_hand()
         if own is None:
             return self._outcome(await engine.commit(wanted))
-        self._service.told_later(own.begin(wanted, context, self._answer))
+        self._service.told_later(own.begin(wanted, context, self._answer, self._service.write_seconds))
         return LATER
 
     def _answer(self, answer: Answer) -> dict[str, object]:

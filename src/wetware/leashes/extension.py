@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
+    from wetware.base.metrics import Metric
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.keys.identity import PeerId
@@ -56,6 +58,18 @@ class LeashExtension(Extension):
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
         return self._questions.here(account) if method == _QUESTIONS else None
+
+    async def metrics(self) -> Sequence[Metric]:
+        from wetware.base.metrics import Metric
+        from wetware.leashes.approvals.local import questions_here
+
+        now, asked = time.time(), [request.since for request in await questions_here().list()]
+        return [
+            Metric("leash_approvals_open", "Calls on this node that wait for approval.", len(asked)),
+            Metric(
+                "leash_oldest_approval_age_seconds", "Age of the oldest of those.", now - min([now, *asked])
+            ),
+        ]
 
     def policy_changed(self, previous: Policy) -> None:
         for account in self._leashes.accounts():

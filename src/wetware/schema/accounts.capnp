@@ -2,7 +2,7 @@
 # The accounts of a node: their grants, limits and usage.
 
 interface Accounts {
-  # Every session has one. All methods except `whoami` need the grant `accounts`.
+  # Every session has one. All methods except `whoami` and `monitor` need the grant `accounts`.
 
   whoami @0 () -> (account :Account);
 
@@ -15,6 +15,26 @@ interface Accounts {
 
   secretsNeeding @3 (keys :List(Data)) -> (count :UInt32);
   # The number of secrets that are sealed with one of these cluster keys, given by their ids.
+
+  monitor @4 () -> (monitor :Monitor);
+  # Needs no grant.
+}
+
+interface Monitor {
+  # Reports on durable work, for `ww ui` and `ww doctor`. All methods except `clock` need the grant `jobs`. They cover the
+  # caller's own work or, with the grant "all", that of every account. `work/monitor/reports.py` defines the JSON.
+
+  overview @0 () -> (json :Text);
+  # Totals, and the most urgent problems.
+
+  list @1 (kind :Text, account :Text, name :Text, state :Text, search :Text, offset :UInt32) -> (json :Text);
+  # One page of queues, jobs, services, functions, schedules or problems. An empty filter matches everything.
+
+  work @2 (account :Text) -> (records :Capability, blobs :Capability);
+  # The `jobs` and `blobs` capabilities of an account. `blobs` is null if the account has none.
+
+  clock @3 () -> (time :Float64);
+  # The node's time, in seconds since the epoch.
 }
 
 struct Account {

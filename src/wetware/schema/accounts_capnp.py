@@ -68,8 +68,21 @@ class Accounts_SecretsNeedingResults(_rt.StructReader, size=(1, 0), id=0xda0eafe
 class Accounts_SecretsNeedingResults_Builder(Accounts_SecretsNeedingResults, _rt.StructBuilder): __slots__ = ()
 class Accounts_SecretsNeedingResults_Promise(_rt.PendingCall[Accounts_SecretsNeedingResults]): __slots__ = ()
 
+class Accounts_MonitorResults(_rt.StructReader, size=(0, 1), id=0x9e3ce636bc0ca073):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_MonitorResults_Builder"
+    monitor: _rt.Interface[Monitor, Monitor_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_MonitorResults_Fields]) -> Accounts_MonitorResults_Builder:
+        return _rt.new_message(Accounts_MonitorResults_Builder, fields)
+class Accounts_MonitorResults_Builder(Accounts_MonitorResults, _rt.StructBuilder): __slots__ = ()
+class Accounts_MonitorResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    monitor: _rt.Pipelined[Monitor] = _rt.pipelined(0)
+class Accounts_MonitorResults_Promise(Accounts_MonitorResults_Pipeline, _rt.PendingCall[Accounts_MonitorResults]): __slots__ = ()
+
 class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
-    """Every session has one. All methods except `whoami` need the grant `accounts`."""
+    """Every session has one. All methods except `whoami` and `monitor` need the grant `accounts`."""
     __slots__ = ()
     WhoamiParams: _rt.TypeAlias = "_rt.Empty"
     WhoamiResults: _rt.TypeAlias = "Accounts_WhoamiResults"
@@ -79,6 +92,8 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     PurgeResults: _rt.TypeAlias = "_rt.Empty"
     SecretsNeedingParams: _rt.TypeAlias = "Accounts_SecretsNeedingParams"
     SecretsNeedingResults: _rt.TypeAlias = "Accounts_SecretsNeedingResults"
+    MonitorParams: _rt.TypeAlias = "_rt.Empty"
+    MonitorResults: _rt.TypeAlias = "Accounts_MonitorResults"
     Server: _rt.TypeAlias = "Accounts_Server"
     @_rt.method(0)
     def whoami(self) -> Accounts_WhoamiResults_Promise: ...
@@ -95,6 +110,10 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     @_rt.method(3)
     def secrets_needing(self, **params: _rt.Unpack[Accounts_SecretsNeedingParams_Fields]) -> Accounts_SecretsNeedingResults_Promise:
         """The number of secrets that are sealed with one of these cluster keys, given by their ids."""
+        ...
+    @_rt.method(4)
+    def monitor(self) -> Accounts_MonitorResults_Promise:
+        """Needs no grant."""
         ...
 class Accounts_Server(_rt.Server, client=Accounts):
     __slots__ = ()
@@ -114,6 +133,128 @@ class Accounts_Server(_rt.Server, client=Accounts):
     async def secrets_needing(
         self, *, keys: _rt.ListReader[memoryview], context: _rt.CallContext,
     ) -> _rt.Returns[Accounts_SecretsNeedingResults, Accounts_SecretsNeedingResults_Fields]: ...
+    @_rt.abstractmethod
+    async def monitor(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Accounts_MonitorResults, Accounts_MonitorResults_Fields]: ...
+
+class Monitor_OverviewResults(_rt.StructReader, size=(0, 1), id=0xfd4d6562edb43419):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_OverviewResults_Builder"
+    json: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_OverviewResults_Fields]) -> Monitor_OverviewResults_Builder:
+        return _rt.new_message(Monitor_OverviewResults_Builder, fields)
+class Monitor_OverviewResults_Builder(Monitor_OverviewResults, _rt.StructBuilder): __slots__ = ()
+class Monitor_OverviewResults_Promise(_rt.PendingCall[Monitor_OverviewResults]): __slots__ = ()
+
+class Monitor_ListParams(_rt.StructReader, size=(1, 5), id=0xabcb6bde185c2976):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_ListParams_Builder"
+    kind: _rt.Text = _rt.at(0)
+    account: _rt.Text = _rt.at(1)
+    name: _rt.Text = _rt.at(2)
+    state: _rt.Text = _rt.at(3)
+    search: _rt.Text = _rt.at(4)
+    offset: _rt.UInt32 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_ListParams_Fields]) -> Monitor_ListParams_Builder:
+        return _rt.new_message(Monitor_ListParams_Builder, fields)
+class Monitor_ListParams_Builder(Monitor_ListParams, _rt.StructBuilder): __slots__ = ()
+
+class Monitor_ListResults(_rt.StructReader, size=(0, 1), id=0xe4bb30c16d9186e3):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_ListResults_Builder"
+    json: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_ListResults_Fields]) -> Monitor_ListResults_Builder:
+        return _rt.new_message(Monitor_ListResults_Builder, fields)
+class Monitor_ListResults_Builder(Monitor_ListResults, _rt.StructBuilder): __slots__ = ()
+class Monitor_ListResults_Promise(_rt.PendingCall[Monitor_ListResults]): __slots__ = ()
+
+class Monitor_WorkParams(_rt.StructReader, size=(0, 1), id=0xebbf10e2ca66deaa):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_WorkParams_Builder"
+    account: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_WorkParams_Fields]) -> Monitor_WorkParams_Builder:
+        return _rt.new_message(Monitor_WorkParams_Builder, fields)
+class Monitor_WorkParams_Builder(Monitor_WorkParams, _rt.StructBuilder): __slots__ = ()
+
+class Monitor_WorkResults(_rt.StructReader, size=(0, 2), id=0xaf08e0f8cedb349d):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_WorkResults_Builder"
+    records: _rt.Capability = _rt.at(0)
+    blobs: _rt.Capability = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_WorkResults_Fields]) -> Monitor_WorkResults_Builder:
+        return _rt.new_message(Monitor_WorkResults_Builder, fields)
+class Monitor_WorkResults_Builder(Monitor_WorkResults, _rt.StructBuilder): __slots__ = ()
+class Monitor_WorkResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    records: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(0)
+    blobs: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(1)
+class Monitor_WorkResults_Promise(Monitor_WorkResults_Pipeline, _rt.PendingCall[Monitor_WorkResults]): __slots__ = ()
+
+class Monitor_ClockResults(_rt.StructReader, size=(1, 0), id=0xbf76c3f7779afc8b):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Monitor_ClockResults_Builder"
+    time: _rt.Float64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Monitor_ClockResults_Fields]) -> Monitor_ClockResults_Builder:
+        return _rt.new_message(Monitor_ClockResults_Builder, fields)
+class Monitor_ClockResults_Builder(Monitor_ClockResults, _rt.StructBuilder): __slots__ = ()
+class Monitor_ClockResults_Promise(_rt.PendingCall[Monitor_ClockResults]): __slots__ = ()
+
+class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
+    """Reports on durable work, for `ww ui` and `ww doctor`. All methods except `clock` need the grant `jobs`. They cover the
+    caller's own work or, with the grant "all", that of every account. `work/monitor/reports.py` defines the JSON.
+    """
+    __slots__ = ()
+    OverviewParams: _rt.TypeAlias = "_rt.Empty"
+    OverviewResults: _rt.TypeAlias = "Monitor_OverviewResults"
+    ListParams: _rt.TypeAlias = "Monitor_ListParams"
+    ListResults: _rt.TypeAlias = "Monitor_ListResults"
+    WorkParams: _rt.TypeAlias = "Monitor_WorkParams"
+    WorkResults: _rt.TypeAlias = "Monitor_WorkResults"
+    ClockParams: _rt.TypeAlias = "_rt.Empty"
+    ClockResults: _rt.TypeAlias = "Monitor_ClockResults"
+    Server: _rt.TypeAlias = "Monitor_Server"
+    @_rt.method(0)
+    def overview(self) -> Monitor_OverviewResults_Promise:
+        """Totals, and the most urgent problems."""
+        ...
+    @_rt.method(1)
+    def list(self, **params: _rt.Unpack[Monitor_ListParams_Fields]) -> Monitor_ListResults_Promise:
+        """One page of queues, jobs, services, functions, schedules or problems. An empty filter matches everything."""
+        ...
+    @_rt.method(2)
+    def work(self, **params: _rt.Unpack[Monitor_WorkParams_Fields]) -> Monitor_WorkResults_Promise:
+        """The `jobs` and `blobs` capabilities of an account. `blobs` is null if the account has none."""
+        ...
+    @_rt.method(3)
+    def clock(self) -> Monitor_ClockResults_Promise:
+        """The node's time, in seconds since the epoch."""
+        ...
+class Monitor_Server(_rt.Server, client=Monitor):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def overview(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Monitor_OverviewResults, Monitor_OverviewResults_Fields]: ...
+    @_rt.abstractmethod
+    async def list(
+        self, *, kind: str, account: str, name: str, state: str, search: str, offset: int,
+        context: _rt.CallContext,
+    ) -> _rt.Returns[Monitor_ListResults, Monitor_ListResults_Fields]: ...
+    @_rt.abstractmethod
+    async def work(
+        self, *, account: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Monitor_WorkResults, Monitor_WorkResults_Fields]: ...
+    @_rt.abstractmethod
+    async def clock(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Monitor_ClockResults, Monitor_ClockResults_Fields]: ...
 
 class Account_Usage(_rt.StructReader, size=(2, 1), id=0xf7aa4d170128edbb):
     __slots__ = ()
@@ -161,6 +302,24 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Accounts_SecretsNeedingResults_Fields = _rt.TypedDict("Accounts_SecretsNeedingResults_Fields", {
         "count": "int",
     }, total=False)
+    Accounts_MonitorResults_Fields = _rt.TypedDict("Accounts_MonitorResults_Fields", {
+        "monitor": "Monitor | Monitor_Server | None",
+    }, total=False)
+    Monitor_OverviewResults_Fields = _rt.TypedDict("Monitor_OverviewResults_Fields", {
+        "json": "str",
+    }, total=False)
+    Monitor_ListParams_Fields = _rt.TypedDict("Monitor_ListParams_Fields", {
+        "kind": "str | None", "account": "str | None", "name": "str | None", "state": "str | None",
+        "search": "str | None", "offset": "int",
+    }, total=False)
+    Monitor_ListResults_Fields = _rt.TypedDict("Monitor_ListResults_Fields", {"json": "str"}, total=False)
+    Monitor_WorkParams_Fields = _rt.TypedDict("Monitor_WorkParams_Fields", {
+        "account": "str | None",
+    }, total=False)
+    Monitor_WorkResults_Fields = _rt.TypedDict("Monitor_WorkResults_Fields", {
+        "records": "_rt.AnyClient | _rt.AnyServer | None", "blobs": "_rt.AnyClient | _rt.AnyServer | None",
+    }, total=False)
+    Monitor_ClockResults_Fields = _rt.TypedDict("Monitor_ClockResults_Fields", {"time": "float"}, total=False)
     Account_Usage_Fields = _rt.TypedDict("Account_Usage_Fields", {
         "resource": "str", "used": "int", "limit": "int",
     }, total=False)

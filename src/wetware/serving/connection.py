@@ -393,6 +393,7 @@ class HttpConnection:
                 return
         if not self.transport.is_closing():
             is_head = active is not None and active.fields[0] == "HEAD"
+            self.site.responses[status // 100] += 1
             self.write(own_answer(status, why, self.site.date, head=is_head))
             self.part()
 

@@ -10,8 +10,9 @@ from wetware.host.extension import Extension
 from wetware.spawn.spec import SERVE
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
+    from wetware.base.metrics import Metric
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant
     from wetware.cluster.keys.identity import PeerId
@@ -84,6 +85,15 @@ class ServingExtension(Extension):
         leader = self.sites.open(address, plan)
         site.serves(leader)
         return leader
+
+    async def metrics(self) -> Sequence[Metric]:
+        from wetware.base.metrics import Metric
+
+        responses = {f"{digit}xx": self.sites.responses[digit] for digit in range(2, 6)}
+        return [
+            Metric("http_applications", "Web applications that this node serves.", len(self.sites)),
+            Metric("http_responses_total", "HTTP responses of those applications.", responses, "status"),
+        ]
 
     async def drain(self) -> None:
         if self._in_use:

@@ -114,6 +114,7 @@ class HttpRequest:
                 whole = kind == ANSWER
                 answer.keep = answer.keep and (self.complete or self._ends_soon)
                 head = answer.begin(status, lines, body, connection.site.date, whole=whole)
+                connection.site.responses[status // 100] += 1
                 connection.write(head)
                 if whole:
                     connection.answered(self)

@@ -102,6 +102,7 @@ class Site:
         self.now = 0.0
         self.date = b""
         self.draining = False
+        self.responses = [0] * 6  # by the first digit of the status
         self.over: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._sockets = sockets
         self._tls = tls

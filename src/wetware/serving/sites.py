@@ -94,6 +94,7 @@ class Sites:
     def __init__(self, executor: Executor) -> None:
         self._executor = executor
         self._sites: dict[Site, asyncio.Task[None]] = {}
+        self.responses = [0] * 6  # of all sites, by the first digit of the status
 
     def __len__(self) -> int:
         """The number of open sites."""
@@ -139,6 +140,7 @@ class Sites:
             return self._executor.start({**each, "requests": channel})
 
         leader.site = site = Site(address.settings, address.sockets, address.tls, launch)
+        site.responses = self.responses
         self._sites[site] = asyncio.get_running_loop().create_task(self._keep(site, leader))
         return leader
 

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
+    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
+    from wetware.base.metrics import Metric
+    from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.keys.cluster_key import KeyRing
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
     from wetware.kv.extension import KvExtension
     from wetware.leashes.approvals.question import Source
     from wetware.sandbox.extension import SandboxExtension
+    from wetware.work.monitor.follower import IndexFollower
     from wetware.work.node.accounts import WorkAccounts
     from wetware.work.node.secret_store import KeptSecrets
 
@@ -50,6 +54,28 @@ class WorkExtension(Extension):
 
         store = self._kv.store
         return KeptSecrets(store.service, self._guests.blobs, store.blobs.forget_everywhere)
+
+    @cached_property
+    def follower(self) -> IndexFollower:
+        """The index of all accounts' work, for monitoring."""
+        from wetware.work.monitor.follower import IndexFollower
+
+        return IndexFollower(self._kv.store)
+
+    async def metrics(self) -> Sequence[Metric]:
+        from wetware.work.monitor.reports import work_metrics
+
+        return work_metrics(await self.follower.index(), time.time())
+
+    def handles(self, account: str) -> tuple[Server, Client | Server | None]:
+        """Return an account's capabilities for its work records and its blobs."""
+        from wetware.cluster.keys.identity import PeerId
+
+        peer = PeerId.parse(account)
+        grant = self._cluster.policy.grant_of(peer)
+        # A leash on the account's blobs must not be bypassed.
+        blobs = None if grant is None or "blobs" in grant.leashes else self._guests.blobs.granted(peer, grant)
+        return self._accounts.records(peer), blobs
 
     def approval_requests(self, account: PeerId) -> Source:
         """Return the approval requests of durable functions that an account may see."""
@@ -94,6 +120,8 @@ class WorkExtension(Extension):
             try:
                 working.cancel()
                 await asyncio.wait([working])
+                if (follower := self.__dict__.pop("follower", None)) is not None:
+                    await follower.close()
             finally:
                 sealing.cancel()
                 await asyncio.wait([sealing])

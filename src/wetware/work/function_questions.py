@@ -40,6 +40,7 @@ class FunctionQuestions:
     def __init__(
         self, store: Callable[[], Store | None], includes: Callable[[str], bool] = lambda _: True
     ) -> None:
+        self.name_of: Callable[[str], str] = str
         self._includes = includes
         self._store = store
         self.silent: Sequence[str] = ()
@@ -56,16 +57,22 @@ class FunctionQuestions:
             grant = policy.grant_of(PeerId.parse(asker))
             return grant is not None and not grant.tenant
 
-        return cls(store, includes)
+        def name_of(asker: str) -> str:
+            return next((name for name, peer in policy.names.items() if str(peer) == asker), asker)
+
+        questions = cls(store, includes)
+        questions.name_of = name_of
+        return questions
 
     async def list(self) -> Sequence[Question]:
         """The questions without an answer, oldest first."""
         found = [wait async for _, wait in self._waits()]
+        names = {account: self.name_of(account) for account in {wait.place.account for wait in found}}
         return [
             Question(
                 wait.id,
                 wait.to,
-                f"{wait.place.key}, a function of {wait.place.account}",
+                f"{wait.place.key}, a function of {names[wait.place.account]}",
                 wait.what,
                 since=wait.since,
                 approval=wait.approval,

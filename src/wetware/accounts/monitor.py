@@ -1,0 +1,80 @@
+"""Reports the state of durable work to an account: `accounts.capnp:Monitor`.
+
+An account sees its own work. An operator, whose grant is "all", sees the work of every account: that grant
+includes `peering`, with which it can already act as any account. The policy is checked at each call.
+Tests: `tests/accounts/test_monitor.py`.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from typing import TYPE_CHECKING, Any
+
+from wetware.errors import RemoteError
+from wetware.schema.accounts_capnp import Monitor_Server
+from wetware.work.core.records import JOBS
+from wetware.work.monitor.reports import Query, listing, overview
+
+if TYPE_CHECKING:
+    from wetware.cluster.core.policy import Policy
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.work.extension import WorkExtension
+
+__all__ = ["MonitorServer"]
+
+
+class MonitorServer(Monitor_Server):
+    """The view of one account.
+
+    Args:
+        work: the node's durable work.
+        policy: the login policy.
+        account: the account that has logged in.
+        introduced: True if a program can have requested the session. It then never counts as an operator's.
+    """
+
+    __slots__ = ("_account", "_introduced", "_policy", "_work")
+
+    def __init__(self, work: WorkExtension, policy: Policy, account: PeerId, *, introduced: bool) -> None:
+        self._work = work
+        self._policy = policy
+        self._account = account
+        self._introduced = introduced
+
+    def _scope(self, wanted: str = "") -> str | None:
+        """Return the account whose work the caller gets, or None for all accounts."""
+        grant = self._policy.decide(self._account)
+        # A leash restricts the reads of the records, and these reports would bypass it.
+        if JOBS not in grant or JOBS in grant.leashes:
+            raise RemoteError(f"the account {self._account} needs the grant {JOBS!r}, without a leash")
+        if grant.everything and not grant.leashes and not self._introduced:
+            return wanted or None
+        if wanted not in ("", str(self._account)):
+            raise RemoteError(
+                f"the account {self._account} needs the grant 'all' to see other accounts' work"
+            )
+        return str(self._account)
+
+    def _reply(self, report: dict[str, Any]) -> Any:
+        names = {str(account): name for name, account in self._policy.names.items()}
+        for row in report["rows"]:
+            row["owner"] = names.get(row["account"], "")
+        return {"json": json.dumps(report)}
+
+    async def overview(self, *, context: Any) -> Any:
+        scope = self._scope()
+        return self._reply(overview(await self._work.follower.index(), scope, time.time()))
+
+    async def list(
+        self, *, kind: str, account: str, name: str, state: str, search: str, offset: int, context: Any
+    ) -> Any:
+        query = Query(kind, self._scope(account), name, state, search, offset)
+        return self._reply(listing(await self._work.follower.index(), query, time.time()))
+
+    async def work(self, *, account: str, context: Any) -> Any:
+        records, blobs = self._work.handles(self._scope(account) or str(self._account))
+        return {"records": records, "blobs": blobs}
+
+    async def clock(self, *, context: Any) -> Any:
+        return {"time": time.time()}

@@ -1,0 +1,181 @@
+"""The health of a cluster as a client sees it. `ww ui` and `ww doctor` both report from here."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import time
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.cli.kv_members import read_status
+from wetware.cli.nodes import COMMON
+from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.schema.accounts_capnp import Accounts
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from wetware.cli.fleet import Fleet
+    from wetware.cli.kv_members import Status
+    from wetware.client.remote import RemoteNode
+    from wetware.schema.accounts_capnp import Monitor
+
+__all__ = ["ClusterHealth", "problem"]
+
+T = TypeVar("T")
+
+MAX_REMEMBERED_NAMES: Final = 10_000
+_PEER_ID: Final = re.compile(rf"{COMMON}\w{{44}}")
+
+
+def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
+    """Return a problem with the fields of those that nodes report (`work/monitor/problems.py`)."""
+    return {"kind": kind, "title": title, "detail": detail, "target": target, "since": 0.0}
+
+
+class ClusterHealth:
+    """Queries a cluster for its problems.
+
+    Attributes:
+        fleet: the cluster.
+        account: the peer id of the account that has logged in.
+    """
+
+    def __init__(self, fleet: Fleet) -> None:
+        self.fleet = fleet
+        self.account = str(fleet.client.key.peer)
+        self._names: dict[str, str] = {}
+        self._learn_names()
+
+    # --- names
+    async def refresh(self) -> None:
+        """Update the list of nodes."""
+        await self.fleet.look_again()
+        self._learn_names()
+
+    def _learn_names(self) -> None:
+        # Names of nodes that have left are retained, because attempts and errors still refer to them.
+        if len(self._names) > MAX_REMEMBERED_NAMES:
+            self._names.clear()
+        claimed = {row.peer: next(iter(row.candidate.values("name")), "") for row in self.fleet.rows}
+        count = Counter(claimed.values())
+        for peer, name in claimed.items():
+            self._names[peer] = name if name and count[name] == 1 else self.fleet.short[peer]
+
+    def name(self, peer: str) -> str:
+        """Return a node's `name` metadata if it is unique, or else a prefix of its peer id."""
+        return self._names.get(peer) or peer.removeprefix(COMMON)[:6]
+
+    def with_names(self, text: str) -> str:
+        """Replace the peer ids of known nodes in a message with their names."""
+        return _PEER_ID.sub(lambda match: self._names.get(match[0], match[0]), text)
+
+    # --- work
+    async def ask_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
+        """Make an idempotent call to a node's `Monitor`, through another node if this one is too old."""
+        client = self.fleet.client
+
+        async def attempt(node: RemoteNode) -> T:
+            recent = [row.peer for row in self.fleet.rows if row.version]
+            if recent and node.peer not in recent:
+                node = await client.at(recent[0])
+            return await call(await self._monitor_of(node))
+
+        return await self._in_time(client.repeat(attempt))
+
+    async def _monitor_of(self, node: RemoteNode) -> Monitor:
+        try:
+            if node.session.accounts:
+                return (await node.session.accounts._as(Accounts).monitor()).monitor  # noqa: SLF001 - a cast
+        except UnimplementedError:
+            pass
+        raise LocalError(f"node {self.name(node.peer)} is too old for monitoring: upgrade it")
+
+    async def _in_time(self, call: Awaitable[T]) -> T:
+        try:
+            async with asyncio.timeout(self.fleet.timeout):
+                return await call
+        except TimeoutError:
+            raise BrokenError(f"the cluster did not respond within {self.fleet.timeout:g} s") from None
+
+    async def work(self) -> dict[str, Any]:
+        """Return the totals and the problems of the work that this account may see."""
+        return self._report((await self.ask_monitor(lambda monitor: monitor.overview())).json)
+
+    async def page(self, **query: Any) -> dict[str, Any]:
+        """Return one page of a list. The arguments are those of `Monitor.list`."""
+        return self._report((await self.ask_monitor(lambda monitor: monitor.list(**query))).json)
+
+    def _report(self, text: str) -> dict[str, Any]:
+        report: dict[str, Any] = json.loads(text)
+        for row in report["rows"]:
+            own = row["account"] == self.account
+            row["owner"] = "" if own else row["owner"] or row["account"].removeprefix(COMMON)[:6]
+            row["detail"] = self.with_names(row.get("detail", ""))
+            row["node"] = self.name(row.get("node", ""))
+        return report
+
+    # --- the key-value store
+    async def store(self) -> Status:
+        """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
+        status = await self._in_time(self.fleet.client.repeat(lambda node: read_status(node.store)))
+        for row in status.nodes:
+            if row["peer"] and row["name"]:
+                self._names.setdefault(row["peer"], row["name"])
+        return status
+
+    def store_problems(self, status: Status) -> list[dict[str, Any]]:
+        """Return the problems in a status of the key-value store."""
+        title = "The key-value store needs attention"
+        found = [problem("store", title, self.with_names(text), "store") for text in status.problems]
+        voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
+        lost = [self.name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
+        if lost:
+            reachable, quorum = len(voters) - len(lost), len(voters) // 2 + 1
+            title = f"The key-value store has lost {'a voter' if reachable >= quorum else 'its quorum'}"
+            detail = "; ".join(f"voter {name} is unreachable" for name in lost)
+            detail += f" ({reachable} of {len(voters)} reachable, {quorum} needed)"
+            found.insert(0, problem("store", title, detail, "store"))
+        return found
+
+    # --- clocks
+    async def clock_offsets(self) -> dict[str, tuple[float, float]]:
+        """Return, by peer id, the lowest and the highest possible offset of each node's clock from this one.
+
+        The bounds differ by the round-trip time. Nodes that are too old or unreachable are omitted.
+        """
+
+        async def measure(node: RemoteNode) -> tuple[float, float]:
+            monitor = await self._monitor_of(node)
+            sent = time.time()
+            reported = (await monitor.clock()).time
+            return reported - time.time(), reported - sent
+
+        return (await self.fleet.ask_all(self.fleet.rows, measure))[0]
+
+    # --- everything
+    async def overview(self) -> dict[str, Any]:
+        """Return the problems of the store and of work. A part that cannot be read is itself a problem."""
+        problems: list[dict[str, Any]] = []
+        await self.refresh()
+        granted = {extra.name for extra in self.fleet.client.session.extra}
+        try:
+            problems += self.store_problems(await self.store())
+        except BrokenError as error:
+            problems.append(problem("store", "The key-value store cannot be checked", str(error), "store"))
+        except WetwareError:
+            pass  # only accounts with the whole store may see its status; the store's view shows the error
+        work: dict[str, Any] = {"totals": None, "rows": [], "counts": {}}
+        try:
+            work = await self.work() if "jobs" in granted else work
+        except WetwareError as error:
+            problems.append(problem("monitor", "Work cannot be checked", str(error), "nodes"))
+        return {
+            "problems": problems + work["rows"],
+            "counts": {**Counter(each["kind"] for each in problems), **work["counts"]},
+            "totals": work["totals"],
+            "nodes": len(self.fleet.rows),
+        }

@@ -1,0 +1,100 @@
+// The views of nodes, processes, the key-value store and blobs.
+
+import { act, confirmed, request } from "./api.js";
+import { h } from "./dom.js";
+import { problemList } from "./overview.js";
+import { badge, button, code, facts, heading, link, muted, number, paged, percent, section, size, table } from "./widgets.js";
+
+const storeRole = (node) => (node.votes ? "voter" : node.store ? "replica" : "");
+const nodeLink = (process) => link(process.on, ["node", process.key.split("@")[1]]);
+
+function processButtons(process) {
+  const about = `${process.pid} on ${process.on}`;
+  const run = (what, success) => () => act({ what, process: process.key }, `Process ${about} was ${success}.`);
+  const kill = () => confirmed("Kill", `Kill process ${about}?`, `${process.command} is killed, with all of its descendants.`, run("kill", "killed"));
+  return [
+    process.state === "paused" ? button("Resume", run("resume", "resumed"), { about }) : button("Pause", run("pause", "paused"), { about }),
+    button("Kill", kill, { about, danger: true }),
+  ];
+}
+
+function processTable(route, processes) {
+  return paged(route, processes, (rows) => table(rows, (row) => row.key, {
+    Process: (row) => h("span.nowrap", null, h("span.lead", null, row.lead), link(String(row.pid), ["process", row.key])),
+    Node: nodeLink,
+    Program: (row) => h("span.detail", null, row.command),
+    State: (row) => badge(row.state === "waiting" ? "" : row.state, row.state), // a waiting process is not a warning
+    "#CPU": (row) => percent(row.share),
+    "#Memory": (row) => size(row.memory),
+    Actions: (row) => h("div.actions.nowrap", null, processButtons(row)),
+  }, ["No process is running. Start one with ", code("ww cluster run PROGRAM"), "."]));
+}
+
+export async function processes(route) {
+  const state = await request("/state");
+  return [heading([], "Processes", h("span.muted", null, state.summary)), state.problem && h("p.banner.error", null, state.problem), processTable(route, state.processes)];
+}
+
+export async function process({ path: [, key] }) {
+  const [state, output] = await Promise.all([request("/state"), request(`/output?${encodeURIComponent(key)}`).catch((error) => ({ error }))]);
+  const found = state.processes.find((row) => row.key === key);
+  return [
+    heading([link("Processes", ["processes"])], key.split("@")[0], badge(found?.state ?? "not running"), found && processButtons(found)),
+    found && facts({ Node: nodeLink(found), Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
+    section("Output", output.text ? h("div.log", null, h("pre", { tabindex: 0 }, output.text)) : muted(output.error?.message ?? "No output yet.")),
+  ];
+}
+
+export async function nodes(route) {
+  const state = await request("/state");
+  return [heading([], "Nodes"), paged(route, state.nodes, (rows) => table(rows, (row) => row.key, {
+    Node: (row) => link(row.name, ["node", row.peer]),
+    Host: (row) => row.host,
+    Version: (row) => row.version || "older",
+    Metadata: (row) => row.meta.join(" "),
+    "#Processes": (row) => (row.why ? badge("unreachable", "no response") : number(row.processes)),
+    "#CPU": (row) => !row.why && percent(row.share),
+    Store: (row) => storeRole(row) && link(storeRole(row), ["store"]),
+  }))];
+}
+
+export async function node(route) {
+  const state = await request("/state");
+  const found = state.nodes.find((row) => row.peer === route.path[1]);
+  if (!found) throw new Error("This node is not in the cluster.");
+  return [
+    heading([link("Nodes", ["nodes"])], found.name),
+    found.why && h("p.banner.error", null, found.why),
+    facts({ Host: found.host, Version: found.version || "older", Addresses: found.addresses.join(" "), Store: storeRole(found), Metadata: found.meta.join(" "), "Peer id": found.peer }),
+    section("Processes", processTable(route, state.processes.filter((row) => row.key.endsWith(`@${found.peer}`)))),
+  ];
+}
+
+export async function store() {
+  const { store, members, problems } = await request("/store");
+  const ifReachable = (cell) => (row) => row.reachable && cell(row);
+  return [
+    heading([], "Key-value store"),
+    problemList(problems),
+    members.some((row) => row.member && !row.reachable) && muted("Restart an unreachable node with its data directory. If the data is lost, start a new node with ", code("--data"), ", or use ", code("ww kv remove"), "."),
+    table(members, (row) => row.peer + row.member, {
+      Node: (row) => (row.reachable ? link(row.name, ["node", row.peer]) : row.name),
+      Role: (row) => row.role,
+      State: (row) => (row.reachable ? badge("ready", "reachable") : badge("unreachable")),
+      "#Lag": ifReachable((row) => number(row.lag)),
+      "#Version": ifReachable((row) => number(row.revision)),
+      "#Keys": ifReachable((row) => number(row.keys)),
+      "#Size": ifReachable((row) => size(row.bytes)),
+    }, store === "etcd" ? ["The store is in etcd: see ", code("etcdctl endpoint status"), "."] : ["No node has a replica. Start nodes with ", code("--data"), "."]),
+  ];
+}
+
+export async function blobs(route) {
+  const { blobs } = await request("/blobs");
+  return [heading([], "Blobs"), paged(route, blobs, (rows) => table(rows, (row) => row.key, {
+    Name: (row) => row.name,
+    CID: (row) => h("code.cid", null, row.key),
+    "#Size": (row) => size(row.size),
+    Nodes: (row) => row.on.join(" "),
+  }, "No node has a blob."))];
+}

@@ -1,0 +1,54 @@
+// Builds and updates the DOM. Strings only ever become text nodes or attribute values, never markup.
+
+const HANDLERS = ["onclick", "onsubmit"];
+
+/** Create an element. `tag` may have classes, as in "td.number". Empty children (null, false, "") are skipped. */
+export function h(tag, attributes, ...children) {
+  const [name, ...classes] = tag.split(".");
+  const element = document.createElement(name);
+  if (classes.length) element.className = classes.join(" ");
+  for (const [key, value] of Object.entries(attributes ?? {})) {
+    if (HANDLERS.includes(key)) element[key] = value;
+    else if (value !== false && value != null) element.setAttribute(key, value === true ? "" : value);
+  }
+  element.append(...children.flat(Infinity).filter((child) => child !== false && child != null && child !== ""));
+  return element;
+}
+
+const keyOf = (node) => node.dataset?.key;
+
+/**
+ * Make the children of `parent` equal to `wanted`, reusing the existing nodes, so that a refresh preserves focus, selection,
+ * scroll positions and typed text. Nodes with a `data-key` match only by that key: otherwise a reason that was typed
+ * for one approval request could end up next to another one.
+ */
+export function patch(parent, wanted) {
+  const keys = new Set(wanted.map(keyOf));
+  for (const old of [...parent.childNodes]) if (keyOf(old) !== undefined && !keys.has(keyOf(old))) old.remove();
+  const keyed = new Map([...parent.childNodes].map((node) => [keyOf(node), node]));
+  wanted.forEach((fresh, position) => {
+    const current = parent.childNodes[position];
+    const old = keyOf(fresh) === undefined ? current : keyed.get(keyOf(fresh));
+    if (old?.nodeName !== fresh.nodeName || keyOf(old) !== keyOf(fresh)) {
+      if (current && keyOf(current) === undefined) current.replaceWith(fresh);
+      else parent.insertBefore(fresh, current ?? null);
+      return;
+    }
+    // Moving a node takes the focus away, so the stale nodes before it are removed instead.
+    while (parent.childNodes[position] !== old && keyOf(parent.childNodes[position]) === undefined) parent.childNodes[position].remove();
+    if (parent.childNodes[position] !== old) parent.insertBefore(old, parent.childNodes[position]);
+    update(old, fresh);
+  });
+  while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
+}
+
+function update(old, fresh) {
+  if (old.nodeType === Node.TEXT_NODE) {
+    if (old.data !== fresh.data) old.data = fresh.data;
+    return;
+  }
+  for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name, value } of fresh.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  for (const name of HANDLERS) old[name] = fresh[name];
+  patch(old, [...fresh.childNodes]);
+}

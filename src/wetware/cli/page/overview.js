@@ -1,0 +1,132 @@
+// The first page: problems, approval requests and leashes.
+
+import { act, address, get } from "./api.js";
+import { h } from "./dom.js";
+import { button, code, duration, heading, link, muted, number, offsetOf, owner, paged, pager, plural, section, table, time } from "./widgets.js";
+
+const KINDS = {
+  store: ["bad", "store"],
+  monitor: ["warn", "unknown"],
+  crash_loop: ["bad", "crash loop"],
+  unavailable: ["bad", "unavailable"],
+  blocked: ["bad", "cannot start"],
+  overdue_schedule: ["warn", "overdue"],
+  failed_jobs: ["bad", "failed"],
+  failed_functions: ["bad", "failed"],
+  rollback: ["warn", "rolled back"],
+  approval: ["warn", "approval"],
+};
+const PEER_ID_PREFIX = "12D3KooW";
+const MAX_PER_KIND = 3; // so that many problems of one kind do not push the others off the screen
+
+export function problemList(problems, ...more) {
+  return h("ul.cards", null, problems.map((problem) => {
+    const [tone, label] = KINDS[problem.kind] ?? ["warn", problem.kind];
+    return h("li", { "data-key": `${problem.title} ${problem.target} ${problem.kind === "store" && problem.detail}` },
+      h(`a.card.problem.${tone}`, { href: address(problem.target), "data-kind": problem.kind },
+        h(`span.badge.${tone}`, null, label),
+        h("span.title", null, problem.title, owner(problem)),
+        h("span.muted", null, time(problem.since)),
+        h("span.detail", null, problem.detail)));
+  }), more);
+}
+
+/** Describe who has sent a request. An account without a name is shortened, and a function links to its view. */
+function requester({ by }, linked) {
+  const to = (text, ...target) => (linked ? link(text, ...target) : text);
+  const [, name, account] = /^(.+), a function of (.+)$/s.exec(by) ?? [];
+  if (!name) return by;
+  if (!account.startsWith(PEER_ID_PREFIX)) return [to(name, ["functions"], { search: name }), `, a function of ${account}`];
+  return [to(name, ["function", account, name]), `, a function of account ${account.slice(PEER_ID_PREFIX.length).slice(0, 6)}`];
+}
+
+/** The form that answers one request. Only an approval takes a reason; other requests take a text instead of yes or no. */
+export function requestCard(request, linked) {
+  const answer = (value) => (event) => {
+    const text = event.target.form.elements.text.value.trim();
+    if (value === undefined && !text) return event.target.form.elements.text.focus();
+    act({ what: "answer", question: request.key, ...(value === undefined ? { answer: text } : { answer: value, reason: text }) }, "The answer was sent.");
+  };
+  const about = `to: ${request.asks}`;
+  const hint = request.approval ? "Reason (optional)" : "Or reply with a text";
+  return h("li.card.warn", { "data-key": request.key },
+    h("div.request", { tabindex: 0 }, request.asks),
+    h("div.muted", null, "From ", requester(request, linked), ` · open for ${duration(Math.max(request.seconds, 1))}`),
+    h("form.actions", { onsubmit: (event) => event.preventDefault() },
+      h("input", { name: "text", placeholder: hint, "aria-label": hint, autocomplete: "off", maxlength: 2000 }),
+      !request.approval && button("Reply", answer(undefined), { about }),
+      button("Yes", answer(true), { about }),
+      button("No", answer(false), { about, danger: true })));
+}
+
+function leashSection({ leashes }) {
+  if (!leashes.length) return null;
+  const revoke = (leash) => () => act({ what: "take back", leash }, "Revoked.");
+  return section("Leashed capabilities",
+    table(leashes, (row) => row.key, {
+      Capability: (row) => row.name,
+      "Granted to": (row) => row.by,
+      "Last calls": (row) => h("div.log", null, h("pre", { tabindex: 0 }, row.calls.join("\n") || "none yet")),
+      "#Calls": (row) => number(row.count),
+      Actions: (row) => button(row.revoked ? "Revoked" : "Revoke", revoke(row.key), { about: `${row.name} from ${row.by}`, disabled: row.revoked }),
+    }),
+    h("p", null, button("Revoke all", revoke(""), { danger: true, id: "take-back", disabled: leashes.every((row) => row.revoked) })));
+}
+
+function tiles({ totals, nodes }) {
+  const tile = (path, value, label, note) => h("a.card.tile", { href: address([path]) }, h("strong", null, value), h("span", null, label), h("span.muted", null, note));
+  const { jobs, functions } = totals ?? {};
+  return h("div.tiles", null,
+    totals && [
+      tile("queues", number(jobs.waiting), "Jobs waiting", `${number(jobs.running)} running, ${number(jobs.done)} done`),
+      tile("services", `${totals.ready} of ${totals.desired}`, "Replicas ready", plural(totals.services, "service")),
+      tile("functions", number(functions.suspended), "Functions suspended", `${number(functions.running)} running, ${number(functions.done)} done`),
+      tile("schedules", number(totals.schedules), "Schedules", plural(totals.queues, "queue")),
+    ],
+    tile("nodes", number(nodes), "Nodes", "reachable"));
+}
+
+/** Return the problems, without the approval requests that this user can answer in place, and how many there are. */
+export function attention({ problems = [], counts = {}, questions }) {
+  const own = new Set(questions.map((request) => request.key));
+  const shown = problems.filter((problem) => !own.has(problem.request));
+  const total = Object.values(counts).reduce((sum, count) => sum + count, 0) - (problems.length - shown.length);
+  return { shown, total };
+}
+
+const unreachableSources = ({ silent }) => silent.map((text) => muted(`Some approval requests may be missing: ${text}`));
+
+export function overview(route, state) {
+  const { shown, total } = attention(state);
+  const seen = {};
+  const first = shown.filter(({ kind }) => kind === "store" || (seen[kind] = (seen[kind] ?? 0) + 1) <= MAX_PER_KIND);
+  const { questions } = state;
+  return [
+    heading([], total || questions.length ? "Needs attention" : "Nothing needs attention"),
+    state.mode === "local" && muted("No node runs here. Start one with ", code("ww start"), ", then restart ", code("ww ui"), " to see the cluster."),
+    total > 0 && problemList(first),
+    total > first.length && h("p", null, link(`${number(total - first.length)} more`, ["problems"])),
+    questions.length > 0 && section("Waiting for your approval",
+      h("ul.cards", null, questions.slice(0, MAX_PER_KIND).map((request) => requestCard(request, state.mode === "cluster"))),
+      questions.length > MAX_PER_KIND && h("p", null, link(`All ${number(questions.length)} requests`, ["approvals"]))),
+    unreachableSources(state),
+    state.mode === "cluster" && section("Cluster", tiles(state)),
+    leashSection(state),
+  ];
+}
+
+export async function problems(route) {
+  const { rows, total } = await get("/list", { kind: "problems", state: route.query.state, offset: offsetOf(route) });
+  return [heading([link("Overview", [])], "Problems with work"), problemList(rows), !total && muted("There are none."), pager(route, total)];
+}
+
+export function approvals(route, state) {
+  const others = attention(state).shown.filter((problem) => problem.kind === "approval");
+  return [
+    heading([], "Approvals"),
+    unreachableSources(state),
+    !state.questions.length && muted("No request is waiting for you."),
+    paged(route, state.questions, (rows) => h("ul.cards", { "data-key": "requests" }, rows.map((request) => requestCard(request, state.mode === "cluster")))),
+    others.length > 0 && section("Waiting for other people", problemList(others)),
+  ];
+}

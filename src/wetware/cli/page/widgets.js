@@ -1,0 +1,110 @@
+// Formatting, and the elements that several views share.
+
+import { address } from "./api.js";
+import { h } from "./dom.js";
+
+export const PAGE_SIZE = 25; // as in work/monitor/reports.py
+
+const TONES = {
+  good: ["done", "ready", "running", "runnable", "leader", "voter"],
+  bad: ["failed", "failing", "unreachable", "not admitted"],
+  warn: ["waiting", "starting", "paused", "learner"],
+};
+
+export const number = (value) => value.toLocaleString("en");
+export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+export const percent = (share) => `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`;
+
+export function size(bytes) {
+  const power = Math.min(Math.floor(Math.log2(bytes || 1) / 10), 3);
+  return power ? `${(bytes / 1024 ** power).toFixed(1)} ${["B", "KiB", "MiB", "GiB"][power]}` : `${bytes} B`;
+}
+
+export function duration(seconds) {
+  if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
+  const [length, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([length]) => seconds >= 2 * length) ?? [1, "s"];
+  return `${Math.round(seconds / length)} ${unit}`;
+}
+
+/** Show a time relative to now, with the exact time as a tooltip. 0 means unknown. */
+export function time(seconds) {
+  if (!seconds) return "";
+  const age = Math.round(Date.now() / 1000 - seconds);
+  const text = age === 0 ? "now" : age > 0 ? `${duration(age)} ago` : `in ${duration(-age)}`;
+  return h("span.nowrap", { title: new Date(seconds * 1000).toString() }, text);
+}
+
+export const link = (text, path, query) => h("a", { href: address(path, query) }, text);
+export const muted = (...content) => h("p.muted", null, ...content);
+export const code = (text) => h("code", null, text);
+export const owner = (row) => row.owner && h("span.owner", { title: `Account ${row.account}` }, row.owner);
+
+export function badge(state, text = state) {
+  const tone = Object.keys(TONES).find((tone) => TONES[tone].includes(state)) ?? "neutral";
+  return h(`span.badge.${tone}`, null, text);
+}
+
+export function button(label, onclick, { danger = false, about = "", ...attributes } = {}) {
+  return h(danger ? "button.danger" : "button", { type: "button", onclick, "aria-label": about && `${label} ${about}` || null, ...attributes }, label);
+}
+
+/** The title of a view, after links to its parents, and before its badges and buttons. */
+export function heading(parents, title, status, ...buttons) {
+  return h("div.heading", null,
+    h("h1", null, parents.map((parent) => [parent, h("span.muted", null, " / ")]), title),
+    status,
+    h("div.actions", null, buttons));
+}
+
+export const section = (title, ...content) => h("section", { "data-key": title }, h("h2", null, title), content);
+
+/** A section with preformatted text, or nothing if the text is empty. */
+export const textSection = (title, text, tone = "plain") => text && section(title, h(`pre.${tone}`, { tabindex: 0 }, text));
+
+/** A list of labelled values. Empty values are skipped. */
+export function facts(entries) {
+  const shown = Object.entries(entries).filter(([, value]) => value);
+  return h("dl", null, shown.map(([label, value]) => h("div", null, h("dt", null, label), h("dd", null, value))));
+}
+
+/** `columns` maps each title to a function of the row. Titles that start with "#" are numbers, aligned to the right. */
+export function table(rows, key, columns, empty) {
+  if (!rows.length) return empty && muted(empty);
+  const cells = Object.entries(columns).map(([title, cell]) => [title.replace("#", ""), title[0] === "#" ? ".number" : "", cell]);
+  return h("table", null,
+    h("thead", null, h("tr", null, cells.map(([title, style]) => h(`th${style}`, { scope: "col" }, title)))),
+    h("tbody", null, rows.map((row) => h("tr", { "data-key": key(row) }, cells.map(([title, style, cell]) => {
+      const content = h("div", null, cell(row));
+      return h(`td${style}`, { "data-label": title }, content.hasChildNodes() && content);
+    })))));
+}
+
+export const offsetOf = ({ query }) => (Math.min(Math.max(parseInt(query.page) || 1, 1), 1e6) - 1) * PAGE_SIZE;
+
+export function pager(route, total) {
+  const offset = offsetOf(route);
+  if (total <= PAGE_SIZE && !offset) return null;
+  const page = offset / PAGE_SIZE + 1;
+  const to = (text, page) => link(text, route.path, { ...route.query, page });
+  return h("div.pager", null,
+    page > 1 && to("Previous", Math.max(Math.min(page - 1, Math.ceil(total / PAGE_SIZE)), 1)),
+    offset < total && h("span.muted", null, `${number(offset + 1)}–${number(Math.min(offset + PAGE_SIZE, total))} of ${number(total)}`),
+    offset + PAGE_SIZE < total && to("Next", page + 1));
+}
+
+/** Show one page of rows that the server does not page. */
+export const paged = (route, rows, render) => [render(rows.slice(offsetOf(route), offsetOf(route) + PAGE_SIZE)), pager(route, rows.length)];
+
+/** Links that filter by state, if `counts` is given, and a search field. Both are part of the address. */
+export function filters(route, counts) {
+  const { state = "", search = "" } = route.query;
+  const all = counts ? [["", Object.values(counts).reduce((sum, count) => sum + count)], ...Object.entries(counts)] : [];
+  const onsubmit = (event) => {
+    event.preventDefault();
+    location.hash = address(route.path, { state, search: event.target.elements.search.value });
+  };
+  return h("div.filters", { "data-key": "filters" },
+    all.map(([name, count]) => h("a.chip", { href: address(route.path, { state: name, search }), "aria-current": name === state && "true" }, `${name || "all"} ${number(count)}`)),
+    h("form", { onsubmit, role: "search", "data-key": address(route.path, { search }) },
+      h("input", { type: "search", name: "search", value: search, placeholder: "Search by name", "aria-label": "Search by name" })));
+}

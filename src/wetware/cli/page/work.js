@@ -1,0 +1,208 @@
+// The views of queues, jobs, services, functions and schedules.
+
+import { act, address, confirmed, get, request } from "./api.js";
+import { h } from "./dom.js";
+import { requestCard } from "./overview.js";
+import {
+  badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time,
+} from "./widgets.js";
+
+const MAX_REPLICA_LOGS = 5;
+const rowKey = (row) => `${row.account}/${row.queue}/${row.name}`;
+const isFinished = ({ state }) => ["done", "failed", "cancelled"].includes(state);
+const timesOf = (schedule) => (schedule.every ? `every ${duration(schedule.every)}` : code(schedule.cron));
+const clamped = (text) => text && h("span.detail", null, text);
+
+/** Fetch the page of a list that the address selects, and show it with its filters. */
+async function list(route, query, columns, empty) {
+  const { state, search } = route.query;
+  const { rows, total, counts } = await get("/list", { state, search, ...query, offset: offsetOf(route) });
+  const content = [filters(route, counts), table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty), pager(route, total)];
+  return { content, counts };
+}
+
+function reasonSection(reasons = []) {
+  const cards = reasons.map(({ text, since }) => h("li.card.bad", null, h("div", null, text), since > 0 && h("div.muted", null, "First seen ", time(since))));
+  return reasons.length > 0 && section("Why it cannot start", h("ul.cards", null, cards));
+}
+
+function picture({ name, image, frame, text }) {
+  // An empty `sandbox` gives the frame an origin of its own, and blocks scripts, forms and navigation.
+  const content = image ? h("img", { src: image, alt: name ?? "Picture" }) : frame ? h("iframe", { sandbox: "", src: frame, title: name ?? "Output" }) : h("pre", null, text);
+  return h("figure", null, content, name && h("figcaption.muted", null, name));
+}
+
+const usage = (view) => ({ Exit: view.reason, Duration: view.seconds && duration(view.seconds), CPU: view.cpu && duration(view.cpu), Memory: view.memory && size(view.memory) });
+const errorSection = (view) => textSection(view.state === "failed" ? "Traceback and standard error" : "Standard error", view.stderr, view.state === "failed" ? "bad" : "plain");
+
+function outputSections(view) {
+  return [
+    textSection("Value", view.value),
+    textSection("Standard output", view.stdout),
+    view.pictures?.length > 0 && section("Pictures", view.pictures.map(picture)),
+    view.files?.length > 0 && section("Files", table(view.files, (file) => file.name, { Name: (file) => h("a", { href: file.url }, file.name), "#Size": (file) => size(file.size) })),
+    view.omitted > 0 && muted(`${number(view.omitted)} more files and pictures are not listed.`),
+  ];
+}
+
+function cancelOrRemove(subject, view, parent) {
+  const { kind, name } = subject;
+  const [label, text, run] = isFinished(view)
+    ? ["Remove", "Its result is deleted.", () => act({ what: "remove", ...subject }, `Removed ${name}.`, parent)]
+    : ["Cancel", "It is stopped, and ends as cancelled.", () => act({ what: "cancel", ...subject }, `Cancelled ${name}.`)];
+  return button(label, () => confirmed(`${label} ${kind}`, `${label} ${kind} ${name}?`, text, run), { danger: true });
+}
+
+// --- jobs
+export async function queues(route) {
+  const count = (state) => (row) => (row.counts[state] ? link(number(row.counts[state]), ["queue", row.account, row.name], { state }) : h("span.muted", null, "0"));
+  const { content } = await list(route, { kind: "queues" }, {
+    Queue: (row) => [link(row.name, ["queue", row.account, row.name]), owner(row)],
+    "#Waiting": count("waiting"),
+    "#Running": count("running"),
+    "#Done": count("done"),
+    "#Failed": count("failed"),
+    "#Cancelled": count("cancelled"),
+    "Waiting since": (row) => time(row.oldest),
+  }, ["There are no queues. Create one with ", code("ww job use"), "."]);
+  return [heading([], "Queues"), content];
+}
+
+const jobColumns = (queue) => ({
+  Job: (row) => link(row.name, ["job", row.account, queue, row.name]),
+  State: (row) => badge(row.state),
+  "#Attempts": (row) => number(row.attempts),
+  Node: (row) => row.node,
+  Time: (row) => time(row.time),
+  Details: (row) => clamped(row.detail),
+});
+
+export async function queue(route) {
+  const [, account, name] = route.path;
+  const { content, counts } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
+  const count = plural(counts.failed + counts.cancelled, "job");
+  const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
+  const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed and cancelled jobs of the queue run again.", retry);
+  return [heading([link("Queues", ["queues"])], name, null, counts.failed > 0 && button("Retry all failed", ask)), content];
+}
+
+export async function job({ path: [kind, account, queue, name] }) {
+  const subject = { kind, account, queue, name };
+  const view = await get("/detail", subject);
+  const retry = ["failed", "cancelled"].includes(view.state) && button("Retry", () => act({ what: "retry", ...subject }, `Added ${name} again.`));
+  return [
+    heading([link("Queues", ["queues"]), link(queue, ["queue", account, queue])], name, badge(view.state), retry, cancelOrRemove(subject, view, address(["queue", account, queue]))),
+    facts({ ...usage(view), Due: view.due > Date.now() / 1000 && time(view.due) }),
+    reasonSection(view.reasons),
+    errorSection(view),
+    view.attempts.length > 0 && section("Attempts", table(view.attempts, (row) => row.number, {
+      Attempt: (row) => String(row.number),
+      Node: (row) => row.node,
+      Started: (row) => time(row.started),
+      "#Duration": (row) => row.ended > 0 && duration(Math.max(row.ended - row.started, 0)),
+      Error: (row) => row.error,
+    })),
+    textSection("Item", view.item),
+    outputSections(view),
+  ];
+}
+
+// --- services
+const readiness = (row) => badge(row.ready < row.desired ? "failing" : "ready", `${row.ready} of ${row.desired} ready`);
+
+export async function services(route) {
+  const { content } = await list(route, { kind: "services" }, {
+    Service: (row) => [link(row.name, ["service", row.account, row.name]), owner(row)],
+    Replicas: readiness,
+    "#Version": (row) => String(row.version),
+    Details: (row) => clamped(row.detail),
+  }, ["There are no services. Start one with ", code("ww service run"), "."]);
+  return [heading([], "Services"), content];
+}
+
+export async function service({ path: [kind, account, name] }) {
+  const view = await get("/detail", { kind, account, name });
+  const [worst] = view.replicas.filter((row) => row.why).sort((a, b) => (a.state === "ready") - (b.state === "ready") || b.ends - a.ends);
+  const running = view.replicas.filter((row) => row.process).slice(0, MAX_REPLICA_LOGS);
+  const logs = await Promise.all(running.map((row) => request(`/output?${encodeURIComponent(row.process)}`).catch((error) => ({ text: error.message }))));
+  return [
+    heading([link("Services", ["services"])], name, readiness(view)),
+    facts({ Version: String(view.version), "Needs a node where": view.where.join(" and "), "Last update": view.trouble }),
+    reasonSection(view.reasons),
+    worst && section("Last exit", h("p", null, `Replica ${worst.number}: ${worst.why}`), worst.said && h("pre.bad", { tabindex: 0 }, worst.said)),
+    section("Replicas", table(view.replicas, (row) => `${row.number}/${row.version}`, {
+      Replica: (row) => String(row.number),
+      State: (row) => badge(row.state),
+      "#Version": (row) => String(row.version),
+      Process: (row) => row.process && link(`${parseInt(row.process)} on ${row.node}`, ["process", row.process]),
+      Address: (row) => row.address,
+      "#Exits in a row": (row) => number(row.ends),
+      "Last exit": (row) => clamped(row.why),
+    }, "The service is scaled to zero.")),
+    running.map((row, at) => section(`Log of replica ${row.number}, version ${row.version}`, logs[at].text ? h("div.log", null, h("pre", { tabindex: 0 }, logs[at].text)) : muted("No output yet."))),
+  ];
+}
+
+// --- durable functions
+export async function functions(route) {
+  const { content } = await list(route, { kind: "functions" }, {
+    Function: (row) => [link(row.name, ["function", row.account, row.name]), owner(row)],
+    State: (row) => badge(row.state),
+    "Waits for, or error": (row) => clamped(row.detail),
+    "Wakes or ended": (row) => row.state !== "waiting" && time(row.time),
+  }, ["There are no durable functions. Start one with ", code("ww function start"), "."]);
+  return [heading([], "Functions"), content];
+}
+
+export async function durableFunction({ path: [kind, account, name] }, { questions }) {
+  const subject = { kind, account, name };
+  const view = await get("/detail", subject);
+  const waitCard = (wait) => {
+    const own = questions.find((request) => request.key === wait.key);
+    if (own) return requestCard(own);
+    const who = wait.to ? `Only ${wait.to} can answer` : ["Answer with ", code(`ww function answer ${wait.address}`)];
+    return h("li.card.warn", { "data-key": `other ${wait.key}` }, h("div.request", null, wait.what || "An answer"), h("div.muted", null, who, " · asked ", time(wait.since)));
+  };
+  return [
+    heading([link("Functions", ["functions"])], name, badge(view.state), cancelOrRemove(subject, view, address(["functions"]))),
+    facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Not suspended because of": view.stays?.join(", ") }),
+    reasonSection(view.reasons),
+    view.waits?.length > 0 && section("Waits for", h("ul.cards", null, view.waits.map(waitCard))),
+    textSection("Waits at", view.lines?.join("\n")),
+    errorSection(view),
+    textSection("Arguments", view.item),
+    outputSections(view),
+    textSection("Source", view.source?.trimEnd().split("\n").map((line, at) => `${String(at + 1).padStart(3)}  ${line}`).join("\n")),
+  ];
+}
+
+// --- schedules
+function runNow({ account, queue, name }) {
+  return button("Run now", () => act({ what: "run now", kind: "schedule", account, queue, name }, `Added a job for ${name}.`), { about: name });
+}
+
+export async function schedules(route) {
+  const { content } = await list(route, { kind: "schedules" }, {
+    Schedule: (row) => [link(row.name, ["schedule", row.account, row.queue, row.name]), owner(row)],
+    Queue: (row) => link(row.queue, ["queue", row.account, row.queue]),
+    Runs: timesOf,
+    "Next run": (row) => time(row.next),
+    "Last run": (row) => row.last && [link(time(Date.parse(row.last.name.slice(-20)) / 1000) || row.last.name, ["job", row.account, row.queue, row.last.name]), " ", badge(row.last.state)],
+    Actions: runNow,
+  }, ["There are no schedules. Add one with ", code("ww job schedule"), "."]);
+  return [heading([], "Schedules"), content];
+}
+
+export async function schedule(route) {
+  const [kind, account, queue, name] = route.path;
+  const [view, runs] = await Promise.all([
+    get("/detail", { kind, account, queue, name }),
+    get("/list", { kind: "runs", account, name: queue, search: name, offset: offsetOf(route) }),
+  ]);
+  return [
+    heading([link("Schedules", ["schedules"])], name, null, runNow({ account, queue, name })),
+    facts({ Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": time(view.next) }),
+    section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total)),
+    textSection("Item", view.item),
+  ];
+}

@@ -1,0 +1,127 @@
+"""The views of `ww ui` on nodes, processes and blobs."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.cli.nodes import parse_target
+from wetware.cli.ps import in_tree_order
+from wetware.cli.results import counted
+from wetware.cli.top import shares
+from wetware.services.blobs.client import blobs_of
+from wetware.services.blobs.core.blob_cid import BlobCid
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.cli.health import ClusterHealth
+    from wetware.cli.nodes import Target
+    from wetware.client.remote import RemoteNode
+    from wetware.schema.blobs_capnp import Blob
+    from wetware.spawn.process_info import ProcessInfo
+
+__all__ = ["PROCESS_ACTIONS", "ClusterViews"]
+
+PROCESS_ACTIONS: Final = ("kill", "pause", "resume")
+MAX_TEXT_LENGTH: Final = 300
+MIN_SAMPLE_SECONDS: Final = 1.0
+
+
+class ClusterViews:
+    """Builds the JSON of the views, and acts on processes."""
+
+    def __init__(self, health: ClusterHealth) -> None:
+        self._health = health
+        self._fleet = health.fleet
+        self._previous: tuple[float, Mapping[str, Sequence[ProcessInfo]]] = (0.0, {})
+
+    async def state(self) -> dict[str, Any]:
+        """Return all nodes and their process trees, with the CPU usage since the previous call."""
+        fleet, name = self._fleet, self._health.name
+        await self._health.refresh()
+        rows = fleet.rows
+        found, unreachable = await fleet.processes(rows)
+        now = time.monotonic()
+        (then, before), self._previous = self._previous, (now, found)
+        usages = shares(rows, before, found, max(now - then, MIN_SAMPLE_SECONDS)) if before else []
+        share = {(usage.row.peer, usage.info.pid): usage.share for usage in usages}
+        errors = {each.row.peer: each.why for each in unreachable}
+        processes = [
+            {
+                "key": f"{info.pid}@{row.peer}",
+                "pid": info.pid,
+                "on": name(row.peer),
+                "lead": lead,
+                "command": _shorten(" ".join((info.name, *info.args))),
+                "state": info.state,
+                "share": share.get((row.peer, info.pid), 0.0),
+                "memory": info.memory,
+            }
+            for row in rows
+            for lead, info in in_tree_order(found.get(row.peer, ()))
+        ]
+        nodes = [
+            {
+                "key": row.peer,
+                "peer": row.peer,
+                "name": name(row.peer),
+                "host": row.host,
+                "version": row.version,
+                "addresses": list(row.addresses),
+                "meta": [_shorten(entry) for entry in row.meta],
+                "processes": len(found.get(row.peer, ())),
+                "share": sum(usage.share for usage in usages if usage.row is row),
+                "store": row.has_store,
+                "votes": row.votes,
+                "why": errors.get(row.peer, ""),
+            }
+            for row in rows
+        ]
+        return {
+            "summary": f"{counted(len(processes), 'process', 'processes')} on "
+            f"{counted(len(rows), 'node', 'nodes')}, {sum(share.values()) * 100:.0f} % CPU",
+            "problem": "; ".join(f"{name(peer)}: {error}" for peer, error in errors.items()),
+            "processes": processes,
+            "nodes": nodes,
+        }
+
+    async def store(self) -> dict[str, Any]:
+        """Return the members and the problems of the key-value store."""
+        status = await self._health.store()
+        members = [{**row, "name": self._health.name(row["peer"]) or row["member"]} for row in status.nodes]
+        return {"store": status.store, "members": members, "problems": self._health.store_problems(status)}
+
+    async def blobs(self) -> dict[str, Any]:
+        """Return the blobs of all nodes, named ones first."""
+
+        async def list_blobs(node: RemoteNode) -> list[Blob]:
+            return await blobs_of(node.session).list()
+
+        found, _ = await self._fleet.ask_all(self._fleet.rows, list_blobs)
+        blobs: dict[str, dict[str, Any]] = {}
+        for peer, stored in found.items():
+            for blob in stored:
+                cid = str(BlobCid(bytes(blob.cid)))
+                row = blobs.setdefault(cid, {"key": cid, "name": "", "size": blob.size, "on": []})
+                row["name"] = row["name"] or _shorten(blob.name)
+                row["on"].append(self._health.name(peer))
+        return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
+
+    async def output(self, target: str) -> dict[str, Any]:
+        """Return the output that a node has captured for the process `PID@NODE`."""
+        process = await self._fleet.named(parse_target(target))
+        streams = [(await process.log(stderr=stderr))[1] for stderr in (False, True)]
+        return {"text": "".join(stream.decode(errors="replace") for stream in streams)}
+
+    async def act(self, action: str, target: Target) -> None:
+        """Apply one of `PROCESS_ACTIONS` to a process."""
+        if action == "kill":
+            await (await self._fleet.named(target)).kill()
+        else:
+            process = await self._fleet.process(target)
+            await (process.pause() if action == "pause" else process.resume())
+
+
+def _shorten(text: str) -> str:
+    return text if len(text) <= MAX_TEXT_LENGTH else f"{text[:MAX_TEXT_LENGTH]} …"

@@ -1,0 +1,358 @@
+"""The views of `ww ui` on single jobs, services, functions and schedules, and the actions on them."""
+
+from __future__ import annotations
+
+import datetime as dt
+import pprint
+from collections import Counter
+from dataclasses import asdict
+from pathlib import PurePosixPath
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+
+from wetware.errors import LocalError
+from wetware.kv.client import Store
+from wetware.process.reasons import Killed
+from wetware.services.blobs.client import Blobs
+from wetware.work.access import ClientAccess
+from wetware.work.core.functions import (
+    ANSWER,
+    ENDED,
+    FUNCTION,
+    FUNCTIONS,
+    GIVEN,
+    Function,
+    Given,
+    functions_of,
+    waits_in,
+)
+from wetware.work.core.records import DONE, JOB, Job, Place
+from wetware.work.functions import Functions
+from wetware.work.jobs import Jobs
+from wetware.work.services import Service
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from wetware.cli.health import ClusterHealth
+    from wetware.kv.core.transaction import Item
+    from wetware.schema.accounts_capnp import Monitor
+    from wetware.work.access import Access
+    from wetware.work.core.timetable import Times
+    from wetware.work.core.waiting import Waiting
+    from wetware.work.jobs import JobResult
+
+__all__ = ["WORK_ACTIONS", "NotFoundError", "Subject", "WorkViews"]
+
+T = TypeVar("T")
+
+WORK_ACTIONS: Final = ("retry", "retry all", "cancel", "remove", "run now")
+MAX_VALUE_LENGTH: Final = 20_000
+MAX_COUNTED_JOBS: Final = 1000
+MAX_LISTED_PARTS: Final = 200
+"""The maximum number of files, and of pictures, that the view of a result lists."""
+_IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/gif")
+_FRAMED_TYPES: Final = ("image/svg+xml", "text/html")
+"""Types that can contain scripts. The page shows them only in a sandboxed frame."""
+_TYPE_BY_SUFFIX: Final = dict(
+    zip(
+        (".png", ".jpg", ".gif", ".svg", ".html", ".jpeg"),
+        (*_IMAGE_TYPES, *_FRAMED_TYPES, "image/jpeg"),
+        strict=True,
+    )
+)
+
+
+class NotFoundError(LocalError):
+    """The requested object does not exist."""
+
+
+class Subject(NamedTuple):
+    """A job, function, service or schedule.
+
+    Attributes:
+        kind: "job", "function", "service" or "schedule".
+        account: the peer id of its owner.
+        queue: the queue of a job or schedule; otherwise empty.
+        name: its key or name.
+    """
+
+    kind: str
+    account: str
+    queue: str
+    name: str
+
+    @classmethod
+    def parse(cls, fields: Mapping[str, Any]) -> Subject:
+        """Read a subject from the fields of a request."""
+        return cls(*(str(fields.get(name, "")) for name in cls._fields))
+
+
+class _OperatorAccess:
+    """Reaches the work of another account, which nodes allow only with the grant "all"."""
+
+    def __init__(self, health: ClusterHealth, account: str) -> None:
+        self._health = health
+        self._account = account
+
+    async def work(self, call: Callable[[Store], Awaitable[T]], /) -> T:
+        async def through(monitor: Monitor) -> T:
+            return await call(Store((await monitor.work(account=self._account)).records))
+
+        return await self._health.ask_monitor(through)
+
+    async def blobs(self, call: Callable[[Blobs], Awaitable[T]], /) -> T:
+        async def through(monitor: Monitor) -> T:
+            return await call(Blobs((await monitor.work(account=self._account)).blobs))
+
+        return await self._health.ask_monitor(through)
+
+
+class WorkViews:
+    """Builds the JSON of the views.
+
+    Args:
+        health: the cluster.
+        content_url: returns the address of a picture or file, given the fields that `content` needs.
+    """
+
+    def __init__(self, health: ClusterHealth, content_url: Callable[[Mapping[str, str]], str]) -> None:
+        self._health = health
+        self._content_url = content_url
+        self._last_result: tuple[tuple[Subject, int], JobResult] | None = None
+
+    def _access(self, subject: Subject) -> Access:
+        if subject.account in ("", self._health.account):
+            return ClientAccess(self._health.fleet.client)
+        return _OperatorAccess(self._health, subject.account)
+
+    def _queue(self, subject: Subject) -> Jobs:
+        return Jobs(self._access(subject), FUNCTIONS if subject.kind == "function" else subject.queue)
+
+    async def _record(self, subject: Subject, kind: str) -> Item | None:
+        key = f"{self._queue(subject).name}/{kind}{subject.name}"
+        return await self._access(subject).work(lambda records: records.get(key))
+
+    async def describe(self, subject: Subject) -> dict[str, Any]:
+        """Return the details of a subject. Raises `NotFoundError`."""
+        views = {
+            "job": self._job,
+            "function": self._function,
+            "service": self._service,
+            "schedule": self._schedule,
+        }
+        if subject.kind not in views:
+            raise NotFoundError(f"unknown kind {subject.kind[:40]!r}: use one of {', '.join(views)}")
+        return await views[subject.kind](subject)
+
+    def _reason(self, waiting: Waiting) -> dict[str, Any]:
+        return {"text": self._health.with_names(str(waiting)), "since": _time(waiting.since)}
+
+    # --- results
+    async def _result(self, subject: Subject) -> JobResult | None:
+        record = await self._record(subject, ENDED if subject.kind == "function" else DONE)
+        if record is None:
+            return None
+        # Without this cache, each refresh and each picture would fetch a result of many megabytes again.
+        if self._last_result is None or self._last_result[0] != (subject, record.version):
+            source = Functions(self._access(subject)) if subject.kind == "function" else self._queue(subject)
+            if (result := await source.result(subject.name)) is None:
+                return None
+            self._last_result = (subject, result.version), result
+        return self._last_result[1]
+
+    def _describe_result(self, subject: Subject, result: JobResult) -> dict[str, Any]:
+        def url(**part: str) -> str:
+            return self._content_url({**subject._asdict(), "version": str(result.version), **part})
+
+        def preview(media_type: str, **part: str) -> dict[str, str]:
+            return {"frame" if media_type in _FRAMED_TYPES else "image": url(type=media_type, **part)}
+
+        pictures, files = [], []
+        for number, forms in enumerate(result.display[:MAX_LISTED_PARTS]):
+            if media_type := next((each for each in (*_IMAGE_TYPES, *_FRAMED_TYPES) if each in forms), ""):
+                pictures.append(preview(media_type, display=str(number)))
+            else:
+                pictures.append({"text": _format(forms.get("text/plain") or next(iter(forms.values()), ""))})
+        for name in sorted(result.files)[:MAX_LISTED_PARTS]:
+            files.append({"name": name, "size": len(result.files[name]), "url": url(file=name)})
+            if media_type := _TYPE_BY_SUFFIX.get(PurePosixPath(name).suffix.lower(), ""):
+                pictures.append({"name": name, **preview(media_type, file=name)})
+        return {
+            "state": "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed",
+            "reason": self._health.with_names(str(result.reason)),
+            "stdout": result.stdout,
+            "stderr": result.stderr,
+            "value": result.value_repr or ("" if result.value is None else _format(result.value)),
+            "seconds": _time(result.seconds),
+            "cpu": _time(result.cpu),
+            "memory": result.memory,
+            "pictures": pictures,
+            "files": files,
+            "omitted": sum(max(len(parts) - MAX_LISTED_PARTS, 0) for parts in (result.display, result.files)),
+        }
+
+    async def content(self, fields: Mapping[str, str]) -> bytes:
+        """Return a picture or file of a result. Raises `NotFoundError` if the result has changed."""
+        result = await self._result(Subject.parse(fields))
+        if result is None or str(result.version) != fields["version"]:
+            raise NotFoundError("this result was replaced or removed: reload the page")
+        if "file" in fields:
+            return result.files[fields["file"]]
+        content = result.display[int(fields["display"])][fields["type"]]
+        return content.encode(errors="replace") if isinstance(content, str) else content
+
+    # --- the views
+    async def _job(self, subject: Subject) -> dict[str, Any]:
+        state = await self._queue(subject).state(subject.name)
+        if state is None:
+            raise NotFoundError(f"queue {subject.queue!r} has no job {subject.name!r}")
+        view: dict[str, Any] = {
+            "state": state.state,
+            "reasons": [self._reason(each) for each in state.waiting],
+            "attempts": [
+                {
+                    "number": attempt.number,
+                    "node": self._health.name(str(attempt.node)),
+                    "started": _time(attempt.started),
+                    "ended": _time(attempt.ended),
+                    "error": self._health.with_names(str(attempt.error)),
+                }
+                for attempt in state.attempts
+            ],
+        }
+        if (result := await self._result(subject)) is not None:
+            return view | self._describe_result(subject, result) | {"item": _format(result.item)}
+        if (record := await self._record(subject, JOB)) is not None:
+            try:
+                job = Job.read(record.value)
+            except LocalError:  # `reasons` has the error
+                return view
+            view |= {"item": f"blob {job.large}" if job.large else _format(job.item), "due": _time(job.due)}
+        return view
+
+    async def _function(self, subject: Subject) -> dict[str, Any]:
+        # The function is read first: if it ends meanwhile, its result is found next.
+        record = await self._record(subject, FUNCTION)
+        if record is None:
+            if (result := await self._result(subject)) is None:
+                raise NotFoundError(f"there is no function {subject.name!r}")
+            return self._describe_result(subject, result)
+        function, access = Function.read(record.value), self._access(subject)
+        stored = await self._record(subject, GIVEN)
+        given = Given() if stored is None else Given.read(stored.value)
+        stdout, stderr = await Functions(access).output(subject.name) or ("", "")
+
+        async def answered(records: Store) -> set[str]:
+            prefix = f"{FUNCTIONS}/{ANSWER}{subject.name}/"
+            return {item.key.removeprefix(prefix) async for item in records.items(prefix)}
+
+        place = Place(functions_of(subject.account or self._health.account), FUNCTION, subject.name)
+        done, reasons = await access.work(answered), await self._queue(subject).waiting()
+        return {
+            "state": "running" if function.holder else "suspended" if function.turn else "waiting",
+            "started": _time(function.started),
+            "due": _time(function.due),
+            "lines": [str(line) for line in function.lines],
+            "stays": [str(each) for each in function.stays],
+            "waits": [
+                {"key": w.id, "to": w.to, "what": w.what, "since": _time(w.since), "address": w.address}
+                for w in waits_in(place, function)
+                if w.number not in done
+            ],
+            "reasons": [self._reason(each) for each in reasons if each.covers(FUNCTION, subject.name)],
+            "source": given.source[:MAX_VALUE_LENGTH],
+            "item": _format(given.arguments),
+            "stdout": stdout,
+            "stderr": stderr,
+        }
+
+    async def _service(self, subject: Subject) -> dict[str, Any]:
+        state, health = await Service(self._access(subject), subject.name).state(), self._health
+        replicas = [
+            asdict(each) | {"node": health.name(each.process.partition("@")[2])} for each in state.copies
+        ]
+        return {
+            "ready": state.ready,
+            "desired": state.wished,
+            "version": state.version,
+            "where": state.where,
+            "trouble": health.with_names(state.trouble),
+            "reasons": [{"text": health.with_names(text), "since": 0} for text in state.waiting],
+            "replicas": replicas,
+        }
+
+    async def _times(self, subject: Subject) -> Times:
+        if (schedule := (await self._queue(subject).schedules()).get(subject.name)) is None:
+            raise NotFoundError(f"queue {subject.queue!r} has no schedule {subject.name!r}")
+        return schedule
+
+    async def _schedule(self, subject: Subject) -> dict[str, Any]:
+        schedule = await self._times(subject)
+        return {
+            "every": _time(schedule.every),
+            "cron": f"{schedule.cron} ({schedule.zone})",
+            "next": _time(schedule.due),
+            "item": _format(schedule.item),
+        }
+
+    async def summary(self) -> dict[str, Any]:
+        """Return one line for each of this account's services and queues. It also works with old nodes."""
+        client, rows = self._health.fleet.client, []
+        for service in await client.services():
+            state = f"{service}, {service.ready} of {service.wished}"
+            rows.append(
+                {"key": f"service {service.name}", "name": service.name, "what": "service", "state": state}
+            )
+        for name in await client.queues():
+            counts = Counter[str]()
+            async for each in (client.functions if name == FUNCTIONS else await client.jobs(name)).states():
+                counts[each.state] += 1
+                if counts.total() == MAX_COUNTED_JOBS:
+                    break
+            state = ", ".join(f"{count} {label}" for label, count in counts.items()) or "none"
+            state += " (and more)" if counts.total() == MAX_COUNTED_JOBS else ""
+            rows.append({"key": f"queue {name}", "name": name, "what": "jobs", "state": state})
+        return {"work": rows}
+
+    # --- actions
+    async def act(self, action: str, subject: Subject) -> None:
+        """Apply one of `WORK_ACTIONS`. Raises `LocalError` if it does not apply to the subject's state."""
+        queue, name, changed = self._queue(subject), subject.name, 1
+        match subject.kind, action:
+            case "job", "retry":
+                changed = await queue.retry(name)
+            case "job", "retry all":
+                changed = await queue.retry()
+            case "job", "cancel":
+                changed = await queue.cancel(name)
+            case "job", "remove":
+                await queue.remove(name)
+            case "function", "cancel":
+                changed = await Functions(self._access(subject)).cancel(name)
+            case "function", "remove":
+                await Functions(self._access(subject)).remove(name)
+            case "schedule", "run now":
+                schedule = await self._times(subject)
+                key = f"{name} {dt.datetime.now(dt.UTC):%Y-%m-%dT%H:%M:%SZ}"
+                if not await queue.add({key: schedule.item}, priority=schedule.priority):
+                    raise LocalError(f"the schedule already has a job for this second: {key}")
+            case _:
+                raise LocalError(f"cannot {action} a {subject.kind[:40]}")
+        if not changed:
+            raise LocalError(f"nothing to {action}: the {subject.kind} has changed its state or was removed")
+
+
+def _time(seconds: object) -> float:
+    """Return a time or duration from a record, or 0 if it is not finite, which JSON could not represent."""
+    return seconds if isinstance(seconds, int | float) and abs(seconds) < 1e12 else 0.0
+
+
+def _format(value: object) -> str:
+    """Format plain data as Python would, up to `MAX_VALUE_LENGTH` characters."""
+    try:
+        text = value if isinstance(value, str) and value else repr(value)
+        if len(text) <= MAX_VALUE_LENGTH:
+            return text if text is value else pprint.pformat(value, width=100, sort_dicts=False)
+    except (ValueError, RecursionError):  # an integer of thousands of digits, or deep nesting
+        return "(too large to show)"
+    return f"{text[:MAX_VALUE_LENGTH]}\n… ({len(text):,} characters in total)"

@@ -1,0 +1,49 @@
+"""The metrics of the key-value store. They are read from this node's own state, so they need no quorum."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.base.metrics import Metric
+from wetware.kv.core.group import Copy
+from wetware.kv.core.keyspace import BYTES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from wetware.cluster.core.routing_table import Record
+    from wetware.kv.cluster_store import ClusterStore
+
+__all__ = ["store_metrics"]
+
+
+def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric]:
+    """Return the write latency and, if this node has a replica, the state of the Raft group."""
+    metrics = [
+        Metric(
+            "store_write_duration_seconds",
+            "Latency of the writes that this node has completed.",
+            store.service.write_seconds,
+        ),
+        Metric("store_warnings", "Failures and set-aside data of the replica.", len(store.own.problems())),
+    ]
+    engine = store.own.engine
+    if engine is None:
+        return metrics
+    status, keyspace = engine.node.status(), engine.keyspace
+    live = {replica.member for record in members if (replica := Copy.of(record.beat.meta)) is not None}
+    reachable = len({*live, status.id}.intersection(status.voters))
+    return [
+        *metrics,
+        Metric("store_has_leader", "1 if the replica knows a leader.", engine.is_led),
+        Metric("store_is_leader", "1 if the replica is the leader.", status.leader == status.id),
+        Metric("store_has_quorum", "1 if most voters are reachable.", reachable > len(status.voters) // 2),
+        Metric("store_voters", "Voters in the Raft group.", len(status.voters)),
+        Metric("store_voters_reachable", "Voters that this node sees, including itself.", reachable),
+        Metric("store_term", "The Raft term, which each election increases.", status.term),
+        Metric("store_committed_index", "The last log entry known to be committed.", status.committed),
+        Metric("store_applied_index", "The last log entry that the replica has applied.", status.applied),
+        Metric("store_keys", "Keys in the replica.", len(keyspace)),
+        Metric("store_size_bytes", "Size of all keys and values in the replica.", keyspace.size),
+        Metric("store_size_max_bytes", "Size at which the store rejects writes.", BYTES),
+    ]

@@ -1,0 +1,84 @@
+"""Keeps a `WorkIndex` up to date. It starts at the first use, so an unmonitored node pays nothing."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import BrokenError, WetwareError
+from wetware.kv.own_records import OwnRecords
+from wetware.work.core.records import HOLDERS, WORK
+from wetware.work.monitor.index import Counters, WorkIndex
+
+if TYPE_CHECKING:
+    from wetware.kv.cluster_store import ClusterStore
+
+__all__ = ["IndexFollower"]
+
+RETRY_INTERVAL_SECONDS: Final = 0.5
+LOAD_TIMEOUT_SECONDS: Final = 4.0
+"""How long a request waits for the first load. It is below the default scrape timeout of Prometheus."""
+RECORDS_PER_TURN: Final = 200
+
+_log: Final = logging.getLogger("wetware.jobs")
+
+
+class IndexFollower:
+    """Follows the work records of a cluster's key-value store."""
+
+    def __init__(self, store: ClusterStore) -> None:
+        self._store = store
+        self._counters = Counters()
+        self._index = WorkIndex()
+        self._index.finish_loading(self._counters)
+        self._loaded = asyncio.Event()
+        self._error = "this node is still loading the records of work"
+        self._task: asyncio.Task[None] | None = None
+
+    async def index(self) -> WorkIndex:
+        """Return the index. While the store is unavailable, it has the last known state.
+
+        Raises:
+            BrokenError: the records have not been loaded yet.
+        """
+        if self._task is None:
+            self._task = asyncio.create_task(self._run(), name="index of work")
+        if self._store.exists and not self._loaded.is_set():
+            try:
+                await asyncio.wait_for(self._loaded.wait(), LOAD_TIMEOUT_SECONDS)
+            except TimeoutError:
+                raise BrokenError(self._error) from None
+        return self._index
+
+    async def close(self) -> None:
+        """Stop following."""
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    async def _run(self) -> None:
+        while True:
+            try:
+                if self._store.exists:  # a read would create a store
+                    await self._follow(OwnRecords(self._store.service))
+            except WetwareError as error:
+                self._error = f"cannot load the records of work: {error}"
+            except Exception:  # noqa: BLE001 - or the metrics would freeze without a message
+                _log.exception("the index of work failed and is reloaded; please report this")
+            await asyncio.sleep(RETRY_INTERVAL_SECONDS)
+
+    async def _follow(self, records: OwnRecords) -> None:
+        since, index, count = await records.revision(), WorkIndex(), 0
+        for prefix in (HOLDERS, WORK):
+            async for item in records.items(prefix):
+                if item.version <= since:  # the watch delivers later changes, in order
+                    index.apply(item.key, item.value, item.version, time.time())
+                if (count := count + 1) % RECORDS_PER_TURN == 0:
+                    await asyncio.sleep(0)  # a large load must not delay heartbeats
+        index.finish_loading(self._counters)
+        self._index = index
+        self._loaded.set()
+        async for key, value, version in records.watch(since=since):
+            index.apply(key, value, version, time.time())

@@ -1,0 +1,346 @@
+"""An in-memory index of the work records, updated one change at a time. No I/O.
+
+Counts and pages of jobs cost the same however many jobs there are. Items, values and output are not indexed.
+Tests: `tests/work/test_work_index.py`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import re
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from sortedcontainers import SortedList  # type: ignore[import-untyped]
+
+from wetware.base.metrics import Histogram
+from wetware.errors import WetwareError
+from wetware.process.reasons import Killed
+from wetware.work.core.functions import ANSWER, ENDED, FUNCTION, Ended, Function, waits_in
+from wetware.work.core.records import DONE, HOLDERS, JOB, PROGRAM, RUNS, USE, Job, Place, Runs
+from wetware.work.core.replicas import COPY, SECOND_SLOTS, SERVICE, VERSION, Copy, Service, Version
+from wetware.work.core.timetable import EVERY, Times
+from wetware.work.core.waiting import WAITING, Waiting
+from wetware.work.job_records import read_result
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from wetware.work.core.functions import Wait
+
+__all__ = ["FUNCTION_STATES", "JOB_STATES", "Counters", "Entry", "Group", "Table", "WorkIndex"]
+__all__ += ["last_line", "schedule_of"]
+
+OUTCOMES: Final = ("done", "failed", "cancelled")
+JOB_STATES: Final = ("waiting", "running", *OUTCOMES)
+FUNCTION_STATES: Final = ("waiting", "running", "suspended", *OUTCOMES)
+DURATION_BUCKETS: Final = (0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
+MAX_DETAIL_LENGTH: Final = 300
+MAX_COUNTED_RUNS: Final = 100
+"""The maximum number of missed runs counted for one gap: those of a cron line take time to compute."""
+_SCHEDULED_KEY: Final = re.compile(r"(.*) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.DOTALL)
+_READ_ERRORS: Final = (WetwareError, ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
+"""Accounts can write anything into their records, and no record may stop the index."""
+
+
+def last_line(text: str) -> str:
+    """Return the last non-empty line, which in a traceback is the exception."""
+    return text.strip().rpartition("\n")[2].strip()[:MAX_DETAIL_LENGTH]
+
+
+def schedule_of(key: str) -> str:
+    """Return the schedule that has added the job with this key, or "" if the key does not end in a time."""
+    match = _SCHEDULED_KEY.fullmatch(key)
+    return match[1] if match else ""
+
+
+class Entry(NamedTuple):
+    """A job or a durable function.
+
+    Attributes:
+        state: one of `JOB_STATES` or `FUNCTION_STATES`.
+        version: the version of its record.
+        attempts: how often it has started.
+        time: if it is waiting, since or until when; for a finished function, its end; otherwise 0.
+        detail: its error, or what it waits for.
+        holder: the lease of the node that runs it, or 0.
+    """
+
+    state: str
+    version: int
+    attempts: int = 0
+    time: float = 0.0
+    detail: str = ""
+    holder: int = 0
+
+
+class Table:
+    """The jobs of a queue, or the functions of an account, ordered by their last change."""
+
+    def __init__(self) -> None:
+        self.entries: dict[str, Entry] = {}
+        self._order: dict[str, Any] = {}  # (-version, key) by state; "" has all states
+        self._waiting = SortedList()  # (time, key)
+
+    def put(self, key: str, entry: Entry | None) -> None:
+        """Add or replace an entry, or remove it if `entry` is None."""
+        if (old := self.entries.pop(key, None)) is not None:
+            for state in ("", old.state):
+                self._order[state].remove((-old.version, key))
+            if old.state == "waiting":
+                self._waiting.remove((old.time, key))
+        if entry is not None:
+            self.entries[key] = entry
+            position = -entry.version, key
+            for state in ("", entry.state):
+                if state not in self._order:
+                    self._order[state] = SortedList()
+                self._order[state].add(position)
+            if entry.state == "waiting":
+                self._waiting.add((entry.time, key))
+
+    def count(self, state: str) -> int:
+        """Return the number of entries in a state, or of all entries if `state` is empty."""
+        return len(self._order.get(state, ()))
+
+    def keys(self, state: str, start: int = 0, stop: int | None = None) -> list[str]:
+        """Return a slice of the keys in a state, most recently changed first."""
+        return [key for _, key in self._order.get(state, [])[start:stop]]
+
+    def longest_waiting(self, now: float) -> tuple[float, str] | None:
+        """Return the time and key of the entry that has been due the longest, or None if none is due."""
+        return self._waiting[0] if self._waiting and self._waiting[0][0] <= now else None
+
+
+class Group:
+    """The records under one name of one account: a queue, a service, or the account's functions."""
+
+    def __init__(self, account: str, name: str) -> None:
+        self.account = account
+        self.name = name
+        self.records = set[tuple[str, str]]()
+        self.jobs = Table()
+        self.functions = Table()
+        self.attempts: dict[str, bytes] = {}  # decoded only for the jobs that are listed
+        self.last_activity = 0.0
+        self.schedules: dict[str, Times] = {}
+        self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
+        self.reasons: dict[str, Waiting] = {}
+        self.waits: dict[str, list[Wait]] = {}  # the requests of each function to people
+        self.service: Service | None = None
+        self.service_changed = 0.0
+        self.placement: dict[int, list[str]] = {}  # the `where` of each version
+        self.replicas: dict[int, Copy] = {}
+        self.exit_times: dict[int, float] = {}
+
+    @property
+    def has_program(self) -> bool:
+        """True if the queue has a program."""
+        return (USE, "") in self.records or (PROGRAM, "") in self.records
+
+    @property
+    def is_queue(self) -> bool:
+        """True if this is a job queue."""
+        return bool(self.jobs.entries or self.schedules) or self.has_program
+
+    def last_attempt(self, key: str) -> tuple[str, float, str]:
+        """Return the node, the end (or else the start) and the error of a job's last attempt, if known."""
+        with contextlib.suppress(*_READ_ERRORS):
+            _, node, started, ended, error = Runs.read(self.attempts[key]).attempts[-1]
+            return str(node)[:MAX_DETAIL_LENGTH], _finite(ended or started), str(error)[:MAX_DETAIL_LENGTH]
+        return "", 0.0, ""
+
+    def approvals(self) -> Iterator[Wait]:
+        """Yield the requests to people that have no answer yet."""
+        for name, waits in self.waits.items():
+            yield from (wait for wait in waits if (ANSWER, f"{name}/{wait.number}") not in self.records)
+
+
+class Counters:
+    """The events since this node started to follow the records. They survive a reload of the index."""
+
+    def __init__(self) -> None:
+        self.jobs = Counter(dict.fromkeys(OUTCOMES, 0))
+        self.functions = Counter(dict.fromkeys(OUTCOMES, 0))
+        self.job_seconds = Histogram(DURATION_BUCKETS)
+        self.restarts = 0
+        self.missed_runs = 0
+
+
+class WorkIndex:
+    """The work of all accounts.
+
+    Attributes:
+        accounts: the groups of each account, by name.
+        holders: the peer id of each node that holds a lease, by the lease's number.
+        counters: counts events; None while existing records are loaded, since those are not new events.
+    """
+
+    def __init__(self) -> None:
+        self.accounts: dict[str, dict[str, Group]] = {}
+        self.holders: dict[int, str] = {}
+        self.counters: Counters | None = None
+
+    def groups(self, account: str | None) -> list[Group]:
+        """Return the groups of one account, or of all accounts if `account` is None."""
+        accounts = self.accounts.values() if account is None else [self.accounts.get(account, {})]
+        return [group for groups in accounts for group in groups.values()]
+
+    def ready_replicas(self, group: Group) -> int:
+        """Return the number of a service's replicas that are ready on a live node."""
+        return sum(replica.ready and replica.holder in self.holders for replica in group.replicas.values())
+
+    def apply(self, key: str, value: bytes | None, version: int, now: float) -> None:
+        """Apply a change of a record. A `value` of None is a deletion."""
+        if key.startswith(HOLDERS):
+            number = int(key.removeprefix(HOLDERS))
+            if value is None:
+                self.holders.pop(number, None)
+            else:
+                self.holders[number] = value.decode(errors="replace")
+            return
+        if (place := Place.of(key)) is None:
+            return
+        groups = self.accounts.setdefault(place.account, {})
+        if (group := groups.get(place.name)) is None:
+            group = groups[place.name] = Group(place.account, place.name)
+        if place.kind in (JOB, DONE, FUNCTION, ENDED):
+            self._apply_task(group, place, value, version, now)
+        elif place.kind == RUNS:
+            _assign(group.attempts, place.key, value)
+        elif place.kind in (USE, PROGRAM, ANSWER, SERVICE, VERSION, COPY, EVERY, WAITING):
+            (group.records.discard if value is None else group.records.add)((place.kind, place.key))
+            with contextlib.suppress(*_READ_ERRORS):
+                self._apply_other(group, place, value, now)
+        if not (group.records or group.jobs.entries or group.functions.entries or group.attempts):
+            del groups[place.name]
+            if not groups:
+                del self.accounts[place.account]
+
+    def _apply_task(self, group: Group, place: Place, value: bytes | None, version: int, now: float) -> None:
+        table = group.jobs if place.kind in (JOB, DONE) else group.functions
+        is_result, old = place.kind in (DONE, ENDED), table.entries.get(place.key)
+        if place.kind == FUNCTION:
+            group.waits.pop(place.key, None)
+        if value is None:
+            # One transaction writes the result and deletes the task, or the reverse for a retry. The deletion
+            # must not remove the entry that the write has just made.
+            if old is not None and (old.state in OUTCOMES) == is_result:
+                table.put(place.key, None)
+            return
+        try:
+            if is_result:
+                entry = self._result(place, value, version)
+            elif place.kind == JOB:
+                entry = _job(Job.read(value), old, version, now)
+            else:
+                entry = _function(group, place, Function.read(value), version, now)
+        except _READ_ERRORS as error:
+            detail = f"cannot read the record: {error}"[:MAX_DETAIL_LENGTH]
+            entry = Entry("failed" if is_result else "waiting", version, time=now, detail=detail)
+        table.put(place.key, entry)
+        if entry.state != "waiting":
+            group.last_activity = now
+        if group.schedules and (schedule := schedule_of(place.key)) in group.schedules:
+            group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), place.key)
+
+    def _result(self, place: Place, value: bytes, version: int) -> Entry:
+        ended = Ended.read(value) if place.kind == ENDED else Ended(value)
+        result = read_result("", version, ended.result)
+        state = "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed"
+        if self.counters is not None:
+            (self.counters.functions if place.kind == ENDED else self.counters.jobs)[state] += 1
+            if place.kind == DONE and 0 < result.seconds < math.inf:
+                self.counters.job_seconds.observe(result.seconds)
+        detail = ""
+        if state == "failed":
+            # After a limit or a trap, the last output is not the cause.
+            detail = (result.exit_code and last_line(result.stderr)) or str(result.reason)[:MAX_DETAIL_LENGTH]
+        return Entry(state, version, int(result.begun), _finite(ended.at), detail)
+
+    def _apply_other(self, group: Group, place: Place, value: bytes | None, now: float) -> None:
+        if place.kind == SERVICE:
+            service = None if value is None else Service.read(value)
+            # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
+            valid = service is not None and 0 <= service.copies <= SECOND_SLOTS
+            group.service, group.service_changed = service if valid else None, now
+        elif place.kind == VERSION:
+            where = None if value is None else [str(each) for each in Version.read(value).where]
+            _assign(group.placement, place.number, where)
+        elif place.kind == WAITING:
+            _assign(group.reasons, place.key, None if value is None else Waiting.read(value))
+        elif place.kind == COPY:
+            old, new = group.replicas.get(place.number), None if value is None else Copy.read(value)
+            _assign(group.replicas, place.number, new)
+            if new is None:
+                group.exit_times.pop(place.number, None)
+            # A replica that exits is released with a backoff; one that is handed over is due at once.
+            elif old is not None and old.holder and not new.holder and new.ends and new.due:
+                group.exit_times[place.number] = now
+                if self.counters is not None:
+                    self.counters.restarts += 1
+        elif place.kind == EVERY:
+            before = group.schedules.pop(place.key, None)
+            if value is None:
+                group.last_runs.pop(place.key, None)
+                return
+            after = group.schedules[place.key] = Times.read(value)
+            if before is not None and self.counters is not None:
+                self.counters.missed_runs += _missed_runs(before, after)
+
+    def finish_loading(self, counters: Counters) -> None:
+        """Start counting events. Call this once all existing records have been applied."""
+        self.counters = counters
+        for group in self.groups(None):
+            # Results sort before schedules, so they were loaded while their schedule was unknown.
+            for key in group.jobs.entries if group.schedules else ():
+                if (schedule := schedule_of(key)) in group.schedules:
+                    group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), key)
+
+
+def _assign(mapping: dict[Any, Any], key: object, value: object) -> None:
+    if value is None:
+        mapping.pop(key, None)
+    else:
+        mapping[key] = value
+
+
+def _finite(number: float) -> float:
+    """Return the number, or 0 if it is not finite: NaN would corrupt a sorted list."""
+    return float(number) if math.isfinite(number) else 0.0
+
+
+def _job(job: Job, old: Entry | None, version: int, now: float) -> Entry:
+    if job.holder:
+        return Entry("running", version, job.begun, holder=job.holder)
+    # Records have no creation time, so a job counts as waiting from when this node first saw it.
+    since = old.time if old is not None and old.state == "waiting" else now
+    return Entry("waiting", version, job.begun, max(since, _finite(job.due)))
+
+
+def _function(group: Group, place: Place, function: Function, version: int, now: float) -> Entry:
+    waits = waits_in(place, function)
+    if to_people := [wait for wait in waits if wait.to and math.isfinite(wait.since)]:
+        group.waits[place.key] = to_people
+    awaited = [f"{wait.to}: {wait.what}" if wait.to else f"an answer to {wait.address}" for wait in waits[:3]]
+    detail = "; ".join([*awaited, *map(str, function.lines[:1])])[:MAX_DETAIL_LENGTH]
+    if function.holder:
+        return Entry("running", version, function.turn, detail=detail, holder=function.holder)
+    if function.turn:
+        return Entry("suspended", version, function.turn, _finite(function.due), detail)
+    return Entry("waiting", version, time=now)
+
+
+def _missed_runs(before: Times, after: Times) -> int:
+    """Return how many of the times that a schedule has just passed got no job."""
+    if (before.every, before.cron, before.zone) != (after.every, after.cron, after.zone):
+        return 0
+    if before.every:
+        passed = round((after.due - before.due) / before.every)
+    else:
+        passed, due = 0, before.due
+        with contextlib.suppress(Exception):  # the cron library has its own errors for a damaged line
+            while due < after.due and passed < MAX_COUNTED_RUNS:
+                passed, due = passed + 1, before.after(due)
+    return min(max(passed - max(after.begun - before.begun, 0), 0), MAX_COUNTED_RUNS)

@@ -1,0 +1,156 @@
+"""Finds the work that needs attention. Metrics, `ww ui` and `ww doctor` all report these problems. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.work.core.functions import FUNCTION
+from wetware.work.core.records import JOB
+from wetware.work.core.replicas import COPY
+from wetware.work.core.timetable import EVERY
+from wetware.work.monitor.index import last_line
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from wetware.work.core.functions import Wait
+    from wetware.work.monitor.index import Group, WorkIndex
+
+__all__ = ["KINDS", "Problem", "find_problems", "waiting_reason"]
+
+KINDS: Final = (
+    *("crash_loop", "unavailable", "blocked", "overdue_schedule"),
+    *("failed_jobs", "failed_functions", "rollback", "approval"),
+)
+"""The kinds of problems, most urgent first."""
+CRASH_LOOP_EXITS: Final = 3
+STABLE_AFTER_SECONDS: Final = 120.0
+"""How long after its last exit a ready replica still counts as crash-looping: a backoff and a stable run."""
+STARTUP_SECONDS: Final = 60.0
+STALLED_AFTER_SECONDS: Final = 900.0
+OVERDUE_AFTER_SECONDS: Final = 60.0
+
+
+class Problem(NamedTuple):
+    """Something that needs attention.
+
+    Attributes:
+        kind: one of `KINDS`.
+        title: what is wrong.
+        detail: the cause.
+        target: the object that shows the cause: its type, its account, and its name or names.
+        since: when the problem started, in seconds since the epoch; 0 if that is unknown.
+        request: for an approval, the id of the oldest request.
+    """
+
+    kind: str
+    title: str
+    detail: str
+    target: tuple[str, ...]
+    since: float = 0.0
+    request: str = ""
+
+
+def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Problem]:
+    """Return the problems of one account, or of all if `account` is None, most urgent first."""
+    problems: list[Problem] = []
+    for group in index.groups(account):
+        if group.service is not None:
+            problems += _service_problems(index, group, now)
+        if group.jobs.entries:
+            problems += _queue_problems(group, now)
+        if group.functions.entries:
+            problems += _function_problems(group)
+        for key, schedule in group.schedules.items():
+            if schedule.due < now - OVERDUE_AFTER_SECONDS:
+                reason = _refusal(group, EVERY, key) or "no node has added its job"
+                target = "schedule", group.account, group.name, key
+                problems.append(Problem("overdue_schedule", f"Schedule {key} is overdue", reason, target))
+    return sorted(problems, key=lambda problem: KINDS.index(problem.kind))
+
+
+def _refusal(group: Group, kind: str, key: str) -> str:
+    return next((str(each) for each in group.reasons.values() if each.covers(kind, key)), "")
+
+
+def waiting_reason(group: Group, kind: str, key: str) -> str:
+    """Return why a waiting job or function does not start, or "" if no obstacle is known."""
+    if kind == JOB and not group.has_program:
+        return "the queue has no program: set one with `ww job use`"
+    return _refusal(group, kind, key)
+
+
+def _plural(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def _service_problems(index: WorkIndex, group: Group, now: float) -> Iterator[Problem]:
+    service, target = group.service, ("service", group.account, group.name)
+    assert service is not None
+    ready = index.ready_replicas(group)
+    crashing = [
+        replica
+        for slot, replica in group.replicas.items()
+        if replica.ends >= CRASH_LOOP_EXITS
+        and (not replica.ready or now < group.exit_times.get(slot, 0.0) + STABLE_AFTER_SECONDS)
+    ]
+    if crashing:
+        worst = max(crashing, key=lambda replica: replica.ends)
+        cause = ": ".join(filter(None, [worst.why, last_line(worst.said)]))
+        title = f"Service {group.name} is in a crash loop"
+        yield Problem("crash_loop", title, f"{worst.ends} exits in a row; last: {cause}", target)
+    elif ready < service.copies:
+        causes = [_refusal(group, COPY, str(slot)) for slot in group.replicas]
+        causes += [replica.why for replica in group.replicas.values() if not replica.ready]
+        if where := group.placement.get(service.version):
+            causes.append(f"it needs a node where {' and '.join(where)}")
+        cause = next(filter(None, causes), "")
+        if cause or now > group.service_changed + STARTUP_SECONDS:
+            title = f"Service {group.name} has {ready} of {_plural(service.copies, 'replica')} ready"
+            yield Problem("unavailable", title, cause or "the others are starting or wait for a node", target)
+    if service.trouble:
+        yield Problem("rollback", f"An update of service {group.name} failed", service.trouble, target)
+
+
+def _queue_problems(group: Group, now: float) -> Iterator[Problem]:
+    jobs, prefix = group.jobs, ("job", group.account, group.name)
+    if failed := jobs.count("failed"):
+        (key,) = jobs.keys("failed", 0, 1)
+        title = f"{_plural(failed, 'job')} failed in {group.name}"
+        yield Problem("failed_jobs", title, f"{key}: {jobs.entries[key].detail}", (*prefix, key))
+    # If jobs are running, a refusal by one node only means that the others do the work.
+    if (oldest := jobs.longest_waiting(now)) is not None and not jobs.count("running"):
+        since, key = oldest
+        reason = jobs.entries[key].detail or waiting_reason(group, JOB, key)
+        if not reason and now > max(since, group.last_activity) + STALLED_AFTER_SECONDS:
+            reason = "no node has started a job for 15 minutes: check the queue's rate and the nodes' load"
+        if reason:
+            since = min([since, *(each.since for each in group.reasons.values() if each.since > 0)])
+            title = f"{_plural(jobs.count('waiting'), 'job')} cannot start in {group.name}"
+            yield Problem("blocked", title, reason, (*prefix, key), since)
+
+
+def _function_problems(group: Group) -> Iterator[Problem]:
+    functions, prefix = group.functions, ("function", group.account)
+    if failed := functions.count("failed"):
+        (name,) = functions.keys("failed", 0, 1)
+        entry, title = functions.entries[name], f"{_plural(failed, 'function')} failed"
+        yield Problem("failed_functions", title, f"{name}: {entry.detail}", (*prefix, name), entry.time)
+    blocked = {}
+    for reason in group.reasons.values():
+        if reason.task.startswith(FUNCTION):
+            # A reason without a name applies to all functions of the account.
+            for name in [key] if (key := reason.task.removeprefix(FUNCTION)) else functions.keys("waiting"):
+                if name in functions.entries and functions.entries[name].state in ("waiting", "suspended"):
+                    blocked[name] = reason
+    if blocked:
+        name, reason = next(iter(blocked.items()))
+        title = f"{_plural(len(blocked), 'function')} cannot start"
+        yield Problem("blocked", title, f"{name}: {reason}", (*prefix, name), reason.since)
+    by_person: dict[str, list[Wait]] = {}
+    for wait in group.approvals():
+        by_person.setdefault(wait.to, []).append(wait)
+    for person, waits in by_person.items():
+        oldest = min(waits, key=lambda wait: wait.since)
+        title = f"{_plural(len(waits), 'approval request')} for {person}"
+        yield Problem("approval", title, oldest.what, (*prefix, oldest.place.key), oldest.since, oldest.id)

@@ -1,0 +1,233 @@
+"""Turns the work index into metrics, and into the JSON of `accounts.capnp:Monitor`. No I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from wetware.base.metrics import Metric
+from wetware.errors import LocalError
+from wetware.work.core.functions import FUNCTION
+from wetware.work.core.records import JOB
+from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, schedule_of
+from wetware.work.monitor.problems import KINDS, find_problems, waiting_reason
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence
+
+    from wetware.work.monitor.index import Group, Table, WorkIndex
+    from wetware.work.monitor.problems import Problem
+
+__all__ = ["PAGE_SIZE", "Query", "listing", "overview", "work_metrics"]
+
+PAGE_SIZE: Final = 25
+MAX_PROBLEMS_PER_KIND: Final = 10
+MAX_TEXT_LENGTH: Final = 1000
+
+Row = dict[str, Any]
+
+
+class Query(NamedTuple):
+    """A request for one page of a list.
+
+    Attributes:
+        kind: "queues", "jobs", "services", "functions", "schedules", "runs" or "problems".
+        account: only this account's work; None for that of all accounts.
+        name: the queue, for jobs and runs.
+        state: only jobs or functions in this state, or problems of this kind.
+        search: only rows whose name contains this text; for runs, the schedule.
+        offset: the number of rows to skip.
+    """
+
+    kind: str
+    account: str | None
+    name: str = ""
+    state: str = ""
+    search: str = ""
+    offset: int = 0
+
+
+def _counts(tables: Iterable[Table], states: Sequence[str]) -> dict[str, int]:
+    filled = [table for table in tables if table.entries]
+    return {state: sum(table.count(state) for table in filled) for state in states}
+
+
+def _totals(index: WorkIndex, account: str | None) -> Row:
+    groups = index.groups(account)
+    services = [(group, group.service) for group in groups if group.service is not None]
+    return {
+        "queues": sum(group.is_queue for group in groups),
+        "jobs": _counts((group.jobs for group in groups), JOB_STATES),
+        "functions": _counts((group.functions for group in groups), FUNCTION_STATES),
+        "services": len(services),
+        "desired": sum(service.copies for _, service in services),
+        # During an update with `max_surge`, a spare replica must not hide a missing one of another service.
+        "ready": sum(min(index.ready_replicas(group), service.copies) for group, service in services),
+        "schedules": sum(len(group.schedules) for group in groups),
+    }
+
+
+def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
+    """Return the metrics of all accounts' work."""
+    totals, groups, counters = _totals(index, None), index.groups(None), index.counters
+    assert counters is not None, "the index is loaded"
+    due = [oldest[0] for group in groups if (oldest := group.jobs.longest_waiting(now))]
+    asked = [wait.since for group in groups for wait in group.approvals()]
+    found = Counter(problem.kind for problem in find_problems(index, None, now))
+    metrics = [
+        Metric("problems", "Problems that `ww ui` lists.", {kind: found[kind] for kind in KINDS}, "kind"),
+        Metric("jobs", "Jobs, including stored results.", totals["jobs"], "state"),
+        Metric("oldest_waiting_job_age_seconds", "Wait of the oldest due job.", now - min(due, default=now)),
+        Metric("jobs_finished_total", "Jobs that got a result.", counters.jobs, "outcome"),
+        Metric("job_duration_seconds", "Duration of the last attempt of each job.", counters.job_seconds),
+        Metric("replicas_desired", "Replicas that all services should have.", totals["desired"]),
+        Metric("replicas_ready", "Replicas that are ready.", totals["ready"]),
+        Metric("replica_restarts_total", "Replicas that exited or failed to start.", counters.restarts),
+        Metric("functions", "Durable functions, including stored results.", totals["functions"], "state"),
+        Metric("functions_finished_total", "Functions that got a result.", counters.functions, "outcome"),
+        Metric("approvals_open", "Unanswered requests of functions to people.", len(asked)),
+        Metric("oldest_approval_age_seconds", "Age of the oldest of those.", now - min([now, *asked])),
+        Metric("schedules", "Schedules.", totals["schedules"]),
+        Metric("schedule_runs_missed_total", "Scheduled times that got no job.", counters.missed_runs),
+    ]
+    return [metric._replace(name=f"cluster_{metric.name}") for metric in metrics]
+
+
+def _problem_row(index: WorkIndex, problem: Problem) -> Row:
+    row: Row = problem._asdict()
+    if problem.kind == "failed_jobs":  # decoded here, so that it is done only for the problems that are shown
+        _, account, queue, key = problem.target
+        row["since"] = index.accounts[account][queue].last_attempt(key)[1]
+    texts = {name: row[name][:MAX_TEXT_LENGTH] for name in ("title", "detail")}
+    return row | texts | {"account": problem.target[1], "since": _time(row["since"])}
+
+
+def _time(seconds: object) -> float:
+    """Return a time from a record, or 0 if it is not a finite number, which JSON could not represent."""
+    if isinstance(seconds, int | float) and abs(seconds) < 1e12:
+        return seconds
+    return 0.0
+
+
+def overview(index: WorkIndex, account: str | None, now: float) -> Row:
+    """Return the totals, the first problems of each kind, and the number of problems of each kind."""
+    counts, rows = Counter[str](), []
+    for problem in find_problems(index, account, now):
+        counts[problem.kind] += 1
+        if counts[problem.kind] <= MAX_PROBLEMS_PER_KIND:
+            rows.append(_problem_row(index, problem))
+    return {"totals": _totals(index, account), "rows": rows, "counts": counts}
+
+
+def listing(index: WorkIndex, query: Query, now: float) -> Row:
+    """Return the `rows` of one page, and the `total` that match. Raises `LocalError` for an unknown kind."""
+    search = query.search.casefold()
+
+    def page(matches: Sequence[Any], row: Callable[[Any], Row]) -> Row:
+        shown = matches[query.offset : query.offset + PAGE_SIZE]
+        return {"rows": [row(each) for each in shown], "total": len(matches)}
+
+    if query.kind == "problems":
+        problems = find_problems(index, query.account, now)
+        return page(
+            [each for each in problems if query.state in ("", each.kind)], partial(_problem_row, index)
+        )
+    groups = sorted(index.groups(query.account), key=lambda group: (group.name, group.account))
+    match query.kind:
+        case "queues":
+            queues = [group for group in groups if group.is_queue and search in group.name.casefold()]
+            return page(queues, lambda group: _queue_row(group, now))
+        case "services":
+            services = [group for group in groups if group.service and search in group.name.casefold()]
+            return page(services, lambda group: _service_row(index, group))
+        case "schedules":
+            keys = [(group, key) for group in groups for key in sorted(group.schedules)]
+            return page([each for each in keys if search in each[1].casefold()], _schedule_row)
+        case "jobs" | "runs":
+            tables = [(group, group.jobs) for group in groups if group.name == query.name]
+            return _task_page(index, tables, query, JOB_STATES)
+        case "functions":
+            tables = [(group, group.functions) for group in groups if group.functions.entries]
+            return _task_page(index, tables, query, FUNCTION_STATES)
+    raise LocalError(f"unknown list {query.kind[:40]!r}")
+
+
+def _task_page(
+    index: WorkIndex, tables: Sequence[tuple[Group, Table]], query: Query, states: Sequence[str]
+) -> Row:
+    rows: list[Row] = []
+    total, search = 0, query.search.casefold()
+    for group, table in tables:
+        start = max(query.offset - total, 0)
+        stop = start + PAGE_SIZE - len(rows)
+        if search:  # the only listing whose cost grows with the number of jobs
+            matches = [key for key in table.keys(query.state) if search in key.casefold()]
+            if query.kind == "runs":
+                matches = [key for key in matches if schedule_of(key) == query.search]
+            keys, count = matches[start:stop], len(matches)
+        else:
+            keys, count = table.keys(query.state, start, stop), table.count(query.state)
+        rows += [_task_row(index, group, table, key) for key in keys]
+        total += count
+    return {"rows": rows, "total": total, "counts": _counts((table for _, table in tables), states)}
+
+
+def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
+    entry, kind = table.entries[key], JOB if table is group.jobs else FUNCTION
+    row = {
+        "account": group.account,
+        "name": key,
+        "state": entry.state,
+        "attempts": entry.attempts,
+        "time": _time(entry.time),
+        "detail": entry.detail,
+        "node": index.holders.get(entry.holder, ""),
+    }
+    if entry.state == "waiting" and not entry.detail:
+        row["detail"] = waiting_reason(group, kind, key)[:MAX_TEXT_LENGTH]
+    if kind == JOB and entry.attempts:
+        node, time, error = group.last_attempt(key)
+        row["detail"] = row["detail"] or error
+        if entry.state != "waiting":
+            row |= {"node": node or row["node"], "time": time}
+    return row
+
+
+def _queue_row(group: Group, now: float) -> Row:
+    oldest = group.jobs.longest_waiting(now)
+    return {
+        "account": group.account,
+        "name": group.name,
+        "counts": _counts([group.jobs], JOB_STATES),
+        "oldest": 0.0 if oldest is None else oldest[0],
+    }
+
+
+def _service_row(index: WorkIndex, group: Group) -> Row:
+    service = group.service
+    assert service is not None
+    exits = [replica.why for replica in group.replicas.values() if replica.why and not replica.ready]
+    return {
+        "account": group.account,
+        "name": group.name,
+        "ready": index.ready_replicas(group),
+        "desired": service.copies,
+        "version": service.version,
+        "detail": next(iter(exits), service.trouble)[:MAX_TEXT_LENGTH],
+    }
+
+
+def _schedule_row(found: tuple[Group, str]) -> Row:
+    group, key = found
+    schedule, last = group.schedules[key], group.last_runs.get(key, "")
+    entry = group.jobs.entries.get(last)
+    return {
+        "account": group.account,
+        "queue": group.name,
+        "name": key,
+        "every": _time(schedule.every),
+        "cron": f"{schedule.cron} ({schedule.zone})"[:MAX_TEXT_LENGTH],
+        "next": _time(schedule.due),
+        "last": None if entry is None else {"name": last, "state": entry.state},
+    }

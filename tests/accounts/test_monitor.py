@@ -1,0 +1,43 @@
+"""Which work an account sees through `Monitor`."""
+
+import json
+
+import pytest
+from tenant_cluster import TENANT, tenant_cluster
+
+from wetware.errors import RemoteError
+from wetware.kv.client import Store
+
+
+async def queues(monitor, **query):
+    rows = json.loads((await monitor.list(kind="queues", **query)).json)["rows"]
+    return [(row["owner"], row["name"]) for row in rows]
+
+
+async def test_operator_sees_all_accounts_and_others_only_their_own(tmp_path):
+    entries = {"root": 'grant = "all"', "ada": TENANT, "clerk": 'grant = ["jobs", "accounts"]'}
+    async with tenant_cluster(tmp_path, 2, **entries, viewer='grant = ["view"]') as cluster:
+        root, ada, clerk, viewer = [await cluster.login(name) for name in (*entries, "viewer")]
+        for user in (ada, clerk):
+            await (await user.client.jobs("q")).add(["a"])
+        for user, expected in ((ada, ["ada"]), (clerk, ["clerk"]), (root, ["ada", "clerk"])):
+            assert sorted(await queues(user.accounts.monitor().monitor)) == [(name, "q") for name in expected]
+        records = Store((await root.accounts.monitor().monitor.work(account=ada.id)).records)
+        assert [item.key async for item in records.items()] == ["q/job/a"]
+        with pytest.raises(RemoteError, match="needs the grant 'all'"):
+            await clerk.accounts.monitor().monitor.work(account=ada.id)
+        with pytest.raises(RemoteError, match="needs the grant 'jobs'"):
+            await viewer.accounts.monitor().monitor.overview()
+
+        # A program can request such a session, so it must not have the operator's view.
+        introduced = await root.node.dial(cluster.clusters[1].me)
+        with pytest.raises(RemoteError, match="needs the grant 'all'"):
+            await queues(
+                introduced.session.accounts._as(type(root.accounts)).monitor().monitor, account=ada.id
+            )
+
+
+async def test_monitor_does_not_bypass_a_leash_on_jobs(tmp_path):
+    async with tenant_cluster(tmp_path, ada='grant = "all"\nleash.jobs.only = ["commit"]') as cluster:
+        with pytest.raises(RemoteError, match="without a leash"):
+            await (await cluster.login("ada")).accounts.monitor().monitor.overview()
