@@ -208,7 +208,9 @@ async def test_the_runbook_for_moving_to_etcd_works(tmp_path):
     page = (Path(__file__).parents[2] / "docs/nodes.md").read_text(encoding="utf-8")
     runbook = page.partition("### Move to etcd")[2].split("```")[1].removeprefix("sh")
     before = "trap 'ww stop --all' EXIT; ww start --detach --data anna; ww kv put colour blue"
-    after = "ww kv status | grep etcd; ww kv get colour | grep -x blue"
+    after = """ww kv status | grep -E 'in use +yes'; ww kv get colour | grep -x blue
+        ww kv recover 2>&1 | grep etcdctl; ww kv backup - > piped; ww stop
+        ww start --detach --data bert; cat piped | ww kv restore -; ww kv get colour | grep -x blue"""
     async with etcd_server(tmp_path / "etcd") as port:
         env = {**os.environ, "ETCD": f"etcd://127.0.0.1:{port}"}
         env |= {"WW_RUNTIME": str(tmp_path / "run"), "WW_DATA": str(tmp_path / "home")}

@@ -8,7 +8,7 @@ from etcd_server import HAS_ETCD, etcd_server
 from started_nodes import Started
 from store_nodes import Nodes
 
-from wetware import Node, RemoteNode, connect
+from wetware import Cluster, Node, RemoteNode, connect
 from wetware.cli.metrics import metrics_server
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -111,6 +111,8 @@ async def test_what_is_left_goes_on_and_the_old_majority_gives_way(nodes):
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
     old = nodes.status("anna").voters
+    with pytest.raises(WetwareError, match="has a quorum"):
+        await stores[2].capability.recover()
     await nodes.stop("anna")
     await nodes.stop("bert")
     await stores[2].capability.recover()
@@ -175,6 +177,7 @@ async def test_two_stores_with_content_stay_apart(nodes):
     for store in stores:
         with pytest.raises(WetwareError, match="two stores"):
             await put_on(store)
+        assert not any("recover" in problem for problem in (await store.capability.status()).problems)
     await nodes.stop("bert")
     assert (await stores[0].get("a")).value == b"anna"
 
@@ -271,3 +274,9 @@ async def test_readyz_returns_503_until_a_restarted_replica_has_caught_up(nodes)
             while await readyz() != 200:  # noqa: ASYNC110 - a probe polls
                 await asyncio.sleep(0.1)
         assert node.guests.store.own.engine.keyspace.version("a") == version
+
+
+async def test_a_missing_tls_file_of_etcd_fails_the_start(tmp_path):
+    async with Node(store="etcd://127.0.0.1:1?ca=missing.pem") as node:
+        with pytest.raises(WetwareError, match=r"cannot read missing\.pem"):
+            await Cluster(node, runtime=RuntimeDirectory(tmp_path / "run")).__aenter__()

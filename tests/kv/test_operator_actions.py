@@ -183,3 +183,37 @@ def simulate_operator(monkeypatch, seed, hosts, voters):
             assert written <= await keys(host)
 
     simulated(monkeypatch, seed, hosts, run)
+
+
+@pytest.mark.slow
+def test_recovery_through_a_spare_uses_the_newest_replica(monkeypatch):
+    async def run(world):
+        await put(world.hosts[0], "first")
+        await settle(world, 60, voters=5)
+        stale, newest, *lost = [host for host in world.hosts if host.store.own.votes]
+        spare = next(host for host in world.hosts if not host.store.own.votes)
+        await stale.crash()
+        await asyncio.sleep(3)
+        await put(newest, "second")
+        await keys(newest)
+        for host in lost:
+            await host.crash()
+        await stale.start()
+        await asyncio.sleep(5)
+        assert await spare.store.recover() == newest.store.copy.store
+        assert await keys(spare) == {"first", "second"}
+
+    simulated(monkeypatch, 1, 7, run)
+
+
+def test_a_node_whose_replica_has_failed_is_not_ready(monkeypatch):
+    async def run(world):
+        [host] = world.hosts
+        await put(host, "first")
+        assert not await host.store.not_ready()
+        with monkeypatch.context() as patched:
+            patched.setattr(type(host.store.own), "failure", "no space left")
+            assert await host.store.not_ready() == "no space left"
+        assert not await host.store.not_ready()
+
+    simulated(monkeypatch, 1, 1, run)

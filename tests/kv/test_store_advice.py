@@ -27,3 +27,17 @@ def test_a_transaction_without_operations_is_a_usage_error():
     result = CliRunner().invoke(txn, input="put a 1\n")
     assert result.exit_code == 2
     assert "stdin is not read" in result.output
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["--put", "a=1", "--put", "a=2"], "given twice"),
+        (["--rm", "k\udcff"], "must be UTF-8"),
+        (["--expect", f"a={1 << 64}"], "invalid VERSION"),
+    ],
+)
+def test_invalid_operations_are_usage_errors(arguments, message):
+    result = CliRunner().invoke(txn, arguments)
+    assert result.exit_code == 2
+    assert message in result.output

@@ -6,6 +6,7 @@ import asyncio
 import base64
 import contextlib
 import json
+import os
 import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from wetware.kv import Committed, Event, Item, Store
 
 __all__ = ["Done", "Items", "Recovered", "Value", "get", "kv", "ls", "put", "recover", "rm", "txn", "watch"]
+
+_MAX_VERSION = (1 << 63) - 1
 
 
 class _Commands(LazyGroup):
@@ -61,6 +64,14 @@ async def _store(options: dict[str, Any]) -> AsyncIterator[Store]:
         yield store_of(client.session)
 
 
+def _text(key: str) -> str:
+    try:
+        key.encode()
+    except UnicodeEncodeError:
+        raise click.UsageError(f"invalid key {os.fsencode(key)!r}: keys must be UTF-8 text") from None
+    return key
+
+
 def _value(content: bytes) -> dict[str, object]:
     """A value as JSON: `value` for text, `base64` for other bytes."""
     try:
@@ -91,7 +102,7 @@ class Value:
 
 
 @click.command(short_help="Print the value of a key.", epilog="Example: ww kv get colour")
-@click.argument("key")
+@click.argument("key", type=_text)
 @click.option("--raw", is_flag=True, help="Write exactly the bytes of the value, and no end of line.")
 @client_options
 @json_option
@@ -145,12 +156,13 @@ def _commit(options: dict[str, Any], **what: Any) -> Done:
 
 
 @click.command(short_help="Write the value of a key.", epilog="Example: ww kv put colour blue")
-@click.argument("key")
+@click.argument("key", type=_text)
 @click.argument("value")
 @click.option(
     "--version",
     "expected",
-    type=click.IntRange(0),
+    type=click.IntRange(0, _MAX_VERSION),
+    metavar="N",
     help="Only if KEY has this version; 0: if it is new.",
 )
 @client_options
@@ -171,7 +183,7 @@ class Deleted(Removal):
 
 
 @click.command(short_help="Delete keys.", epilog="Example: ww kv rm colour")
-@click.argument("keys", metavar="KEY...", nargs=-1, required=True)
+@click.argument("keys", metavar="KEY...", nargs=-1, required=True, type=_text)
 @client_options
 @json_option
 def rm(*, keys: tuple[str, ...], **options: Any) -> Deleted:
@@ -224,7 +236,7 @@ def _shown(value: bytes, most: int = 60) -> str:
 
 
 @click.command(short_help="List keys.", epilog="Example: ww kv ls config/")
-@click.argument("prefix", default="")
+@click.argument("prefix", default="", type=_text)
 @client_options
 @json_option
 def ls(*, prefix: str, **options: Any) -> Items:
@@ -238,8 +250,10 @@ def ls(*, prefix: str, **options: Any) -> Items:
 
 
 @click.command(short_help="Show the changes of keys as they happen.", epilog="Example: ww kv watch config/")
-@click.argument("prefix", default="")
-@click.option("--since", type=click.IntRange(0), metavar="VERSION", help="Begin after this version.")
+@click.argument("prefix", default="", type=_text)
+@click.option(
+    "--since", type=click.IntRange(0, _MAX_VERSION), metavar="VERSION", help="Begin after this version."
+)
 @click.option("--count", type=click.IntRange(1), metavar="N", help="End after so many changes.")
 @client_options
 @json_option
@@ -270,6 +284,9 @@ def watch(
         from wetware.kv import store_of
 
         nonlocal since, left
+        if since is not None and since > (current := await store_of(node.session).revision()):
+            note = f"warning: the store is at version {current}; waiting for changes after {since}\n"
+            put(sys.stderr.buffer, note.encode())
         async with contextlib.aclosing(store_of(node.session).watch(prefix, since)) as events:
             async for event in events:
                 put(sys.stdout.buffer, visible(line(event)).encode() + b"\n")
@@ -333,7 +350,9 @@ def _pairs(texts: Sequence[str], what: str) -> dict[str, str]:
         key, equals, value = text.partition("=")
         if not key or not equals:
             raise click.UsageError(f"{text!r} is not of the form KEY={what}")
-        found[key] = value
+        if key in found:
+            raise click.UsageError(f"the key {key!r} is given twice: a transaction names each key once")
+        found[_text(key)] = value
     return found
 
 
@@ -343,7 +362,7 @@ def _pairs(texts: Sequence[str], what: str) -> dict[str, str]:
 )
 @click.option("--expect", multiple=True, metavar="KEY=VERSION", help="Only if KEY has this version; 0: none.")
 @click.option("--put", multiple=True, metavar="KEY=VALUE", help="Write VALUE under KEY.")
-@click.option("--rm", multiple=True, metavar="KEY", help="Delete KEY.")
+@click.option("--rm", multiple=True, metavar="KEY", type=_text, help="Delete KEY.")
 @client_options
 @json_option
 def txn(*, expect: tuple[str, ...], put: tuple[str, ...], rm: tuple[str, ...], **options: Any) -> Done:
@@ -355,7 +374,8 @@ def txn(*, expect: tuple[str, ...], put: tuple[str, ...], rm: tuple[str, ...], *
         raise click.UsageError("the transaction is empty: pass --put, --rm or --expect (stdin is not read)")
     versions = _pairs(expect, "VERSION")
     try:
-        expected = {key: int(version) for key, version in versions.items()}
-    except ValueError:
-        raise click.UsageError("a VERSION is a number, as `ww kv ls` shows it") from None
-    return _commit(options, expect=expected, put=_pairs(put, "VALUE"), delete=rm)
+        expected = {key: click.IntRange(0, _MAX_VERSION)(version) for key, version in versions.items()}
+    except click.BadParameter:
+        raise click.UsageError("invalid VERSION in --expect: use a number from `ww kv ls`, or 0") from None
+    values = {key: os.fsencode(value) for key, value in _pairs(put, "VALUE").items()}
+    return _commit(options, expect=expected, put=values, delete=rm)

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
+import tempfile
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.app import json_option
+from wetware.cli.app import JSON, json_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
 from wetware.cli.progress import Progress
 from wetware.cli.results import Block, Text
+from wetware.cli.streams import put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -70,29 +73,40 @@ def _progress(action: str) -> Iterator[Callable[[str, int, int], None]]:
 @click.command(
     short_help="Save the store and its blobs to a file.", epilog="Example: ww kv backup store.backup"
 )
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=click.Path(dir_okay=False, allow_dash=True, path_type=Path))
 @click.option("--allow-missing-blobs", is_flag=True, help="Succeed even if no node has some named blobs.")
 @client_options
 @json_option
 def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transferred:
     """Write a consistent copy of the running store, with the blobs that it names, to FILE.
 
-    An existing FILE is replaced once the new backup is complete. Needs the grant `backup`.
+    An existing FILE is replaced once the new backup is complete; - writes to stdout. Needs the grant
+    `backup`.
     """
     from wetware.kv.backup.client import backups_of, take_backup
+
+    to_stdout = str(file) == "-"
+    if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON)):
+        raise click.UsageError("with - as FILE, redirect stdout to a file or a pipe, and omit --json")
 
     async def run() -> Summary:
         async with connected(**options) as client:
             backups = backups_of(client.session)
-            return await take_backup(backups, file, allow_missing=allow_missing_blobs, report=report)
+            return await take_backup(backups, target, allow_missing=allow_missing_blobs, report=report)
 
-    with _progress("backing up") as report:
+    with _progress("backing up") as report, contextlib.ExitStack() as stack:
+        # The writer seeks, and a failed backup must not leave a part of itself in the pipe.
+        target = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "backup" if to_stdout else file
         summary = asyncio.run(run())
-    return Transferred("wrote", file, summary, summary.revision)
+        if to_stdout:
+            with target.open("rb") as written:
+                while chunk := written.read(1 << 20):
+                    put(sys.stdout.buffer, chunk)
+    return Transferred("wrote", file, summary, summary.revision, stream="stderr" if to_stdout else "stdout")
 
 
 @click.command(short_help="Start a new store from a backup.", epilog="Example: ww kv restore store.backup")
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=click.Path(dir_okay=False, allow_dash=True, path_type=Path))
 @click.option(
     "--skip-versions",
     type=click.IntRange(1, 1 << 52),
@@ -104,7 +118,8 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transfer
 def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transferred:
     """Restore FILE into the cluster's store, which must be empty. Works with either engine.
 
-    Keys keep their versions; new versions and fencing tokens are higher. Needs the grant `backup`.
+    Keys keep their versions; new versions and fencing tokens are higher. - as FILE reads stdin. Needs the
+    grant `backup`.
     """
     from wetware.kv.backup.client import VERSION_GAP, backups_of, open_backup, restore_backup
 
@@ -116,5 +131,6 @@ def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transfe
             backups = backups_of(client.session)
             return await restore_backup(backups, reader, gap=gap, report=report, warn=warnings.append)
 
-    with _progress("restoring") as report, open_backup(file, report) as reader:
+    source = Path("/dev/stdin") if str(file) == "-" else file
+    with _progress("restoring") as report, open_backup(source, report) as reader:
         return Transferred("restored", file, reader.summary, asyncio.run(run()), warnings)

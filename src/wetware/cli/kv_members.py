@@ -43,19 +43,12 @@ class Status:
         """Return the table and the problems."""
         warnings = [Text(f"warning: {problem}") for problem in self.problems]
         if self.store == "etcd":
-            return [Text("the store is in etcd: see `etcdctl endpoint status`"), *warnings]
-        rows = [
-            (
-                *(
-                    row["name"] or row["peer"],
-                    row["member"],
-                    row["role"],
-                    "yes" if row["reachable"] else "no",
-                ),
-                *(str(row["lag"]), str(row["revision"]), str(row["keys"]), format_size(row["bytes"])),
-            )
-            for row in self.nodes
-        ]
+            members = [(row["name"], row["role"], "yes" if row["reachable"] else "no") for row in self.nodes]
+            return [Table("the store is in etcd", ("member", "role", "reachable"), members), *warnings]
+        rows = [_cells(row) for row in self.nodes]
+        voters = [row["reachable"] for row in self.nodes if row["role"] in ("leader", "voter")]
+        if not all(voters):
+            warnings.append(Text(f"warning: only {sum(voters)} of {len(voters)} voters are reachable"))
         columns = ("node", "member", "role", "reachable", "lag", "version", "keys", "size")
         table = Table(f"store {self.store}" if self.store else "no store yet", columns, rows)
         return [table, *warnings]
@@ -63,6 +56,18 @@ class Status:
     def to_json(self) -> dict[str, object]:
         """Return all fields."""
         return {"store": self.store, "nodes": list(self.nodes), "problems": list(self.problems)}
+
+
+def _cells(row: dict[str, Any]) -> tuple[str, ...]:
+    identity = (row["name"] or row["peer"] or "-", row["member"] or "-", row["role"])
+    if not row["reachable"]:
+        return (*identity, "no", "-", "-", "-", "-")
+    return (
+        *identity,
+        "yes",
+        *(str(row[name]) for name in ("lag", "revision", "keys")),
+        format_size(row["bytes"]),
+    )
 
 
 async def read_status(store: Store) -> Status:
@@ -120,7 +125,10 @@ def remove(*, node: str, **options: Any) -> Silent:
     async def ask() -> None:
         async with connected(**options) as client:
             store = store_of(client.session)
-            await store.capability.remove_member(member=_member(node, (await read_status(store)).nodes))
+            found = await read_status(store)
+            # For etcd, the node responds with the right advice.
+            member = 0 if found.store == "etcd" else _member(node, found.nodes)
+            await store.capability.remove_member(member=member)
 
     asyncio.run(ask())
     return Silent()

@@ -31,6 +31,7 @@ from wetware.kv.core.group import ETCD, Copy, where
 from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdEngine, EtcdPlace
+from wetware.kv.etcd.member import check_setup
 from wetware.kv.fencing import advance_past
 from wetware.kv.member_server import MemberServer
 from wetware.kv.named_blobs import NamedBlobs
@@ -115,6 +116,8 @@ class ClusterStore:
     # --- life
     async def open(self) -> None:
         """Open this node's copy, if there is one, so that the node's first heartbeat tells of it."""
+        if self._etcd is not None:
+            check_setup(self._etcd)
         await self.own.open()
 
     async def join(
@@ -199,7 +202,7 @@ class ClusterStore:
         Raises:
             LocalError: this node has no copy.
         """
-        return await self.own.recover()
+        return await (self.service.operations or self.own).recover()
 
     async def not_ready(self) -> str:
         """See `Operations.not_ready`."""

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
     Told = Callable[[Answer], dict[str, Any]]
 
-__all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "founding_content"]
+__all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "describe_failure", "founding_content"]
 
 _DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
 _NOTHING_FOUND: Final = bytes(8)
@@ -157,9 +157,15 @@ class CommitAnswer(DeferredAnswer):
         """The request has failed; the caller is told why this member has, if it has."""
         failure = self.node.failure
         if failure is not None and isinstance(error, OutcomeUnknownError):
-            why = f"this node's copy of the store has failed: {failure.__cause__}"
+            why = describe_failure(failure)
             error = OutcomeUnknownError(f"{why}; whether the change has happened is not known")
         super().set_exception(error)
+
+
+def describe_failure(failure: BaseException) -> str:
+    """Explain a failed replica to the operator, who cannot follow the log's advice to reopen it."""
+    cause = str(failure.__cause__).removesuffix(", then open the log again")
+    return f"this node's replica of the store has failed ({cause}); the node reopens it automatically"
 
 
 def committed(answer: Answer) -> Committed:

@@ -1,4 +1,4 @@
-"""Operations on the embedded store: status, removal of members, and readiness."""
+"""Operations on the embedded store: status, removal of members, recovery and readiness."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, RemoteError, WetwareError
-from wetware.kv.core.group import ETCD, LOST, next_change, where
+from wetware.kv.core.group import ETCD, LOST, Copy, next_change, where
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -18,6 +18,9 @@ __all__ = ["Operations"]
 
 REPORT_TIMEOUT_SECONDS: Final = 2.0
 READY_TIMEOUT_SECONDS: Final = 3.0
+SWITCH_TIMEOUT_SECONDS: Final = 15.0
+QUORUM_TIMEOUT_SECONDS: Final = 3.0
+"""Longer than an election, so that a store that is changing its leader is not taken for lost."""
 
 
 class Operations:
@@ -65,8 +68,8 @@ class Operations:
         """Return the result of `Store.status`. It needs no quorum, and founds no store."""
         neighbours, copy = self._neighbours, self._store.copy
         if copy is not None and copy.store == ETCD:
-            return {"store": ETCD, "problems": [*await self._etcd_problems(), *neighbours.policy_problems()]}
-        copies, problems = neighbours.copies(), []
+            return await self._etcd_status()
+        copies, problems = neighbours.copies(), list[str]()
         if copies:
             try:
                 where(neighbours.me, copies)
@@ -78,6 +81,9 @@ class Operations:
         rows = [row for row, _ in answers]
         ignored = sorted(neighbours.ignored())
         rows += [{"peer": peer, "name": neighbours.name(peer), "role": "not admitted"} for peer in ignored]
+        if problems:  # nodes of different stores have met: a recovery would only add another one
+            for row in rows:
+                row["problems"] = [each for each in row.get("problems", ()) if "ww kv recover" not in each]
         known = [(row, raft) for row, raft in answers if raft is not None]
         if not known:
             return {"nodes": rows, "problems": problems}
@@ -85,7 +91,7 @@ class Operations:
         roles = dict.fromkeys(best.learners, "learner") | dict.fromkeys(best.voters, "voter")
         if best.leader == best.id:
             roles[best.id] = "leader"
-        else:
+        elif not problems:
             problems.append("the store has no leader: start its unreachable voters, or run `ww kv recover`")
         for row, raft in answers:
             row["role"] = roles.pop(row.get("member", 0), "spare")
@@ -96,19 +102,78 @@ class Operations:
         for member, role in roles.items():
             lineage = None if guard is None else guard.history.get(member)
             names = {} if lineage is None else {"peer": lineage.peer, "name": lineage.name}
-            rows.append({**names, "member": member, "role": role, "reachable": False})
+            if copies.get(names.get("peer", ""), Copy()).store != ETCD:  # else it is listed already
+                rows.append({**names, "member": member, "role": role, "reachable": False})
         return {"store": copies[first["peer"]].store, "nodes": rows, "problems": problems}
 
-    async def _etcd_problems(self) -> list[str]:
+    async def _etcd_status(self) -> dict[str, Any]:
+        engine, problems = await self._store.engine(), self._neighbours.policy_problems()
+        assert isinstance(engine, EtcdEngine), "the store is in etcd"
         try:
-            engine = await self._store.engine()
-            assert isinstance(engine, EtcdEngine), "the store is in etcd"
-            return [problem] if (problem := await engine.compactor.problem()) else []
+            problems += filter(None, [await engine.compactor.problem()])
         except WetwareError as error:
-            return [str(error)]
+            problems.append(str(error))
+        health, current = await engine.keys.connection.health(), engine.keys.connection.current
+        rows = [
+            {
+                "name": each.endpoint,
+                "role": "in use" if each is current else "standby",
+                "reachable": not error,
+            }
+            for each, error in health.items()
+        ]
+        problems += [f"etcd at {each.endpoint}: {error}" for each, error in health.items() if error]
+        return {"store": ETCD, "nodes": rows, "problems": problems}
+
+    def _refuse_etcd(self, command: str) -> None:
+        if (self._store.copy or Copy()).store == ETCD:
+            raise LocalError(f"the store is in etcd, which manages its own members: see `{command} --help`")
+
+    async def recover(self) -> str:
+        """Start a new store from the newest reachable replica, and return its id.
+
+        Raises:
+            LocalError: the store has a quorum, so a recovery would lose acknowledged writes.
+        """
+        self._refuse_etcd("etcdctl snapshot restore")
+        store = await self._recover_newest()
+        # Until the other survivors have dropped the old store, calls would fail with `TwoStoresError`.
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(SWITCH_TIMEOUT_SECONDS):
+                while {c.store for c in self._neighbours.copies().values()} - {""} != {store}:  # noqa: ASYNC110
+                    await asyncio.sleep(0.1)
+        return store
+
+    async def _recover_newest(self) -> str:
+        neighbours, own, me = self._neighbours, self._store.own, self._neighbours.me
+        store = (own.state or Copy()).store
+        replicas = {p: c for p, c in neighbours.copies().items() if c.store and store in ("", c.store)}
+        status = None if own.engine is None else own.engine.node.status()
+        if status is not None and [*status.voters, *status.learners] == [status.id]:
+            return await own.recover()  # the only member has every write
+        if any(await asyncio.gather(*map(self._has_quorum, replicas))):
+            raise LocalError(
+                "the store has a quorum, so it needs no recovery, which could lose acknowledged writes: "
+                "see `ww kv status`, and use `ww kv remove` for members that are lost"
+            )
+        rows = [row for row, _ in await asyncio.gather(*map(self._ask, replicas)) if row["reachable"]]
+        newest = max(rows, key=lambda row: (row.get("revision", 0), row["peer"] == me), default=None)
+        # The revisions of diverged histories are not comparable: the operator has chosen this node.
+        if newest is None or newest["peer"] == me or (own.guard is not None and own.guard.conflicts):
+            return await own.recover()
+        handle = (await (await neighbours.member(newest["peer"])).store()).store
+        return (await handle.recover()).store
+
+    async def _has_quorum(self, peer: str) -> bool:
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(QUORUM_TIMEOUT_SECONDS):
+                await (await self._neighbours.holder(peer).raft()).get(key=b"")  # a linearizable read
+                return True
+        return False
 
     async def remove(self, member: int) -> None:
         """Remove a member from the group. Raises `LocalError` if that would cost the store its quorum."""
+        self._refuse_etcd("etcdctl member remove")
         await self._store.get(())  # fails with the usual advice if there is no quorum
         rows = (await self.status()).get("nodes", [])
         members = {row["member"]: row for row in rows if row["role"] in ("leader", "voter", "learner")}
@@ -125,7 +190,10 @@ class Operations:
 
     async def not_ready(self) -> str:
         """Return why stopping another node now could cost the quorum; empty once this node has caught up."""
-        copy = self._store.copy
+        copy, own = self._store.copy, self._store.own
+        if failure := own.failure:
+            self._ready_as = None
+            return failure
         # Readiness is not withdrawn with the quorum: programs still run, and load balancers need the node.
         if copy is None or copy.store == ETCD or self._ready_as == copy.member:
             return ""
@@ -135,13 +203,16 @@ class Operations:
                     await asyncio.sleep(0.05)
                 if not self._store.exists:
                     return ""
-                await self._store.get(())
+                revision = (await self._store.get(()))[1]
                 rows = (await self.status())["nodes"]
         except TimeoutError:
             return "this node's replica of the store has not caught up"
         except WetwareError as error:
             return str(error)
-        if self._store.own.votes:
+        if own.votes:
+            # A replica that has failed is reopened periodically, and meanwhile others serve the read.
+            if own.engine is None or own.engine.keyspace.revision < revision:
+                return "this node's replica of the store has not caught up"
             if not await self._store.blobs.caught_up():
                 return "this node is fetching the blobs that the store names"
         else:

@@ -65,7 +65,7 @@ class RemoteEngine:
                 if self._store is store:
                     self._store = None
                     self._holders.append(self._holders.pop(0))
-        raise BrokenError(f"no node that has a copy of the store can be reached: {lost}")
+        raise BrokenError(f"no replica of the store can serve the request: {lost}")
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""

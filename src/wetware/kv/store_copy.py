@@ -24,7 +24,7 @@ from wetware.kv.core.group import Copy, gives_way
 from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS, RECORD_UNTIL_SECONDS, inherit
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.transaction import VERSION_GAP
-from wetware.kv.embedded import EmbeddedEngine, founding_content
+from wetware.kv.embedded import EmbeddedEngine, describe_failure, founding_content
 from wetware.kv.leader import Leader
 from wetware.kv.replica_guard import ReplicaGuard, Verdict
 
@@ -128,7 +128,7 @@ class StoreCopy:
     def failure(self) -> str:
         """The reason why the copy cannot go on, as where its disk is full; empty where it can."""
         failure = None if self.engine is None else self.engine.node.failure
-        return "" if failure is None else f"this node's copy of the store has failed: {failure.__cause__}"
+        return "" if failure is None else describe_failure(failure)
 
     def problems(self) -> list[str]:
         """Describe what needs an operator's attention."""

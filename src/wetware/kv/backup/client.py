@@ -17,6 +17,7 @@ import contextlib
 import datetime as dt
 import logging
 import os
+import shutil
 import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
@@ -187,7 +188,12 @@ class _Download:
 def open_backup(path: Path, report: Report = _silent) -> Iterator[BackupReader]:
     """Open and verify a backup. Raises `LocalError` if it is unreadable or damaged."""
     try:
-        with path.open("rb") as file:
+        with contextlib.ExitStack() as stack:
+            file: BinaryIO = stack.enter_context(path.open("rb"))
+            if not file.seekable():  # a pipe: the backup is read twice, to verify it and to restore it
+                pipe, file = file, stack.enter_context(tempfile.TemporaryFile())
+                shutil.copyfileobj(pipe, file)
+                file.flush()
             yield BackupReader(file, str(path), lambda done, total: report("bytes", done, total))
     except OSError as error:
         raise LocalError(f"cannot read {path}: {error.strerror or error}") from None

@@ -149,6 +149,19 @@ class Connection:
         raise BrokenError(f"no etcd member is available ({'; '.join(causes)})")
 
     # --- health
+    async def health(self) -> dict[Member, str]:
+        """Probe all members now. Return the error of each; an empty string if it is healthy."""
+
+        async def probe(member: Member) -> str:
+            try:
+                async with asyncio.timeout(2 * PROBE_LATE_SECONDS):
+                    await member.call(self._probe)
+            except (WetwareError, TimeoutError) as error:
+                return str(error) or "no response"
+            return ""
+
+        return dict(zip(self._members, await asyncio.gather(*map(probe, self._members)), strict=True))
+
     def _start(self, work: Awaitable[None]) -> asyncio.Task[None]:
         task = asyncio.ensure_future(work)
         self._tasks.add(task)

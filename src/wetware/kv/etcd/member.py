@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from wetware.kv.etcd.address import EtcdPlace
 
-__all__ = ["LeaseExistsError", "Member", "NotSentError", "libraries"]
+__all__ = ["LeaseExistsError", "Member", "NotSentError", "check_setup", "libraries"]
 
 T = TypeVar("T")
 
@@ -48,6 +48,13 @@ def libraries() -> tuple[Any, Any]:
     except ImportError:
         raise LocalError("a store in etcd needs the extra 'etcd': pip install 'wetware[etcd]'") from None
     return grpc, aetcd.rpc
+
+
+def check_setup(place: EtcdPlace) -> None:
+    """Raise `LocalError` if a TLS file is unreadable or the client library is missing."""
+    for path in filter(None, place.tls or ()):
+        _read(path)
+    libraries()
 
 
 class Member:
