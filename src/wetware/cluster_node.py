@@ -52,6 +52,7 @@ from wetware.host.cluster_keys import ClusterKeys
 from wetware.host.cluster_peers import PEERING, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import ClusterContext
+from wetware.host.handoffs import NodeHandoffs
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.channels.server import CHANNELS
@@ -224,9 +225,12 @@ class Cluster:
                 stack.callback(self.extras.pop, VOLUME + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
             extensions = self.node.guests.extensions
+            handoffs = NodeHandoffs(self.me, self.policy)
             # last in the list, so that an entry of `extras` replaces a feature's capability of the same name
             services = ClusterServices(
-                self.extras, self.node.guests.blobs, (self.pubsub.revoke, self._network.revoke)
+                self.extras,
+                self.node.guests.blobs,
+                (self.pubsub.revoke, self._network.revoke, handoffs.revoke),
             )
             extensions.append(services)
             stack.callback(extensions.remove, services)
@@ -242,6 +246,8 @@ class Cluster:
             stack.push_async_callback(vat.close)
             peers = Peers(vat, self.key, tls, self.server, ring, self.ns, membership)
             stack.push_async_callback(peers.close)
+            handoffs.join(peers)
+            stack.push_async_callback(handoffs.close)
             listener = Listener(tls, self.server, self._keys.accepted, self.ns, self._admit)
             stack.push_async_callback(listener.close)
             cluster_peers = ClusterPeers(self.me, peers, lambda: (r.beat.peer for r in membership.core.table))
@@ -252,6 +258,7 @@ class Cluster:
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
             peers.connected = remote_nodes.resumption.watch
+            remote_nodes.resumption.handoffs = handoffs
             stack.callback(remote_nodes.leave)
             stack.callback(peers.on_lost(lambda peer, _: relays.connection_lost(peer)))
             relays.start()

@@ -31,5 +31,11 @@ class ServerBase:
     SERIAL_STREAMS: ClassVar[bool] = True
     """Whether the object's other calls wait for its streaming ones, and fail when one of those has failed."""
 
+    HANDOFF: ClassVar[bool | None] = None
+    """Whether a node lets its holders hand this object off to other nodes (`docs/handoff.md`).
+
+    None means yes for an application's classes, and no for wetware's own and their subclasses.
+    """
+
     def released(self) -> None:
         """Called on the loop when the last reference to this object is gone. For a subclass to override."""

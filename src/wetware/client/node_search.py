@@ -20,6 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.backoff import ExponentialBackoff
+from wetware.capnp.rpc.giving import GiverNetwork
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
@@ -85,6 +86,7 @@ class NodeSearch:
         self._peers = peers
         self._ns = ns
         self._tls = Tls(self.key)
+        self._handoffs = GiverNetwork(self.key.peer.binary)
         self._directory = RuntimeDirectory() if runtime is None else runtime
         self._ring = ring
         self._members: dict[PeerId, list[Address]] = {}
@@ -208,6 +210,7 @@ class NodeSearch:
         try:
             secured = await dial(address, self._tls, ring, self._ns, expected=expected)
             connection = self._vat.adopt(secured.transport)
+            self._handoffs.attach(connection, secured.peer.peer.binary, peer_accepts=True)
             try:
                 session = await log_in(connection, self.key)
             except BaseException:

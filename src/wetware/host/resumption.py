@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
     from wetware.host.guest_sessions import Runs
+    from wetware.host.handoffs import NodeHandoffs
 
 __all__ = ["KEPT", "Resumption"]
 
@@ -76,6 +77,7 @@ class Resumption:
     """
 
     def __init__(self, programs: Vat, run: Runs) -> None:
+        self.handoffs: NodeHandoffs | None = None
         self._programs = programs
         self._run = run
         self._cluster_peers: ClusterPeers | None = None
@@ -123,8 +125,11 @@ class Resumption:
         return {
             number: None if is_lost(client) else client
             for number, client in clients.items()
-            if isinstance(end := end_of(client), ImportCap)
-            and getattr(end.connection, "limits", None) is limits
+            if (
+                isinstance(end := end_of(client), ImportCap)
+                and getattr(end.connection, "limits", None) is limits
+            )
+            or (self.handoffs is not None and self.handoffs.is_resumable(exported[number]))
         }
 
     # --- the node that holds ---
@@ -146,10 +151,12 @@ class Resumption:
                 return
             for number, one in zip(wanted, found, strict=False):
                 cap = held[number]()
-                if cap is None:
+                if cap is None or cap.target is not None:  # a capability that was revoked stays broken
                     continue
                 if one.which == "capability" and one.capability:
                     cap.resume(cast("Cap", hook_of(one.capability)))
+                    if self.handoffs is not None:
+                        self.handoffs.resumed(cap)
                 elif one.which == "ended":
                     cap.resume(BrokenCap(DisconnectedError("the program that offered this has ended")))
             return

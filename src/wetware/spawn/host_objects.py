@@ -136,6 +136,8 @@ class _Exported(HostObject_Server):
 
     __slots__ = ("_allowance", "_methods", "_semaphore")
 
+    HANDOFF = True
+
     def __init__(self, methods: dict[str, Callable[..., Any]], allowance: Allowance) -> None:
         self._methods = methods
         self._allowance = allowance

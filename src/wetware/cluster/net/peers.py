@@ -72,6 +72,7 @@ class Peers:
     Attributes:
         ring: the keys of the cluster.
         connected: called with each new connection to a node, and its name.
+        admitted: called with each new connection, and whether its peer is a node rather than a client.
     """
 
     def __init__(
@@ -98,6 +99,7 @@ class Peers:
         self._lost: dict[int, Callable[[PeerId, str], None]] = {}
         self._closed = False
         self.connected: Callable[[PeerId, bytes, Connection], None] = lambda *_: None
+        self.admitted: Callable[[PeerId, Connection, bool], None] = lambda *_: None
         self._unsubscribe = membership.subscribe(self._heard)
 
     async def session(self, peer: PeerId, *, timeout: float = DEFAULT_TIMEOUT) -> Session:  # noqa: ASYNC109 - the error lists what was tried
@@ -130,6 +132,15 @@ class Peers:
         except TimeoutError:
             where = ", ".join(map(str, self._membership.addresses(peer))) or "no known address"
             raise UnreachableError(f"could not reach {peer} within {timeout:g} s: tried {where}") from None
+
+    def established(self, peer: PeerId) -> Connection | None:
+        """Return the open connection on which this node has logged in at `peer`, if there is one."""
+        found = self._sessions.get(peer)
+        return None if found is None or found[0].is_closed else found[0]
+
+    def is_member(self, peer: PeerId) -> bool:
+        """Return whether the membership knows `peer`."""
+        return self._membership.record(peer) is not None
 
     async def _dial(self, peer: PeerId) -> Session:
         tried: list[str] = []
@@ -217,6 +228,7 @@ class Peers:
         connection = self._vat.adopt(secured.transport)
         self._connections.setdefault(peer, {})[connection] = secured.peer.instance
         connection.link.closed.add_done_callback(lambda _: self._ended(peer, connection))
+        self.admitted(peer, connection, bool(secured.peer.instance))
         if secured.peer.instance:  # a client has none
             self.connected(peer, secured.name, connection)
         return connection

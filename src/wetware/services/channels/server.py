@@ -365,6 +365,7 @@ class _Closes:
 class _Handle:
     """Holds a channel."""
 
+    HANDOFF: ClassVar[bool | None] = True
     rights: ClassVar[frozenset[str]] = frozenset()
 
     def __init__(self, host: _Host) -> None:

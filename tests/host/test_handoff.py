@@ -1,0 +1,282 @@
+"""Three-party handoff in a cluster: clients pass capabilities of node 0 to other nodes."""
+
+import asyncio
+import contextlib
+
+import pytest
+from cluster_of_nodes import CAP, until
+from programs_of_nodes import Program
+from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+
+from wetware import connect, exported
+from wetware.capnp.client import hook_of
+from wetware.capnp.rpc import vat
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.server_base import ServerBase
+from wetware.cluster.net.dialer import UnreachableError
+from wetware.errors import BrokenError, RemoteError
+from wetware.host.handoffs import _class_allows_handoff
+from wetware.schema.capstore_capnp import CapStore, CapStore_Server
+from wetware.schema.process_capnp import Process
+from wetware.services.channels.server import new_channel
+
+ALL = 'grant = "all"'
+DENIED = "deny = true"
+
+
+class Box(CapStore_Server):
+    """An application's object: `set` records the name, and `get` returns a new box."""
+
+    def __init__(self):
+        self.names = []
+
+    async def set(self, *, id, cap, context):  # noqa: A002 - the schema's
+        self.names.append(id)
+
+    async def get(self, *, id, context):  # noqa: A002 - the schema's
+        return {"cap": Box()}
+
+
+@pytest.fixture(autouse=True)
+def _generous_timeouts(monkeypatch):
+    """On a busy machine, a timeout would turn a handoff into a fallback."""
+    monkeypatch.setattr("wetware.host.handoffs.CONNECT_TIMEOUT_SECONDS", CAP)
+    monkeypatch.setattr("wetware.capnp.rpc.core.handoff.ACCEPT_TIMEOUT_SECONDS", CAP)
+    monkeypatch.setattr(vat, "HANDOFF_LINGER_SECONDS", CAP)
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada=ALL, tim=TENANT) as made:
+        yield made
+
+
+@contextlib.asynccontextmanager
+async def login(cluster, name, number):
+    address, key = cluster.clusters[number].address, cluster.keys[name]
+    async with connect([address], runtime=cluster.place.runtime, key=key, timeout=CAP) as client:
+        yield await client.reached()
+
+
+async def inbox(cluster, number, name="inbox"):
+    """Start a program that keeps what it is given. Unlike store entries, that outlives a revocation."""
+    program = await Program().start(cluster.nodes[number])
+    cluster.stack.push_async_callback(program.vat.close)
+    await cluster.nodes[number].cap_store.set(name, await program.process.capability())
+    return program
+
+
+@contextlib.asynccontextmanager
+async def passed(cluster, thing, *, by="ada", prefix=""):
+    """Publish `thing` on node 0 and pass it to a program on node 1; yield it as that program has it."""
+    await cluster.nodes[0].cap_store.set(f"{prefix}thing", thing)
+    program = await inbox(cluster, 1, f"{prefix}inbox")
+    async with login(cluster, by, 0) as host, login(cluster, by, 1) as recipient:
+        cap = await host.cap_store.get("thing", CapStore)
+        await (await recipient.cap_store.get("inbox", CapStore)).set(id="thing", cap=cap)
+        yield program.kept["thing"]._as(CapStore)
+
+
+async def works(cap):
+    try:
+        await cap.set(id="probe", cap=None)
+    except BrokenError:
+        return False
+    return True
+
+
+def cut(cluster):
+    for connection in list(cluster.clusters[0].peers._connections[cluster.clusters[1].me]):
+        connection.kill("the cable was cut")
+
+
+async def test_calls_keep_their_order_and_work_after_the_giver_has_left(cluster):
+    box = Box()
+    async with passed(cluster, box) as cap:
+        calls = [cap.set(id=str(number), cap=None) for number in range(3)]
+    await asyncio.gather(*calls, cap.set(id="3", cap=None))
+    assert box.names == ["0", "1", "2", "3"]
+
+
+async def test_object_of_a_program_is_handed_off(cluster):
+    program = await inbox(cluster, 0)
+    async with passed(cluster, await program.process.capability()) as cap:
+        pass
+    assert await works(cap)
+    assert list(program.kept) == ["probe"]
+
+
+async def test_chain_over_clients_and_nodes_ends_with_its_first_giver(tmp_path):
+    async with tenant_cluster(tmp_path, 3, ada=ALL, bob=ALL) as cluster:
+        async with passed(cluster, Box()):
+            pass
+        async with login(cluster, "bob", 1) as second, login(cluster, "bob", 2) as third:
+            program = await second.cap_store.get("inbox", CapStore)
+            await third.cap_store.set("thing", (await program.get(id="thing")).cap)
+        last = await cluster.nodes[2].cap_store.get("thing", CapStore)
+        assert await works(last)
+        cluster.clusters[0].use_policy(cluster.policy(ada=DENIED))
+        assert not await works(last)
+
+
+async def test_nodes_pass_a_capability_on_and_drop_out_of_its_path(tmp_path):
+    async with tenant_cluster(tmp_path, 4) as cluster:
+        cap = Box()
+        for giver, recipient in zip(cluster.clusters, cluster.clusters[1:], strict=False):
+            await (await giver.peers.session(recipient.me)).cap_store.set(id="thing", cap=cap)
+            cap = await recipient.node.cap_store.get("thing", CapStore)
+        await until(lambda: not hook_of(cap).resolved().is_promise)
+        assert hook_of(cap).resolved().connection.handoff.peer == cluster.clusters[0].me.binary
+        assert await works(cap)
+
+
+async def test_revoking_the_giver_on_the_host_ends_the_capability_and_its_results(cluster):
+    async with passed(cluster, Box()) as cap:
+        pass
+    result = (await cap.get(id="")).cap._as(CapStore)
+    assert await works(result)
+    cluster.nodes[0].guests.revoke(cluster.keys["tim"].peer, "another account")
+    assert await works(cap)
+    cluster.clusters[0].use_policy(cluster.policy(ada=DENIED))
+    assert not await works(cap)
+    assert not await works(result)
+
+
+@pytest.mark.parametrize("revoked_at", [0, 1])
+async def test_capability_survives_a_reconnection_and_stays_revocable(cluster, revoked_at):
+    async with passed(cluster, Box()) as cap:
+        pass
+    for _ in range(2):
+        cut(cluster)
+        while not await works(cap):  # noqa: ASYNC110 - nothing signals the reconnection
+            await asyncio.sleep(0.01)
+    cluster.clusters[revoked_at].use_policy(cluster.policy(ada=DENIED))
+    assert not await works(cap)
+
+
+async def test_leash_of_the_givers_policy_still_counts_the_calls(tmp_path):
+    leashed = f"{ALL}\nleash.capStore.max_calls = {{ set = 2 }}"
+    async with tenant_cluster(tmp_path, 2, ada=leashed) as cluster:
+        async with passed(cluster, Box()) as cap:
+            await cap.set(id="1", cap=None)
+        await cap.set(id="2", cap=None)
+        with pytest.raises(RemoteError, match="set"):
+            await cap.set(id="3", cap=None)
+
+
+async def test_membrane_of_the_giver_stays_in_the_path(cluster):
+    await cluster.nodes[0].cap_store.set("thing", Box())
+    membrane = Membrane()
+    async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
+        await recipient.cap_store.set("thing", membrane.wrap(await host.cap_store.get("thing", CapStore)))
+        cap = await cluster.nodes[1].cap_store.get("thing", CapStore)
+        assert await works(cap)
+        membrane.revoke()
+        assert not await works(cap)
+
+
+async def test_process_and_session_end_with_their_client(cluster):
+    program = await inbox(cluster, 1)
+    async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
+        process = await host.spawn(SLEEPER)
+        here = cluster.nodes[0].find(process.pid)
+        box = await recipient.cap_store.get("inbox", CapStore)
+        granted = [extra.client for extra in host.session.extra]
+        for cap in (host.executor, host.session.cap_store, *granted, process.capability):
+            assert not hook_of(cap).resolved().transferable
+            await box.set(id=str(len(program.kept)), cap=cap)
+        held = list(program.kept.values())[-1]._as(Process)
+        assert (await held.info()).info.pid == process.pid
+    await here.monitor()
+    with pytest.raises(BrokenError):
+        await held.info()
+
+
+def test_only_channels_and_exported_objects_are_transferable_among_built_in_classes():
+    import wetware.kv.server  # noqa: F401, PLC0415 - has the leases
+
+    def descendants(kind):
+        return [kind, *(found for child in kind.__subclasses__() for found in descendants(child))]
+
+    generic = ("wetware.capnp.", "wetware.schema.")
+    allowed = {
+        kind.__module__
+        for kind in descendants(ServerBase)
+        if kind.__module__.startswith("wetware.") and not kind.__module__.startswith(generic)
+        if _class_allows_handoff(kind)
+    }
+    assert allowed == {type(exported(print)).__module__, type(new_channel()).__module__}
+
+
+async def test_class_can_forbid_its_handoff(cluster):
+    class Private(Box):
+        HANDOFF = False
+
+    async with passed(cluster, Private()) as cap:
+        assert await works(cap)
+    assert not await works(cap)
+
+
+async def test_channel_is_handed_off_and_closes_when_the_recipient_is_lost(cluster):
+    released = []
+
+    class Watched(type(new_channel())):
+        def released(self):
+            released.append(True)
+
+    async with passed(cluster, Watched(new_channel().host)) as cap:
+        await cluster.nodes[0].cap_store.delete("thing")
+    await until(lambda: not hook_of(cap).resolved().is_promise)
+    assert not released
+    cut(cluster)
+    await until(lambda: released)
+
+
+async def test_capability_of_a_tenant_is_proxied(cluster):
+    async with passed(cluster, Box(), by="tim", prefix=f"tenants/{cluster.keys['tim'].peer}/") as cap:
+        assert await works(cap)
+    assert not await works(cap)
+
+
+async def test_object_of_a_client_is_proxied_by_its_node(cluster):
+    async with login(cluster, "ada", 0) as host:
+        await host.cap_store.set("thing", Box())
+        session = await cluster.clusters[1].peers.session(cluster.clusters[0].me)
+        cap = (await session.cap_store.get(id="thing")).cap._as(CapStore)
+        assert not hook_of(cap).resolved().transferable
+        assert await works(cap)
+
+
+async def test_falls_back_if_the_recipient_may_not_log_in_at_the_host(cluster):
+    policy = cluster.policy()
+    policy.accounts = {**policy.accounts, cluster.clusters[1].me: None}
+    cluster.clusters[0].use_policy(policy)
+    async with passed(cluster, Box()) as cap:
+        assert await works(cap)
+    assert not await works(cap)
+
+
+async def test_falls_back_if_the_recipient_cannot_reach_the_host(cluster, monkeypatch):
+    async def unreachable(_peer):
+        raise UnreachableError("a firewall is in the way")
+
+    monkeypatch.setattr(cluster.clusters[1].peers, "_dial", unreachable)
+    cluster.clusters[1].peers.cut(cluster.clusters[0].me, "a firewall is in the way")
+    async with passed(cluster, Box()) as cap:
+        assert await works(cap)
+    assert not await works(cap)
+
+
+@pytest.mark.parametrize("old", [False, True])
+async def test_introduce_uses_handoff_unless_a_node_is_old(cluster, old):
+    program = await inbox(cluster, 0)
+    if old:
+        cluster.clusters[0].peers.admitted = lambda *_: None
+    async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
+        offered = await recipient.introduce(await host.find(program.process.pid), CapStore)
+        receiver = await inbox(cluster, 1)
+        await (await recipient.cap_store.get("inbox", CapStore)).set(id="thing", cap=offered)
+    cap = receiver.kept["thing"]._as(CapStore)
+    assert await works(cap)
+    cluster.clusters[0].use_policy(cluster.policy(ada=DENIED))
+    assert await works(cap) == old
