@@ -193,7 +193,7 @@ async def test_process_and_session_end_with_their_client(cluster):
 
 
 def test_only_channels_and_exported_objects_are_transferable_among_built_in_classes():
-    import wetware.kv.server  # noqa: F401, PLC0415 - has the leases
+    import wetware.kv.server  # noqa: F401 - has the leases
 
     def descendants(kind):
         return [kind, *(found for child in kind.__subclasses__() for found in descendants(child))]
