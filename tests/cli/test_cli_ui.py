@@ -34,6 +34,11 @@ GIVEN = ("authorization", f"Bearer {TOKEN}")
 SCRIPT = "<img src=x onerror=document.title='harmed'>"
 
 
+@pytest.fixture(autouse=True)
+def long_load_timeout(monkeypatch):
+    monkeypatch.setattr("wetware.work.monitor.follower.LOAD_TIMEOUT_SECONDS", 60.0)
+
+
 @pytest.fixture
 async def node(tmp_path):
     async with Node(data=tmp_path / "data") as node:

@@ -1,5 +1,6 @@
 """Traces of runs with OpenTelemetry."""
 
+import asyncio
 import subprocess
 import sys
 
@@ -15,6 +16,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
+from wetware import Node
 from wetware.capnp.client import hook_of
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject
@@ -23,7 +25,7 @@ from wetware.schema.http_capnp import Requester
 
 @pytest.fixture
 def spans(monkeypatch):
-    """What was traced, in the order of its end."""
+    """Return a function that lists the finished spans, in the order in which they ended."""
     kept = InMemorySpanExporter()
     provider = TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(kept))
@@ -46,8 +48,40 @@ async def test_calls_and_requests_are_in_the_trace_of_their_run(spans):
     assert {each.parent.span_id for each in calls} == {run.context.span_id}
     _, wrong, request, refused = calls
     assert (wrong.status.is_ok, wrong.status.description) == (False, "TypeError")
-    assert request.attributes == {"http.request.method": "GET", "server.address": "site.test"}
+    assert request.attributes == {
+        "http.request.method": "GET",
+        "server.address": "site.test",
+        "server.port": 80,
+        "http.response.status_code": 200,
+    }
     assert [each.status.is_ok for each in (request, refused)] == [True, False]
+
+
+async def test_request_is_a_client_span_that_fails_with_an_error_status(spans):
+    async with WebServer({}) as web:
+        options = {"http": f"site.test={web.at}"}
+        with traced_run(None, options):
+            await Requester(hook_of(options["http"])).get(url="http://site.test/missing")
+    request = spans()[0]
+    assert (request.kind, request.status.is_ok) == (trace.SpanKind.CLIENT, False)
+    assert (request.attributes["http.response.status_code"], request.attributes["error.type"]) == (404, "404")
+
+
+async def test_spans_of_concurrent_host_functions_are_children_of_their_calls(spans):
+    both = asyncio.Barrier(2)
+
+    async def lookup():
+        await both.wait()
+        trace.get_tracer("shop").start_span("SELECT").end()
+        raise KeyError("a secret")
+
+    options = {"capabilities": {"lookup": lookup}}
+    with traced_run(None, options):
+        function = HostObject(hook_of(options["capabilities"]["lookup"]))
+        await asyncio.gather(*(function.call(method="", arguments=b"[[],{}]") for _ in range(2)))
+    calls = {each.context.span_id for each in spans() if each.name == "lookup"}
+    assert ({each.parent.span_id for each in spans() if each.name == "SELECT"}, len(calls)) == (calls, 2)
+    assert "secret" not in "".join(each.to_json() for each in spans())
 
 
 def test_off_unless_it_was_set_up():
@@ -71,3 +105,14 @@ class TestInside:
         assert result.value == 2.5
         assert [each.name for each in spans()] == ["price", "run"]
         assert spans()[1].attributes["wetware.end"] == "exited with code 0"
+
+    async def test_each_snippet_of_an_interpreter_has_a_span_with_its_calls(self, spans):
+        async with Node() as node, node.interpreter(capabilities={"price": lambda: 2.5}) as python:
+            for source in ("await price()", "await price() / 0"):
+                await python.run(source)
+        first_call, first, second_call, second = spans()
+        assert [(each.name, each.status.is_ok) for each in (first, second)] == [
+            ("snippet", True),
+            ("snippet", False),
+        ]
+        assert (first_call.parent, second_call.parent) == (first.context, second.context)

@@ -46,6 +46,7 @@ from wetware.services.capstore.store import Store, store_of
 from wetware.services.outbound.grants import NETWORK, with_network
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.asking import asking_of
+from wetware.spawn.node_age import reject_old_node
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import info_of
 from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec
@@ -206,6 +207,7 @@ class RemoteNode(RemoteWorkMethods):
         for extra in self.session.extra:
             if extra.name == name:
                 return extra.client if kind is None else extra.client._as(kind)  # noqa: SLF001 - casts the capability
+        reject_old_node(self.session, name)
         granted = ", ".join(sorted(extra.name for extra in self.session.extra)) or "nothing"
         raise LocalError(f"{self.name} has granted no {name!r} to this account; it has granted {granted}")
 

@@ -20,6 +20,7 @@ from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, 
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.spawn.node_age import reject_old_node
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Collection, Mapping
@@ -41,6 +42,7 @@ def store_of(session: Session) -> Store:
     for extra in session.extra:
         if extra.name == "store":
             return Store(extra.client, scope=("", False))
+    reject_old_node(session, "store")
     raise LocalError(
         "this session holds no store: a node's policy has to grant 'store', and whoever spawns a program "
         "has to hand it on"

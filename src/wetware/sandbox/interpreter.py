@@ -46,6 +46,7 @@ from wetware.sandbox.run import (
 )
 from wetware.sandbox.running import collect
 from wetware.sandbox.snapshots.saved import sessions_of
+from wetware.sandbox.tracing import trace_calls, traced_snippet
 from wetware.spawn.waiting import time_limit
 from wetware.wasm.limits import Limits
 
@@ -54,6 +55,7 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.traced_calls import TracedCalls
 
 __all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry"]
 
@@ -115,6 +117,7 @@ class Interpreter:
         self._given = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
         self._token = new_token()
         self._process: Any = None
+        self._calls: TracedCalls | None = None
         self._output, self._errors = bytearray(), bytearray()
         self._changed = asyncio.Event()
         self._lock = asyncio.Lock()
@@ -146,6 +149,7 @@ class Interpreter:
             start = await sessions.find(self._start)
             self._limits = self._limits_from(start)
             program: Any = await sessions.program(start, self._limits)
+        self._calls = trace_calls(options)
         first = initial_request(self._token, options)
         options["limits"] = replace(self._limits, output=None)
         if self._start is None:
@@ -178,6 +182,8 @@ class Interpreter:
         """End the interpreter. Leaving its `async with` block does the same."""
         if self._timer is not None:
             self._timer.cancel()
+        if self._calls is not None:
+            self._calls.end_open_calls()
         if self._process is None:  # never started
             return
         try:
@@ -236,7 +242,11 @@ class Interpreter:
         }
         async with self._exclusive():
             self._count += 1
-            return await self._run({**message, "name": f"<snippet {self._count}>"}, seconds)
+            with traced_snippet(self._node, self._calls) as traced:
+                result = await self._run({**message, "name": f"<snippet {self._count}>"}, seconds)
+                if traced is not None:
+                    traced.ended(result.reason, ok=result.ok)
+            return result
 
     @contextlib.asynccontextmanager
     async def _exclusive(self) -> AsyncIterator[None]:

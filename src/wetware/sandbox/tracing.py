@@ -1,10 +1,12 @@
-"""Traces of runs, for programs that have set up OpenTelemetry: a run, and what it calls, as one trace.
+"""OpenTelemetry spans for runs, snippets and durable work, and for the calls that their code makes.
 
-Rules that hold here:
+Invariants:
 
-1. Without a provider of traces nothing is done, and nothing imported (test_off_unless_it_was_set_up).
-2. What a run is handed stands behind a membrane, which sees each call outwards, from whichever node it comes.
-3. A span names what was called, and the host of a request: neither arguments, nor paths, nor results.
+1. Unless the program has set up a tracer provider, nothing is imported or wrapped
+   (test_off_unless_it_was_set_up).
+2. Capabilities are wrapped where they are granted, so their calls are traced from whichever node they come.
+3. Spans name the method that was called, and the host of a request. They never contain arguments, paths,
+   results or the messages of exceptions.
 
 The named test is in `tests/sandbox/test_tracing.py`.
 """
@@ -12,27 +14,23 @@ The named test is in `tests/sandbox/test_tracing.py`.
 from __future__ import annotations
 
 import sys
-from contextlib import nullcontext
-from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Self
-from urllib.parse import urlsplit
+from contextlib import contextmanager, nullcontext
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
     from contextlib import AbstractContextManager
 
-    from opentelemetry.context import Context
     from opentelemetry.trace import Span, Tracer
 
-    from wetware.capnp.rpc.membrane import Crossing
+    from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = ["Traced", "traced_run"]
-
-MOST: Final = 10_000
-"""Calls of one run that get spans; those beyond are counted in the run's."""
+__all__ = ["Traced", "current_span", "is_enabled", "set_error", "trace_calls"]
+__all__ += ["traced_run", "traced_send", "traced_snippet", "traced_task"]
 
 
 def _tracer() -> Tracer | None:
-    """The tracer of this program; None where it has set up none."""
+    """Return the program's tracer, or None if it has not set up a provider."""
     api = sys.modules.get("opentelemetry.trace")
     if api is None or isinstance(api.get_tracer_provider(), api.ProxyTracerProvider | api.NoOpTracerProvider):
         return None
@@ -40,120 +38,124 @@ def _tracer() -> Tracer | None:
     return tracer
 
 
-def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[Traced | None]:
-    """The span of a run, for a `with` block; what the run is handed (`options`) is traced from then on."""
-    tracer = _tracer()
-    return nullcontext() if tracer is None else Traced(tracer, node, options)
+def is_enabled() -> bool:
+    """Return whether this program records traces."""
+    return _tracer() is not None
+
+
+def set_error(span: Span, error_type: str, description: str = "") -> None:
+    """Mark a span as failed. `error_type` must have few distinct values."""
+    from opentelemetry.trace import StatusCode
+
+    span.set_attribute("error.type", error_type)
+    span.set_status(StatusCode.ERROR, description or error_type)
 
 
 class Traced:
-    """One run that is traced."""
+    """The span of something that runs code."""
 
-    def __init__(self, tracer: Tracer, node: object, options: dict[str, Any]) -> None:
-        self._tracer = tracer
-        self._options = options
-        self._node = str(getattr(node, "name", "") or "")
-        self._begun: dict[Crossing, Span] = {}
-        self._count = 0
-        self._context: Context | None = None
-
-    def __enter__(self) -> Self:
-        from opentelemetry.trace import set_span_in_context
-
-        attributes = {"wetware.node": self._node} if self._node else {}
-        self._span = self._tracer.start_span("run", attributes=attributes)
-        self._context = set_span_in_context(self._span)
-        self._wrap()
-        return self
-
-    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        for span in self._begun.values():  # calls that the end of the run has cut off
-            span.end()
-        self._begun.clear()
-        if self._count > MOST:
-            self._span.set_attribute("wetware.calls", self._count)
-        if error is not None:
-            self._fail(self._span, type(error).__name__)
-        self._span.end()
+    def __init__(self, span: Span) -> None:
+        self.span = span
 
     def ended(self, reason: object, *, ok: bool) -> None:
-        """Note how the run has ended."""
-        self._span.set_attribute("wetware.end", str(reason))
+        """Record the exit reason."""
+        self.span.set_attribute("wetware.end", str(reason))
         if not ok:
-            self._fail(self._span, str(reason))
-
-    def _wrap(self) -> None:
-        from wetware.capnp.rpc.membrane import Membrane
-        from wetware.services.outbound.grants import NETWORK, with_network
-
-        options = self._options
-        held = with_network(options.get("capabilities"), options.get("http"), options.get("tcp"))
-        if not held:
-            return
-        wrapped = {
-            name: Membrane(partial(self._begin, name), done=self._done).wrap(given)
-            for name, given in held.items()
-        }
-        for name in NETWORK & wrapped.keys():
-            options[name] = wrapped.pop(name)
-        if wrapped:
-            options["capabilities"] = wrapped
-
-    def _begin(self, handed: str, crossing: Crossing) -> None:
-        if not crossing.inward:
-            return
-        self._count += 1
-        if self._count <= MOST:
-            name, attributes = _described(handed, crossing)
-            self._begun[crossing] = self._tracer.start_span(name, self._context, attributes=attributes)
-
-    def _done(self, crossing: Crossing, error: BaseException | None) -> None:
-        span = self._begun.pop(crossing, None)
-        if span is None:
-            return
-        if error is not None:
-            self._fail(span, type(error).__name__)
-        elif raised := _raised(crossing):
-            self._fail(span, raised)
-        span.end()
-
-    @staticmethod
-    def _fail(span: Span, why: str) -> None:
-        from opentelemetry.trace import Status, StatusCode
-
-        span.set_status(Status(StatusCode.ERROR, why))
+            set_error(self.span, getattr(reason, "kind", "_OTHER"), str(reason))
 
 
-def _raised(crossing: Crossing) -> str:
-    """The type of the exception that a function of Python has raised; else empty."""
-    from wetware.schema.host_object_capnp import HostObject
-
-    info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
-    if info is None or crossing.results is None:
-        return ""
-    return str(crossing.results.reader().root(info.results).raised)
-
-
-def _described(handed: str, crossing: Crossing) -> tuple[str, dict[str, str]]:
-    """The name of a call to what was handed over under a name, and its attributes."""
-    from wetware.capnp.rpc.vat import method_name
-    from wetware.schema.host_object_capnp import HostObject
-    from wetware.schema.http_capnp import Requester
-
-    info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
-    if info is not None:
-        return f"{handed}.{crossing.params.root(info.params).method}".rstrip("."), {}
-    info = Requester.METHODS.get((crossing.interface_id, crossing.method_id))
-    if info is None or info.name == "narrowed":
-        return method_name(crossing.interface_id, crossing.method_id), {}
-    params: Any = crossing.params.root(info.params)
-    asked = params.request if info.name == "request" else params
-    method = asked.method if info.name == "request" else info.name.upper()
-    return method, {"http.request.method": method, "server.address": _host(asked.url)}
+@contextmanager
+def current_span(tracer: Tracer, name: str, **options: Any) -> Iterator[Span]:
+    """Start a span and make it current. An exception fails it, but only its type is recorded."""
+    with tracer.start_as_current_span(
+        name, record_exception=False, set_status_on_exception=False, **options
+    ) as span:
+        try:
+            yield span
+        except BaseException as error:
+            set_error(span, type(error).__name__)
+            raise
 
 
-def _host(url: str) -> str:
-    try:
-        return urlsplit(url).hostname or ""
-    except ValueError:
-        return ""
+def trace_calls(options: dict[str, Any]) -> TracedCalls | None:
+    """Wrap the capabilities in the options of a spawn, in place. Return None if tracing is off."""
+    if (tracer := _tracer()) is None:
+        return None
+    from wetware.sandbox.traced_calls import TracedCalls
+
+    return TracedCalls(tracer, options)
+
+
+@contextmanager
+def _traced_code(name: str, node: object, calls: TracedCalls, *, last: bool) -> Iterator[Traced]:
+    node_name = str(getattr(node, "name", "") or "")
+    with current_span(
+        calls.tracer, name, attributes={"wetware.node": node_name} if node_name else {}
+    ) as span:
+        calls.enter(span)
+        try:
+            yield Traced(span)
+        finally:
+            calls.leave(span)
+            if last:
+                calls.end_open_calls()
+
+
+def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[Traced | None]:
+    """Return the span of a run, and wrap the capabilities in its `options`."""
+    calls = trace_calls(options)
+    return nullcontext() if calls is None else _traced_code("run", node, calls, last=True)
+
+
+def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextManager[Traced | None]:
+    """Return the span of one snippet of an interpreter, given the interpreter's result of `trace_calls`."""
+    return nullcontext() if calls is None else _traced_code("snippet", node, calls, last=False)
+
+
+def _messaging(operation: str, queue: str) -> dict[str, str]:
+    return {
+        "messaging.system": "wetware",
+        "messaging.operation.name": operation,
+        "messaging.operation.type": operation,
+        "messaging.destination.name": queue,
+    }
+
+
+@contextmanager
+def traced_send(queue: str, count: int) -> Iterator[str]:
+    """Trace the submission of work. Yield the span's W3C `traceparent`, or "" if it is not recorded."""
+    if (tracer := _tracer()) is None:
+        yield ""
+        return
+    from opentelemetry.trace import SpanKind
+    from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
+
+    attributes = {**_messaging("send", queue), "messaging.batch.message_count": count}
+    with current_span(tracer, f"send {queue}", kind=SpanKind.PRODUCER, attributes=attributes) as span:
+        carrier: dict[str, str] = {}
+        if span.is_recording():
+            TraceContextTextMapPropagator().inject(carrier)
+        yield carrier.get("traceparent", "")
+
+
+@contextmanager
+def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> Iterator[Traced | None]:
+    """Trace an attempt of a job or a turn of a function, linked to the span of `traced_send`."""
+    if (tracer := _tracer()) is None:
+        yield None
+        return
+    from opentelemetry.context import Context
+    from opentelemetry.trace import Link, SpanKind, get_current_span
+    from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
+
+    extracted = TraceContextTextMapPropagator().extract({"traceparent": traceparent}, Context())
+    sender = get_current_span(extracted).get_span_context()
+    with current_span(
+        tracer,
+        f"process {queue}",
+        context=Context(),  # or all work would be a child of the span in which the node was started
+        kind=SpanKind.CONSUMER,
+        links=[Link(sender)] if sender.is_valid else [],
+        attributes={**_messaging("process", queue), **attributes},
+    ) as span:
+        yield Traced(span)

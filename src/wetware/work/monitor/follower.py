@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 __all__ = ["IndexFollower"]
 
 RETRY_INTERVAL_SECONDS: Final = 0.5
-LOAD_TIMEOUT_SECONDS: Final = 4.0
+LOAD_TIMEOUT_SECONDS: Final = 8.0
 """How long a request waits for the first load. It is below the default scrape timeout of Prometheus."""
 RECORDS_PER_TURN: Final = 200
 

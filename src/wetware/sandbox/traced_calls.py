@@ -1,0 +1,166 @@
+"""The spans of the calls that a process makes to its capabilities. Imported only if tracing is on."""
+
+from __future__ import annotations
+
+import contextlib
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import urlsplit
+
+from opentelemetry.trace import SpanKind, set_span_in_context
+
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.rpc.vat import method_name
+from wetware.sandbox.tracing import current_span, set_error
+from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.schema.http_capnp import Requester
+from wetware.services.outbound.grants import NETWORK, with_network
+from wetware.spawn.host_objects import methods_of
+
+if TYPE_CHECKING:
+    from opentelemetry.context import Context
+    from opentelemetry.trace import Span, Tracer
+
+    from wetware.capnp.rpc.membrane import Crossing
+
+__all__ = ["TracedCalls"]
+
+MAX_CALL_SPANS: Final = 10_000
+"""The maximum number of calls of one run or snippet that get a span. Further calls are only counted."""
+MAX_NAME_LENGTH: Final = 100
+_HTTP_METHODS: Final = frozenset(
+    {"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH"}
+)
+_DEFAULT_PORTS: Final = {"http": 80, "https": 443}
+
+
+class TracedCalls:
+    """Wraps the capabilities in the options of a spawn, in place.
+
+    Attributes:
+        tracer: creates the spans.
+        parent: the context of the current run or snippet, or of the last one.
+    """
+
+    def __init__(self, tracer: Tracer, options: dict[str, Any]) -> None:
+        self.tracer = tracer
+        self.parent: Context | None = None
+        self._open: dict[Crossing, Span] = {}
+        self._count = 0
+        wrapped: dict[str, Any] = {}
+        for name, given in with_network(
+            options.get("capabilities"), options.get("http"), options.get("tcp")
+        ).items():
+            if methods_of(given) is not None:
+                wrapped[name] = _TracedObject(self, name, given)
+            else:
+                wrapped[name] = Membrane(partial(self._start, name), done=self._end).wrap(given)
+        for name in NETWORK & wrapped.keys():
+            options[name] = wrapped.pop(name)
+        if wrapped:
+            options["capabilities"] = wrapped
+
+    def enter(self, span: Span) -> None:
+        """Make a span the parent of the following calls."""
+        self.parent, self._count = set_span_in_context(span), 0
+
+    def leave(self, span: Span) -> None:
+        """Record in the span given to `enter` whether calls were left without a span."""
+        if self._count > MAX_CALL_SPANS:
+            span.set_attribute("wetware.calls", self._count)
+
+    def end_open_calls(self) -> None:
+        """End the spans of the calls that the exit of the process has cut off."""
+        while self._open:
+            self._open.popitem()[1].end()
+
+    def admit(self) -> bool:
+        """Count a call, and return whether it gets a span."""
+        self._count += 1
+        return self._count <= MAX_CALL_SPANS
+
+    def _start(self, granted_as: str, crossing: Crossing) -> None:
+        if crossing.inward and self.admit():
+            name, kind, attributes = _describe(granted_as, crossing)
+            self._open[crossing] = self.tracer.start_span(name, self.parent, kind, attributes)
+
+    def _end(self, crossing: Crossing, error: BaseException | None) -> None:
+        if (span := self._open.pop(crossing, None)) is None:
+            return
+        try:
+            if error is not None:
+                set_error(span, type(error).__name__)
+            else:
+                _record_results(span, crossing)
+        finally:
+            span.end()
+
+
+class _TracedObject(HostObject_Server):
+    """Calls a function of this program with its span current, so that the function's own spans are children.
+
+    A membrane cannot do that: the call that it forwards runs later, in another context.
+    """
+
+    __slots__ = ("_calls", "_name", "_target")
+
+    def __init__(self, calls: TracedCalls, name: str, target: Any) -> None:
+        self._calls = calls
+        self._name = name
+        self._target = target
+
+    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
+        call = partial(self._target.call, method=method, arguments=arguments, number=number, context=context)
+        if not self._calls.admit():
+            return await call()
+        with current_span(
+            self._calls.tracer, _call_name(self._name, method), context=self._calls.parent
+        ) as span:
+            reply = await call()
+            if raised := reply.get("raised"):
+                set_error(span, raised)
+            return reply
+
+
+def _call_name(granted_as: str, method: str) -> str:
+    return f"{granted_as}.{method[:MAX_NAME_LENGTH]}" if method else granted_as
+
+
+def _request_info(crossing: Crossing) -> Any:
+    """Return the schema of the method if the call is an HTTP request, or else None."""
+    info = Requester.METHODS.get((crossing.interface_id, crossing.method_id))
+    return None if info is None or info.name == "narrowed" else info
+
+
+def _describe(granted_as: str, crossing: Crossing) -> tuple[str, SpanKind, dict[str, Any]]:
+    """Return the name, kind and attributes of a call's span."""
+    info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
+    if info is not None:
+        return _call_name(granted_as, crossing.params.root(info.params).method), SpanKind.INTERNAL, {}
+    if (info := _request_info(crossing)) is None:
+        return method_name(crossing.interface_id, crossing.method_id), SpanKind.INTERNAL, {}
+    params: Any = crossing.params.root(info.params)
+    request = params.request if info.name == "request" else params
+    method = request.method if info.name == "request" else info.name.upper()
+    known = method in _HTTP_METHODS  # the guest chooses it, and the number of span names must be bounded
+    attributes: dict[str, Any] = {"http.request.method": method if known else "_OTHER"}
+    with contextlib.suppress(ValueError):  # the request itself fails with a better message
+        url = urlsplit(request.url)
+        attributes["server.address"] = url.hostname or ""
+        attributes["server.port"] = url.port or _DEFAULT_PORTS.get(url.scheme, 0)
+    return method if known else "HTTP", SpanKind.CLIENT, attributes
+
+
+def _record_results(span: Span, crossing: Crossing) -> None:
+    if crossing.results is None:
+        return
+    info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
+    if info is not None:
+        if raised := crossing.results.reader().root(info.results).raised:
+            set_error(span, raised)
+    elif (info := _request_info(crossing)) is not None:
+        status = crossing.results.reader().root(info.results).response.status
+        if status:
+            span.set_attribute("http.response.status_code", status)
+        if not 0 < status < 400:  # 0 is a request that got no response
+            set_error(span, str(status or "_OTHER"))
