@@ -92,6 +92,29 @@ def test_relative_links_point_to_existing_files(document):
             assert (document.parent / target).exists(), f"{document.name} links to {target}"
 
 
+def anchors_of(document):
+    """Return the anchors that GitHub and the site derive from a document's headings."""
+    headings = re.findall(r"^#+ (.+)$", FENCE.sub("", document.read_text(encoding="utf-8")), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def test_links_to_sections_point_to_existing_headings():
+    links = [
+        (document, target, anchor)
+        for document in DOCUMENTS
+        for target, anchor in re.findall(
+            r"\]\(([^):#]+\.md)?#([^)]+)\)", document.read_text(encoding="utf-8")
+        )
+    ]
+    assert links
+    broken = [
+        f"{document.name} links to {target}#{anchor}"
+        for document, target, anchor in links
+        if anchor not in anchors_of(document.parent / target if target else document)
+    ]
+    assert broken == []
+
+
 def test_every_option_of_run_is_documented():
     from wetware.cli.run import run
 
