@@ -1,4 +1,4 @@
-"""The modules that are compiled: what they must be like, and that they pass the tests of their rooms."""
+"""The compiled modules follow the rules for compilation and pass their packages' tests."""
 
 import ast
 import os
@@ -22,7 +22,7 @@ def classes(module):
     return [node for node in ast.walk(tree) if isinstance(node, ast.ClassDef)]
 
 
-def test_the_list_is_in_order():
+def test_listed_modules_exist_and_are_unique():
     assert len(set(MODULES)) == len(MODULES)
     assert [module for module in MODULES if not (ROOT / "src" / "wetware" / module).is_file()] == []
 
@@ -69,7 +69,7 @@ def test_the_compiled_modules_are_used(package):
 
 
 @pytest.mark.nightly
-def test_no_attribute_is_taken_for_none(package):
+def test_no_attribute_is_inferred_as_none(package):
     """Rule 4 of `compiled_modules`: where it is broken, an error path fails with a `TypeError` of its own."""
     files = list(package.glob("c/wetware/__native__compiled*.c"))
     assert len(files) == 2
@@ -79,7 +79,7 @@ def test_no_attribute_is_taken_for_none(package):
 
 
 @pytest.mark.nightly
-def test_weak_references_end_with_their_objects(package):
+def test_weak_references_are_cleared_with_their_objects(package):
     """Rule 6 of `compiled_modules`: in each way in which an object can end."""
     program = """if True:
         import gc, weakref
@@ -112,7 +112,7 @@ def test_weak_references_end_with_their_objects(package):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("suite", SUITES)
-def test_suite(package, suite):
+def test_package_tests_pass_against_compiled_modules(package, suite):
     """The room's tests pass against the compiled modules."""
     paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
     options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q"]

@@ -45,7 +45,7 @@ def test_cores_do_no_io():
     assert not wrong, "these are cores"
 
 
-def test_files_are_short():
+def test_source_files_have_at_most_550_lines():
     long = {
         name: count
         for name, path in MODULES.items()
@@ -54,7 +54,7 @@ def test_files_are_short():
     assert not long, f"one idea a file: {long}"
 
 
-def test_files_of_tests_have_names_of_their_own():
+def test_file_names_are_unique():
     """Else pytest takes one for the other, and runs neither."""
     names = Counter(path.name for path in TESTS.rglob("test_*.py"))
     assert not [name for name, count in names.items() if count > 1]

@@ -1,4 +1,4 @@
-"""The bootstrap's own decisions; that it sets up and runs is seen wherever it is used."""
+"""The decisions of make.py. Setup and running are exercised wherever it is used."""
 
 import importlib.util
 import os
@@ -39,7 +39,7 @@ def test_a_command_line_is_split(make, line, command, names, extra):
 
 
 @pytest.mark.parametrize("line", ["", "dance", "demo -- -x", "test -x"])
-def test_a_wrong_command_line_is_refused(make, line, capsys):
+def test_invalid_command_line_is_refused(make, line, capsys):
     with pytest.raises(SystemExit) as refused:
         make.parse(line.split())
     assert refused.value.code == 2
@@ -47,7 +47,7 @@ def test_a_wrong_command_line_is_refused(make, line, capsys):
 
 
 @pytest.mark.parametrize(("processors", "at_a_time"), [(1, None), (2, "3"), (64, "4")])
-def test_the_whole_suite_uses_the_processors(make, processors, at_a_time):
+def test_parallelism_follows_the_cpu_count(make, processors, at_a_time):
     chosen = make.side_by_side(processors)
     assert chosen == ([] if at_a_time is None else ["-n", at_a_time, "--dist", "loadfile"])
 
@@ -68,13 +68,13 @@ def test_the_demo_needs_the_compilers_only(make):
     )
 
 
-def test_the_projects_own_file_names_the_compiler(make):
+def test_real_pyproject_lists_the_compilers(make):
     first, rest = make.requirements((ROOT / "pyproject.toml").read_text(), "demo")
     assert any("componentize-py" in need for need in first)
     assert any("ziglang" in need for need in rest)
 
 
-def test_what_is_set_up_is_not_set_up_again(make):
+def test_finished_setup_is_not_repeated(make):
     made = make.stamp_of(PYPROJECT, "dev", ["pip"])
     assert make.is_done(made, make.stamp_of(PYPROJECT, "dev", []))
     assert make.is_done(made, make.stamp_of(PYPROJECT, "demo", [])), (
@@ -90,7 +90,7 @@ def test_a_changed_project_is_installed_into_the_same_environment(make):
     assert make.can_grow(made, wanted)
 
 
-def test_more_is_added_to_the_same_environment(make):
+def test_higher_level_extends_the_same_environment(make):
     for level in ("bare", "demo"):
         made = make.stamp_of(PYPROJECT, level, ["pip"])
         wanted = make.stamp_of(PYPROJECT, "dev", [])
@@ -99,13 +99,13 @@ def test_more_is_added_to_the_same_environment(make):
 
 
 @pytest.mark.parametrize("change", [{"python": "3.99"}, {"root": "/elsewhere"}, {"pip": None}])
-def test_another_python_or_place_needs_a_new_environment(make, change):
+def test_different_python_or_path_needs_a_new_environment(make, change):
     made = {**make.stamp_of(PYPROJECT, "dev", ["pip"]), **change}
     assert not make.is_done(made, make.stamp_of(PYPROJECT, "demo", []))
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "null"])
-def test_a_stamp_that_cannot_be_read_promises_nothing(make, text, tmp_path, monkeypatch):
+def test_unreadable_stamp_counts_as_not_set_up(make, text, tmp_path, monkeypatch):
     monkeypatch.setattr(make, "STAMP", tmp_path / "stamp")
     monkeypatch.setattr(make, "PYTHON", Path(sys.executable))
     (tmp_path / "stamp").write_text(text)
@@ -129,7 +129,7 @@ def without_ensurepip(make, tmp_path, monkeypatch):
 
 
 @pytest.mark.usefixtures("without_ensurepip")
-def test_without_ensurepip_a_pip_from_outside_is_used(make):
+def test_outside_pip_is_used_without_ensurepip(make):
     command = make.create_venv()
     assert command[-2:] == ["--python", str(make.PYTHON)]
     where = subprocess.run([*command, "--version"], capture_output=True, text=True, check=True, timeout=60)
@@ -137,7 +137,7 @@ def test_without_ensurepip_a_pip_from_outside_is_used(make):
 
 
 @pytest.mark.usefixtures("without_ensurepip")
-def test_without_any_pip_it_says_what_to_install(make, monkeypatch):
+def test_missing_pip_error_says_what_to_install(make, monkeypatch):
     wrapped = make.subprocess.run
 
     def run(command, **options):
@@ -151,14 +151,14 @@ def test_without_any_pip_it_says_what_to_install(make, monkeypatch):
     assert not make.VENV.exists()
 
 
-def test_a_failing_step_names_itself_and_what_to_do(make):
+def test_failing_step_reports_its_name_and_remedy(make):
     with pytest.raises(make.StepError, match=r"greeting failed with exit code 3(.|\n)*try again"):
         make.run("greeting", [sys.executable, "-c", "raise SystemExit(3)"], "try again")
     with pytest.raises(make.StepError, match=r"greeting did not start(.|\n)*install it"):
         make.run("greeting", ["/nonexistent/program"], "install it")
 
 
-def test_slow_suites_have_names(make, tmp_path):
+def test_slow_suites_are_discovered_by_name(make, tmp_path):
     (tmp_path / "raft").mkdir()
     (tmp_path / "raft" / "test_simulation.py").write_text("@pytest.mark.slow\ndef test_x(): ...")
     (tmp_path / "raft" / "test_log.py").write_text("def test_x(slow_fixture): ...")
@@ -214,20 +214,20 @@ def test_the_integration_suite_has_each_slow_test_once(tmp_path):
     ]
 
 
-def test_benchmarks_have_names(make, tmp_path):
+def test_benchmarks_are_discovered_by_name(make, tmp_path):
     (tmp_path / "engine.py").write_text("if __name__ == '__main__': main()")
     (tmp_path / "report.py").write_text("def table(): ...")
     assert make.benchmarks(tmp_path) == {"engine": tmp_path / "engine.py"}
 
 
-def test_an_unknown_suite_or_benchmark_is_refused_with_those_there_are(make):
+def test_unknown_suite_or_benchmark_is_refused(make):
     with pytest.raises(make.StepError, match="unknown slow suite: nonsense"):
         make.slow(["nonsense"], [])
     with pytest.raises(make.StepError, match="unknown benchmark: nonsense"):
         make.bench(["nonsense"], [])
 
 
-def test_it_can_be_parsed_by_an_old_python(make):
+def test_make_parses_on_python_37(make):
     """An old Python must get as far as the sentence that says it is too old."""
     import ast
 
@@ -245,7 +245,7 @@ def test_only_the_standard_library_is_imported(make):
     assert "demo" in done.stdout
 
 
-def test_the_engine_can_be_tried_in_another_version(make):
+def test_engine_version_can_be_overridden(make):
     texts = [(ROOT / name).read_text() for name in ("pyproject.toml", "src/wetware/wasm/capi.py")]
     assert '"wasmtime",' in make.with_engine("", *texts)[0]
     pyproject, capi = make.with_engine("77.0.1", *texts)

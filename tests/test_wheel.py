@@ -1,4 +1,4 @@
-"""An installation from a wheel: the first Python program runs at once."""
+"""After installing the wheel, the first Python program runs without a build."""
 
 import os
 import subprocess
@@ -21,7 +21,7 @@ print(wetware.run("import msgspec; msgspec.json.encode([1, 2])", packages=["msgs
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1200)
-def test_a_wheel_brings_the_interpreter(tmp_path):
+def test_wheel_includes_the_interpreter(tmp_path):
     """Building it takes a minute; nothing is built after."""
     cache = tmp_path / "cache"
     environment = {

@@ -1,4 +1,4 @@
-"""Signals sent to a program while it spawns: it ends as Python programs do, or goes on whole; no crash."""
+"""A program that gets signals while spawning exits like any Python program or continues, without a crash."""
 
 import os
 import random

@@ -1,4 +1,4 @@
-"""The address that leads to a program: what becomes of requests when that is lost."""
+"""The relay from a local address to a program, and its responses when the program is lost."""
 
 import asyncio
 
@@ -56,7 +56,7 @@ async def talk(program, *requests, http=True):
     return read
 
 
-async def test_a_lost_request():
+async def test_lost_request_gets_502():
     [told] = await talk(Program(), REQUEST)
     assert told.startswith(b"HTTP/1.1 502 Bad Gateway\r\n")
     assert told.endswith(b"which may have been processed: the node died\n")
@@ -67,12 +67,12 @@ async def test_a_lost_request():
         assert await talk(Program(first), REQUEST, b"\x81", http=switched) == [first, None]
 
 
-async def test_half_an_answer_is_cut():
+async def test_partial_response_aborts_the_connection():
     program = Program(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf", dies=True)
     assert (await talk(program, REQUEST, b""))[-1] is None  # and not its end
 
 
-async def test_nobody_serves(monkeypatch):
+async def test_no_backend_gets_503(monkeypatch):
     monkeypatch.setattr(relay, "CONNECT_SECONDS", 0.01)
 
     async def never():
@@ -86,7 +86,7 @@ async def test_nobody_serves(monkeypatch):
     await passing.close()
 
 
-async def test_a_client_that_goes():
+async def test_client_disconnect_closes_the_backend_connection():
     """The program learns of it, though it answers nothing."""
     program = Program(b"HTTP/1.1 200 OK\r\n\r\n")
 
@@ -104,7 +104,7 @@ async def test_a_client_that_goes():
 
 
 @pytest.mark.parametrize("count", [3])
-async def test_too_many_connections(monkeypatch, count):
+async def test_connections_over_the_limit_get_503(monkeypatch, count):
     monkeypatch.setattr(relay, "MAX_CONNECTIONS", count)
     program = Program()
 

@@ -1,4 +1,4 @@
-"""Programs that a pool keeps serving, at an address of this machine."""
+"""Programs that a pool keeps serving at a local address."""
 
 import asyncio
 import contextlib
@@ -47,7 +47,7 @@ async def get(site, path="/x"):
     return await asyncio.to_thread(ask)
 
 
-async def test_a_site_keeps_its_address(tmp_path):
+async def test_site_keeps_its_address_when_the_serving_node_dies(tmp_path):
     """Two nodes: the one that serves is killed."""
     async with started(tmp_path, "n=0", "n=1", words=["--serve", "127.0.0.1:*"]) as (nodes, client):
         async with await client.pool().serve(plugin(tmp_path / "plugin")) as site:
@@ -62,7 +62,7 @@ async def test_a_site_keeps_its_address(tmp_path):
             await asyncio.sleep(0.01)
 
 
-async def test_on_one_node(tmp_path):
+async def test_site_serves_on_a_single_node(tmp_path):
     printed, program = [], plugin(tmp_path / "plugin")
     async with Node() as node:
         async with await node.pool().serve(program, replicas=2, on_output=printed.append) as site:
@@ -74,7 +74,7 @@ async def test_on_one_node(tmp_path):
     assert printed[0] == "begun\n"
 
 
-async def test_a_program_that_cannot_start(tmp_path):
+async def test_startup_failure_is_raised_with_its_output(tmp_path):
     async with Node() as node:
         with pytest.raises(RemoteError, match=r"(?s)exited with code 1.*ModuleNotFoundError.*'nothing'"):
             await node.pool().serve(plugin(tmp_path / "plugin", "import nothing"))

@@ -1,6 +1,6 @@
-"""Thousands of runs over nodes that are killed, frozen and replaced in turn: each result once, nothing left.
+"""Thousands of runs while nodes are killed, frozen and replaced: each result arrives once and nothing leaks.
 
-`WW_TEST_RUNS` is their number.
+`WW_TEST_RUNS` sets the number of runs.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ async def disturb(path, nodes, ends, told, over):
 
 
 @pytest.mark.timeout(3600)
-async def test_each_result_once(tmp_path):
+async def test_each_result_arrives_exactly_once(tmp_path):
     async with AsyncExitStack() as ends, started(tmp_path, "n=0", "n=1", "n=2", cap=3600) as (begun, client):
         nodes, told, over = list(begun), [], asyncio.Event()
         disturbing = asyncio.create_task(disturb(tmp_path, nodes, ends, told, over))

@@ -1,4 +1,4 @@
-"""Budgets of subtrees: who counts in which, and what is refused."""
+"""Subtree budgets: which processes they count, and which spawns they refuse."""
 
 import random
 
@@ -42,7 +42,7 @@ def test_descendants_share_the_budget_of_their_ancestor():
     spawn(table, grandchild.pid)
 
 
-def test_a_budget_within_a_budget():
+def test_nested_budget_is_bounded_by_the_outer_one():
     table, outer, inner = ProcessTable(), Budget(processes=3), Budget(processes=100)
     root = spawn(table, budget=outer)
     child = spawn(table, root.pid, budget=inner)

@@ -1,4 +1,4 @@
-"""Processes that run for somebody: how many, which, until when."""
+"""Processes that belong to an owner: limits, inheritance and release."""
 
 import pytest
 

@@ -1,6 +1,6 @@
-"""Generated histories: the table against a naive model (process_model.py), step by step.
+"""Generated histories that compare the process table with a naive model (process_model.py) at each step.
 
-A history is a seed. WW_SEED=N plays that one alone and prints it; WW_HISTORIES=N plays more or fewer of them.
+A seed determines a history. WW_SEED=N plays and prints that one; WW_HISTORIES=N sets how many are played.
 """
 
 import os
@@ -385,7 +385,7 @@ def play(seed, transitions):
     return history
 
 
-def test_histories_do_not_diverge():
+def test_table_matches_the_model_on_random_histories():
     transitions = set()
     if "WW_SEED" in os.environ:
         print(*play(int(os.environ["WW_SEED"]), transitions).trail, sep="\n  ")
@@ -395,7 +395,7 @@ def test_histories_do_not_diverge():
     assert transitions == {(way.source, way.target) for way in TRANSITIONS}
 
 
-def test_the_same_seed_is_the_same_history():
+def test_same_seed_replays_the_same_history():
     assert play(7, set()).trail == play(7, set()).trail
 
 
@@ -411,7 +411,7 @@ def test_a_recorded_history_replays():
         assert all(line.startswith("InternalError") for line in refused), "what is refused is a comment"
 
 
-def test_the_end_of_a_history_replays():
+def test_truncated_recording_usually_replays():
     """Where only the last stimuli are recorded, nearly every transcript can be played to its end."""
     played = 0
     for seed in range(300):
@@ -433,6 +433,6 @@ def shown(table):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1200)
-def test_many_more_histories():
+def test_table_matches_the_model_on_100000_histories():
     for seed in range(1_000_000, 1_100_000):
         play(seed, set())

@@ -1,4 +1,4 @@
-"""Exit reasons: the table of codes, and what a person and a program are shown."""
+"""Exit reasons: their codes, text and JSON forms."""
 
 import json
 
@@ -37,7 +37,7 @@ CODES = [
 
 
 @pytest.mark.parametrize(("reason", "wait", "status"), CODES, ids=str)
-def test_codes(reason, wait, status):
+def test_reason_has_the_expected_wait_code_and_exit_status(reason, wait, status):
     assert reason.wait_code == wait
     assert reason.exit_status == status
     assert 0 <= reason.wait_code < 2**32
@@ -90,13 +90,13 @@ def test_every_exit_reason_is_in_the_table_of_codes():
     ],
     ids=str,
 )
-def test_text_and_data(reason, text, data):
+def test_reason_formats_as_text_and_json(reason, text, data):
     assert str(reason) == text
     assert reason.to_dict() == data
     assert json.loads(json.dumps(reason.to_dict())) == data
 
 
-def test_limits_have_units():
+def test_limit_text_includes_units():
     assert (
         str(Limit("memory", 67_174_400, 67_108_864)) == "reached its memory limit of 64 MiB (used 64.1 MiB)"
     )
@@ -117,7 +117,7 @@ def test_an_exit_code_is_a_uint32(code):
         Exited(code)
 
 
-def test_reasons_are_values():
+def test_reasons_are_immutable_and_compare_by_value():
     assert Exited(3) == Exited(3)
     assert hash(Killed(by=4)) == hash(Killed(by=4))
     assert Killed() != Shutdown()

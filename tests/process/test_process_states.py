@@ -1,4 +1,4 @@
-"""The diagram in the documentation is the table of transitions. Rewrite it with WW_REWRITE=1."""
+"""The documented state diagram matches the transition table. WW_REWRITE=1 rewrites the diagram."""
 
 import os
 import re

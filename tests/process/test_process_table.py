@@ -1,4 +1,4 @@
-"""What transcripts show badly: great numbers and depths, listings, and what an ended process keeps."""
+"""Cases that do not fit transcripts: large and deep trees, listings, and what an ended process retains."""
 
 import gc
 import itertools
@@ -48,7 +48,7 @@ def shallow_stack():
     sys.setrecursionlimit(before)
 
 
-def test_a_long_chain_of_links(shallow_stack):
+def test_kill_propagates_along_a_long_link_chain(shallow_stack):
     table = ProcessTable(max_processes=MANY)
     chain = [spawn(table) for _ in range(MANY)]
     for a, b in itertools.pairwise(chain):
@@ -59,7 +59,7 @@ def test_a_long_chain_of_links(shallow_stack):
     assert len(table) == 0
 
 
-def test_a_deep_tree(shallow_stack):
+def test_kill_propagates_down_a_deep_tree(shallow_stack):
     table = ProcessTable(max_processes=MANY)
     top = bottom = spawn(table)
     for _ in range(MANY - 1):
@@ -73,7 +73,7 @@ def test_a_deep_tree(shallow_stack):
     assert len(table) == 0
 
 
-def test_twelve_thousand_children():
+def test_kill_ends_12000_children():
     table = ProcessTable(max_children=12_000)
     parent = spawn(table)
     children = [spawn(table, parent.pid) for _ in range(12_000)]
@@ -85,7 +85,7 @@ def test_twelve_thousand_children():
     assert len(table) == 0
 
 
-def test_everybody_linked_with_everybody():
+def test_fully_linked_group_notifies_each_monitor_once():
     table = ProcessTable()
     clique = [spawn(table) for _ in range(60)]
     for a in clique:

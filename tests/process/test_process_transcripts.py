@@ -1,4 +1,4 @@
-"""Every transcript, word by word (see process_transcript.py for their language and how to rewrite them)."""
+"""Replays every transcript. process_transcript.py describes their syntax and how to rewrite them."""
 
 import os
 from pathlib import Path
@@ -10,12 +10,12 @@ TRANSCRIPTS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", TRANSCRIPTS, ids=lambda path: path.stem)
-def test_transcript(path):
+def test_transcript_matches_recorded_output(path):
     now = replay(path)
     if os.environ.get("WW_REWRITE"):
         path.write_text(now)
     assert now == path.read_text()
 
 
-def test_there_are_transcripts():
+def test_transcripts_are_found():
     assert len(TRANSCRIPTS) >= 20

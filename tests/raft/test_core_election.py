@@ -13,7 +13,7 @@ from wetware.raft.core.errors import NoLeaderError, ProtocolError
 
 @pytest.mark.parametrize("role", [Role.FOLLOWER, Role.CANDIDATE, Role.LEADER])
 @pytest.mark.parametrize("kind", [T.APP, T.HEARTBEAT, T.VOTE, T.VOTE_RESP, T.APP_RESP])
-def test_a_higher_term_ends_any_role(role, kind):
+def test_higher_term_makes_any_role_a_follower(role, kind):
     node = Node()
     if role is Role.CANDIDATE:
         node.raw.campaign()
@@ -31,7 +31,7 @@ def test_a_message_of_a_lower_term_is_ignored():
     assert node.work() == []
 
 
-def test_a_new_term_forgets_the_vote():
+def test_new_term_clears_the_vote():
     node = Node(storage=storage_with(term=1, vote=3))
     node.step(T.HEARTBEAT, 2, term=2)
     assert node.raw.status().hard_state == HardState(2, 0, 0)
@@ -98,7 +98,7 @@ def test_timeouts_are_drawn_from_one_to_two_election_timeouts():
     assert seen == set(range(10, 20))
 
 
-def test_a_candidate_without_result_campaigns_again_in_a_new_term():
+def test_candidate_without_a_result_campaigns_in_a_new_term():
     node = Node()
     node.tick(10)
     node.work()
@@ -109,7 +109,7 @@ def test_a_candidate_without_result_campaigns_again_in_a_new_term():
 
 
 @pytest.mark.parametrize("kind", [T.APP, T.HEARTBEAT, T.SNAP])
-def test_word_from_the_leader_resets_the_timer(kind):
+def test_leader_message_resets_the_election_timer(kind):
     node = Node(storage=storage_with(term=1))
     snapshot = Snapshot(5, 1, node.storage.conf_state)
     node.tick(9)
@@ -147,7 +147,7 @@ def test_a_granted_pre_vote_does_not_reset_the_timer():
     assert node.raw.role is Role.PRE_CANDIDATE
 
 
-def test_answers_of_followers_do_not_keep_a_leader_from_its_heartbeats():
+def test_follower_responses_do_not_delay_heartbeats():
     node = Node(heartbeat_tick=3, election_tick=10)
     node.lead()
     node.tick(2)
@@ -158,7 +158,7 @@ def test_answers_of_followers_do_not_keep_a_leader_from_its_heartbeats():
     assert [message.to for message in node.sent(T.HEARTBEAT)] == [2, 3]
 
 
-def test_a_new_term_of_office_counts_its_heartbeats_afresh():
+def test_new_leadership_resets_the_heartbeat_timer():
     node = Node(heartbeat_tick=3)
     node.lead()
     node.tick(2)
@@ -174,7 +174,7 @@ def test_a_new_term_of_office_counts_its_heartbeats_afresh():
 # --- asking for votes -------------------------------------------------------------------------------------
 
 
-def test_a_candidate_asks_every_other_voter_with_the_end_of_its_log():
+def test_candidate_requests_votes_with_its_last_index_and_term():
     node = Node(storage=storage_with((1, 1, 2), voters=(1, 2, 3, 4), learners=(5,), term=2))
     node.raw.campaign()
     requests = node.sent(T.VOTE)
@@ -183,7 +183,7 @@ def test_a_candidate_asks_every_other_voter_with_the_end_of_its_log():
     assert node.storage.hard_state == HardState(3, 1, 0)
 
 
-def test_the_own_vote_counts_only_once_it_is_stored():
+def test_own_vote_counts_only_once_stored():
     node = Node(voters=(1,))
     node.raw.campaign()
     assert node.raw.role is Role.CANDIDATE
@@ -211,7 +211,7 @@ def test_the_own_vote_counts_only_once_it_is_stored():
         (5, 1, 3, Role.FOLLOWER),
     ],
 )
-def test_a_majority_decides(voters, granted, refused, role):
+def test_majority_decides_the_election(voters, granted, refused, role):
     node = Node(voters=range(1, voters + 1))
     node.raw.campaign()
     node.work()
@@ -243,7 +243,7 @@ def test_a_vote_of_an_earlier_term_does_not_count():
     assert node.raw.role is Role.CANDIDATE
 
 
-def test_learners_have_no_voice():
+def test_learner_votes_do_not_count():
     node = Node(voters=(1, 2, 3), learners=(4, 5))
     node.raw.campaign()
     node.work()
@@ -265,7 +265,7 @@ def test_a_learner_votes_when_asked():
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_a_leader_ignores_the_wish_to_campaign():
+def test_leader_ignores_campaign():
     node = Node()
     node.lead()
     node.raw.campaign()
@@ -281,7 +281,7 @@ def test_a_candidate_yields_to_a_leader_of_its_term():
         assert (node.raw.role, node.raw.lead, node.raw.term) == (Role.FOLLOWER, 3, 1)
 
 
-def test_a_candidate_takes_up_what_the_leader_of_its_term_sends():
+def test_candidate_processes_messages_from_the_leader_of_its_term():
     node = Node()
     node.raw.campaign()
     node.step(T.APP, 3, entries=entries(1, 1), commit=1)
@@ -294,7 +294,7 @@ def test_a_candidate_takes_up_what_the_leader_of_its_term_sends():
     assert node.log.committed == 1
 
 
-def test_a_candidate_cannot_take_requests():
+def test_candidate_rejects_proposals_and_reads():
     node = Node()
     node.raw.campaign()
     with pytest.raises(NoLeaderError):
@@ -334,7 +334,7 @@ def test_a_repeated_request_gets_the_same_vote():
     assert [message.reject for message in node.sent(T.VOTE_RESP)] == [False, False]
 
 
-def test_who_knows_the_leader_of_the_term_votes_for_nobody_else():
+def test_node_with_a_known_leader_refuses_votes_in_that_term():
     node = Node()
     node.step(T.HEARTBEAT, 2, term=1)
     node.step(T.VOTE, 3, term=1)
@@ -352,7 +352,7 @@ def test_a_vote_survives_a_restart():
     assert not again.sent(T.VOTE_RESP)[0].reject
 
 
-def test_a_vote_leaves_only_with_the_ready_that_stores_it():
+def test_vote_response_is_sent_with_the_ready_that_stores_it():
     node = Node()
     node.step(T.VOTE, 2, term=1)
     ready = node.raw.ready()
@@ -369,7 +369,7 @@ def test_a_candidate_and_a_leader_refuse_votes_in_their_term():
         assert node.sent(T.VOTE_RESP)[-1].reject
 
 
-def test_dueling_candidates_the_longer_log_wins():
+def test_longer_log_wins_between_dueling_candidates():
     group = Group(1, 2, 3)
     group.elect(1)
     group.cut(3)
@@ -402,7 +402,7 @@ def test_a_pre_candidate_changes_neither_term_nor_vote():
     }
 
 
-def test_a_pre_candidate_without_result_asks_again_after_another_timeout():
+def test_pre_candidate_retries_after_another_timeout():
     node = Node(pre_vote=True)
     node.tick(10)
     assert len(node.sent(T.PRE_VOTE)) == 2
@@ -412,7 +412,7 @@ def test_a_pre_candidate_without_result_asks_again_after_another_timeout():
     assert len(node.sent(T.PRE_VOTE)) == 2
 
 
-def test_a_won_pre_vote_leads_to_the_vote():
+def test_won_pre_vote_starts_the_election():
     node = Node(pre_vote=True)
     node.raw.campaign()
     node.work()
@@ -425,7 +425,7 @@ def test_a_won_pre_vote_leads_to_the_vote():
     assert node.raw.role is Role.LEADER
 
 
-def test_a_lost_pre_vote_leads_back_to_following_in_the_same_term():
+def test_lost_pre_vote_returns_to_follower_in_the_same_term():
     node = Node(storage=storage_with(term=2), pre_vote=True)
     node.raw.campaign()
     node.work()
@@ -434,7 +434,7 @@ def test_a_lost_pre_vote_leads_back_to_following_in_the_same_term():
     assert (node.raw.role, node.raw.term) == (Role.FOLLOWER, 2)
 
 
-def test_a_refused_pre_vote_of_a_higher_term_moves_the_term():
+def test_pre_vote_rejection_with_a_higher_term_updates_the_term():
     node = Node(pre_vote=True)
     node.raw.campaign()
     node.work()
@@ -450,7 +450,7 @@ def test_a_vote_does_not_count_as_a_pre_vote():
     assert node.raw.role is Role.PRE_CANDIDATE
 
 
-def test_a_granted_pre_vote_is_no_vote():
+def test_granted_pre_vote_does_not_change_hard_state():
     node = Node(pre_vote=True)
     node.step(T.PRE_VOTE, 2, term=1)
     node.step(T.PRE_VOTE, 3, term=1)
@@ -461,14 +461,14 @@ def test_a_granted_pre_vote_is_no_vote():
     assert node.raw.status().hard_state == HardState()
 
 
-def test_a_pre_vote_for_the_present_term_needs_a_free_vote():
+def test_pre_vote_for_the_current_term_requires_an_unused_vote():
     node = Node(storage=storage_with(term=3, vote=2), pre_vote=True)
     node.step(T.PRE_VOTE, 3, term=3)
     node.step(T.PRE_VOTE, 2, term=3)
     assert [(message.to, message.reject) for message in node.sent(T.PRE_VOTE_RESP)] == [(3, True), (2, False)]
 
 
-def test_a_pre_vote_of_a_lower_term_is_refused_with_the_own_term():
+def test_pre_vote_with_a_lower_term_is_rejected_with_the_current_term():
     node = Node(storage=storage_with(term=5), pre_vote=True)
     node.step(T.PRE_VOTE, 2, term=3, index=9, log_term=9)
     (answer,) = node.sent(T.PRE_VOTE_RESP)
@@ -482,7 +482,7 @@ def test_a_pre_vote_needs_an_up_to_date_log():
     assert (answer.term, answer.reject) == (2, True)
 
 
-def test_who_was_cut_off_disturbs_nobody_with_pre_vote():
+def test_partitioned_node_does_not_disrupt_the_leader_with_pre_vote():
     group = Group(1, 2, 3, pre_vote=True, check_quorum=True)
     leader = group.elect(1)
     group.cut(3)
@@ -495,7 +495,7 @@ def test_who_was_cut_off_disturbs_nobody_with_pre_vote():
     assert (leader.raw.term, group[3].raw.lead) == (1, 1)
 
 
-def test_pre_candidates_of_different_terms_do_not_wait_for_each_other_for_ever():
+def test_pre_candidates_with_different_terms_do_not_deadlock():
     """One that missed a term asks with the lower one; the answer tells it, so that it can give its vote."""
     group = Group(1, 2, 3, pre_vote=True)
     group.elect(1)
@@ -515,7 +515,7 @@ def test_pre_candidates_of_different_terms_do_not_wait_for_each_other_for_ever()
 
 
 @pytest.mark.parametrize("kind", [T.VOTE, T.PRE_VOTE])
-def test_who_hears_a_leader_ignores_candidates_of_any_term(kind):
+def test_follower_with_a_live_leader_ignores_candidates(kind):
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -524,7 +524,7 @@ def test_who_hears_a_leader_ignores_candidates_of_any_term(kind):
     assert (node.raw.term, node.raw.lead) == (1, 2)
 
 
-def test_after_an_election_timeout_of_silence_votes_are_given_again():
+def test_follower_votes_again_after_an_election_timeout():
     node = Node(check_quorum=True, randbelow=lambda n: n - 1)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -536,7 +536,7 @@ def test_after_an_election_timeout_of_silence_votes_are_given_again():
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_without_check_quorum_a_candidate_is_heard_at_once():
+def test_without_check_quorum_votes_are_granted_immediately():
     node = Node()
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -544,7 +544,7 @@ def test_without_check_quorum_a_candidate_is_heard_at_once():
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_who_knows_no_leader_votes_at_once():
+def test_node_without_a_leader_votes_immediately():
     node = Node(check_quorum=True)
     node.step(T.VOTE, 3, term=2)
     assert not node.sent(T.VOTE_RESP)[0].reject
@@ -564,7 +564,7 @@ def test_a_leader_without_quorum_steps_down():
 
 
 @pytest.mark.parametrize("kind", [T.APP_RESP, T.HEARTBEAT_RESP])
-def test_one_answer_in_each_interval_keeps_a_leader_in_office(kind):
+def test_one_response_per_interval_keeps_the_leader(kind):
     node = Node(check_quorum=True)
     node.lead()
     for _ in range(5):
@@ -574,7 +574,7 @@ def test_one_answer_in_each_interval_keeps_a_leader_in_office(kind):
     assert node.raw.role is Role.LEADER
 
 
-def test_learners_do_not_keep_a_leader_in_office():
+def test_learners_do_not_count_for_check_quorum():
     node = Node(check_quorum=True, learners=(4, 5))
     node.lead()
     node.step(T.HEARTBEAT_RESP, 4)
@@ -590,7 +590,7 @@ def test_without_check_quorum_a_leader_stays():
     assert node.raw.role is Role.LEADER
 
 
-def test_a_leader_alone_needs_nobody():
+def test_single_voter_leader_never_steps_down():
     node = Node(voters=(1,), check_quorum=True)
     node.raw.campaign()
     node.work()
@@ -600,7 +600,7 @@ def test_a_leader_alone_needs_nobody():
 
 @pytest.mark.parametrize("settings", [{"check_quorum": True}, {"pre_vote": True}])
 @pytest.mark.parametrize("kind", [T.APP, T.HEARTBEAT])
-def test_a_leader_of_a_lower_term_learns_the_higher_one(settings, kind):
+def test_stale_leader_is_sent_the_higher_term(settings, kind):
     """Else a node that raised its term while voters hear the old leader could never rejoin."""
     node = Node(storage=storage_with(term=5), **settings)
     node.step(kind, 2, term=3)
@@ -608,7 +608,7 @@ def test_a_leader_of_a_lower_term_learns_the_higher_one(settings, kind):
     assert (answer.type, answer.to, answer.term, answer.index) == (T.APP_RESP, 2, 5, 0)
 
 
-def test_a_stuck_candidate_rejoins_through_the_leaders_next_word():
+def test_stuck_candidate_rejoins_on_the_next_leader_message():
     group = Group(1, 2, 3, check_quorum=True)
     group.elect(1)
     group.cut(3)
@@ -624,7 +624,7 @@ def test_a_stuck_candidate_rejoins_through_the_leaders_next_word():
 # --- what stands in the way -------------------------------------------------------------------------------
 
 
-def test_who_installs_a_snapshot_does_not_campaign():
+def test_node_does_not_campaign_while_installing_a_snapshot():
     node = Node(storage=storage_with(term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(5, 1, node.storage.conf_state))
     node.raw.campaign()
@@ -654,7 +654,7 @@ def test_forgetting_the_leader_keeps_term_and_timer():
     assert node.raw.role is Role.CANDIDATE
 
 
-def test_a_leader_does_not_forget_itself():
+def test_leader_ignores_forget_leader():
     node = Node()
     node.lead()
     node.raw.forget_leader()

@@ -1,4 +1,4 @@
-"""How appends flow to each follower, and the limits on what is under way: thesis 10.2.1."""
+"""Flow control of appends to each follower, and limits on in-flight data: thesis 10.2.1."""
 
 import pytest
 from raft_group import Node, T, storage_with
@@ -31,7 +31,7 @@ def test_uncommitted_data_is_bounded():
     node.raw.propose(b"12345678")
 
 
-def test_a_single_byte_counts():
+def test_uncommitted_limit_is_exact_to_the_byte():
     node = Node(max_uncommitted_size=1)
     node.lead()
     node.raw.propose(b"1")
@@ -48,7 +48,7 @@ def test_empty_data_always_fits():
         node.raw.propose(b"1")
 
 
-def test_one_proposal_fits_into_an_empty_queue_however_large():
+def test_oversized_proposal_is_accepted_when_nothing_is_uncommitted():
     node = Node(max_uncommitted_size=4)
     node.lead()
     node.raw.propose(b"123456789")
@@ -56,7 +56,7 @@ def test_one_proposal_fits_into_an_empty_queue_however_large():
         node.raw.propose(b"1")
 
 
-def test_what_is_uncommitted_is_counted_afresh_in_a_new_term():
+def test_uncommitted_size_resets_in_a_new_term():
     node = Node(max_uncommitted_size=4)
     node.lead()
     node.raw.propose(b"1234")
@@ -67,7 +67,7 @@ def test_what_is_uncommitted_is_counted_afresh_in_a_new_term():
     node.raw.propose(b"1234")
 
 
-def test_data_committed_under_another_leader_does_not_make_room_below_zero():
+def test_uncommitted_size_never_goes_negative():
     node = Node(max_uncommitted_size=10)
     node.step(T.APP, 2, term=1, entries=[Entry(1, 1, data=b"x" * 100)], commit=0)
     node.work()
@@ -80,7 +80,7 @@ def test_data_committed_under_another_leader_does_not_make_room_below_zero():
         node.raw.propose(b"1")
 
 
-def test_appends_are_cut_to_the_size_of_a_message():
+def test_appends_are_split_at_the_message_size():
     node = Node(max_size_per_message=60)  # two entries of 4 + 24 bytes
     node.lead()
     node.raw.propose(*[b"data"] * 5)
@@ -100,7 +100,7 @@ def test_an_entry_larger_than_a_message_is_sent_alone():
     assert [len(message.entries) for message in appends] == [1, 1]
 
 
-def test_appends_are_cut_across_storage_and_the_unstable_tail():
+def test_appends_are_split_across_storage_and_the_unstable_tail():
     node = Node(storage=storage_with((1, 1, 1), term=1), max_size_per_message=24 * 2)
     node.lead()
     node.step(T.APP_RESP, 2, index=3, reject=True, reject_hint=0)
@@ -111,7 +111,7 @@ def test_appends_are_cut_across_storage_and_the_unstable_tail():
     assert (append.index, [entry.term for entry in append.entries]) == (2, [1, 2])
 
 
-def test_committed_entries_are_handed_out_in_bounded_batches():
+def test_committed_entries_are_delivered_in_bounded_batches():
     node = Node(voters=(1,), max_committed_size_per_ready=60)
     node.raw.campaign()
     node.work()
@@ -141,7 +141,7 @@ def test_a_probed_follower_gets_one_append_until_it_answers():
     assert node.sent(T.APP) == []
 
 
-def test_an_acknowledged_follower_is_streamed_to():
+def test_acknowledged_follower_switches_to_replicate():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -180,7 +180,7 @@ def test_one_acknowledgement_can_free_the_whole_window():
     assert [message.index for message in sent] == [3, 4]
 
 
-def test_bytes_fill_the_window_too():
+def test_window_is_also_limited_by_bytes():
     node = Node(max_inflight_bytes=100, max_size_per_message=100)
     node.lead()
     node.acknowledge(2, 3)
@@ -205,7 +205,7 @@ def test_old_acknowledgements_free_nothing():
     assert node.progress(2).paused
 
 
-def test_a_heartbeats_answer_lets_one_empty_append_through_a_full_window():
+def test_heartbeat_response_sends_an_empty_append_through_a_full_window():
     """If all in flight was lost, its answer is what reopens the window."""
     node = Node(max_inflight_messages=2)
     node.lead()
@@ -251,7 +251,7 @@ def test_an_unreachable_report_does_not_disturb_a_probe():
     assert node.progress(2).next == 1
 
 
-def test_an_answered_heartbeat_of_a_follower_that_has_everything_sends_nothing():
+def test_heartbeat_response_from_an_up_to_date_follower_sends_nothing():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -286,7 +286,7 @@ def test_a_follower_that_catches_up_learns_the_commit_index_at_once():
     assert [(m.to, m.index, len(m.entries), m.commit) for m in node.sent(T.APP)] == [(3, 1, 1, 2)]
 
 
-def test_a_heartbeat_overtakes_what_was_said_about_the_commit_index():
+def test_heartbeat_resets_the_sent_commit_index():
     """What was sent before it may have been lost with the window: the commit index is then told again."""
     node = Node()
     node.lead()
@@ -303,7 +303,7 @@ def test_a_heartbeat_overtakes_what_was_said_about_the_commit_index():
     assert [(message.to, message.commit) for message in node.sent(T.APP)] == [(3, 2)]
 
 
-def test_a_window_is_forgotten_when_a_new_term_begins():
+def test_window_is_cleared_in_a_new_term():
     node = Node(max_inflight_messages=1)
     node.lead()
     node.acknowledge(2, 3)
@@ -336,7 +336,7 @@ def appends(node):
     return [(message.to, len(message.entries)) for message in node.sent(T.APP)]
 
 
-def test_a_held_follower_catches_up_when_it_is_let_go():
+def test_paused_follower_catches_up_when_resumed():
     node = holding(3)
     for _ in range(3):
         node.raw.propose(b"x")
@@ -351,7 +351,7 @@ def test_a_held_follower_catches_up_when_it_is_let_go():
     assert appends(node) == [(3, 1)]
 
 
-def test_a_held_follower_catches_up_after_a_heartbeat():
+def test_paused_follower_catches_up_after_a_heartbeat():
     node = holding(3)
     node.raw.propose(b"x")
     node.work()
@@ -359,7 +359,7 @@ def test_a_held_follower_catches_up_after_a_heartbeat():
     assert appends(node) == [(3, 1)]
 
 
-def test_a_held_follower_is_told_of_commits_with_what_it_lacks():
+def test_paused_follower_gets_missing_entries_with_a_commit_notification():
     node = holding(3)
     node.raw.propose(b"x")
     node.work()
@@ -368,7 +368,7 @@ def test_a_held_follower_is_told_of_commits_with_what_it_lacks():
     assert appends(node) == [(3, 1)]
 
 
-def test_a_held_follower_is_told_of_commits_each_time_and_gets_everything():
+def test_paused_follower_gets_all_entries_with_each_commit_notification():
     node = holding(3, max_size_per_message=1)
     for _ in range(3):
         for _ in range(3):
@@ -381,7 +381,7 @@ def test_a_held_follower_is_told_of_commits_each_time_and_gets_everything():
         node.acknowledge(3)
 
 
-def test_a_held_follower_that_is_removed_learns_of_it():
+def test_paused_follower_learns_of_its_removal():
     node = holding(3)
     node.raw.propose(b"x")
     node.work()
@@ -396,7 +396,7 @@ def test_a_held_follower_that_is_removed_learns_of_it():
     assert [(len(message.entries), message.commit) for message in told] == [(1, node.log.last_index)]
 
 
-def test_who_takes_over_is_held_no_longer():
+def test_transfer_target_is_unpaused():
     node = holding(3, max_size_per_message=1)
     for _ in range(2):
         node.raw.propose(b"x")
@@ -411,7 +411,7 @@ def test_who_takes_over_is_held_no_longer():
     assert [message.to for message in node.sent(T.TIMEOUT_NOW)] == [3]
 
 
-def test_a_change_of_the_membership_lets_all_go():
+def test_membership_change_unpauses_all_followers():
     node = holding(2, 3)
     node.raw.propose_conf_change(ConfChange.remove(3))
     assert appends(node) == []
@@ -422,7 +422,7 @@ def test_a_change_of_the_membership_lets_all_go():
     assert not node.raw.paused_followers
 
 
-def test_only_a_leader_holds_and_only_in_its_term():
+def test_only_a_leader_pauses_followers_and_only_in_its_term():
     node = Node()
     node.raw.pause_followers((2,))
     assert not node.raw.paused_followers

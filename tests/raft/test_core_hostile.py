@@ -1,4 +1,4 @@
-"""Whatever a peer sends, the core answers with an error of the family at most, and keeps its own rules."""
+"""Any message from a peer raises at most a library error, and never breaks the core's invariants."""
 
 import pytest
 from hypothesis import given
@@ -37,7 +37,7 @@ MESSAGES = st.builds(
 @pytest.mark.parametrize("role", list(Role))
 @pytest.mark.parametrize("mode", list(ReadMode))
 @given(messages=st.lists(MESSAGES, max_size=6))
-def test_any_messages_in_any_role(role, mode, messages):
+def test_arbitrary_messages_keep_invariants_in_any_role(role, mode, messages):
     settings = {"read_mode": mode, "check_quorum": True, "pre_vote": role is Role.PRE_CANDIDATE}
     node = Node(storage=storage_with((1, 1, 1), learners=(4,), term=1, commit=2), **settings)
     node.work()

@@ -1,4 +1,4 @@
-"""The log, its unstable tail, and the storage in memory."""
+"""The log, its unstable tail, and the in-memory storage."""
 
 import pytest
 from raft_group import NO_LIMIT, entries, storage_with
@@ -31,7 +31,7 @@ def log_with(stored=(), unstable=(), *, compacted=0, max_applying_size=NO_LIMIT)
 # --- the whole log ----------------------------------------------------------------------------------------
 
 
-def test_terms_of_storage_tail_and_what_lies_beyond():
+def test_term_covers_storage_and_tail_and_raises_outside():
     log = log_with((1, 2, 3, 4), (5, 5), compacted=2)
     assert [log.term(i) for i in range(2, 7)] == [2, 3, 4, 5, 5]
     assert (log.first_index(), log.last_index, log.last_term()) == (3, 6, 5)
@@ -41,7 +41,7 @@ def test_terms_of_storage_tail_and_what_lies_beyond():
         log.term(7)
 
 
-def test_matching_is_a_question_of_index_and_term():
+def test_match_requires_equal_index_and_term():
     log = log_with((1, 2), (3,), compacted=1)
     assert [log.matches(i, i) for i in range(5)] == [False, True, True, True, False]
     assert not log.matches(2, 1)
@@ -51,7 +51,7 @@ def test_matching_is_a_question_of_index_and_term():
     ("index", "term", "expected"),
     [(2, 4, True), (9, 2, False), (3, 3, True), (2, 3, False), (4, 3, True), (1, 4, True)],
 )
-def test_up_to_date(index, term, expected):
+def test_up_to_date_compares_term_then_index(index, term, expected):
     assert log_with((1, 2), (3,)).is_up_to_date(index, term) is expected
 
 
@@ -67,7 +67,7 @@ def test_up_to_date(index, term, expected):
         (3, (1, 2), 0),
     ],
 )
-def test_the_first_entry_that_differs(first, terms, position):
+def test_first_differing_entry_is_found(first, terms, position):
     assert log_with((1, 2), (3,))._first_new(entries(first, *terms)) == position
 
 
@@ -88,17 +88,17 @@ def test_the_first_entry_that_differs(first, terms, position):
         (7, 9, (7, 0)),
     ],
 )
-def test_the_way_back_skips_terms(index, term, found):
+def test_conflict_search_skips_terms(index, term, found):
     assert log_with((1, 2, 3, 4), (5, 5), compacted=2).find_conflict_by_term(index, term) == found
 
 
-def test_the_way_back_ends_at_the_beginning():
+def test_conflict_search_stops_at_the_log_start():
     log = log_with((2, 2, 2))
     assert log.find_conflict_by_term(3, 1) == (0, 0)
     assert log.find_conflict_by_term(3, 2) == (3, 2)
 
 
-def test_the_way_back_is_what_a_step_by_step_search_finds():
+def test_conflict_search_matches_a_linear_search():
     import random
 
     dice = random.Random(7)
@@ -142,7 +142,7 @@ def test_slices_within_storage_stay_within_storage():
     assert [entry.term for entry in log.slice(2, 4, NO_LIMIT)] == [2, 3]
 
 
-def test_a_slice_that_was_cut_in_storage_does_not_go_on_in_the_tail():
+def test_slice_truncated_in_storage_does_not_continue_in_the_tail():
     storage = storage_with((1,))
     storage.append([Entry(1, 2, data=b"x" * 1000)])
     log = Log(storage, NO_LIMIT)
@@ -150,7 +150,7 @@ def test_a_slice_that_was_cut_in_storage_does_not_go_on_in_the_tail():
     assert [entry.index for entry in log.slice(1, 4, 100)] == [1]
 
 
-def test_what_waits_to_be_stored():
+def test_unstable_entries_are_tracked_until_accepted():
     log = log_with((1,))
     assert not log.has_next_unstable()
     log.append(entries(2, 1))
@@ -185,7 +185,7 @@ def test_appending_replaces_the_tail_but_nothing_committed():
     assert log.last_term() == 5
 
 
-def test_the_commit_mark_moves_forward_only():
+def test_commit_index_only_increases():
     log = log_with((1, 2, 3))
     log.commit_to(2)
     log.commit_to(1)
@@ -199,7 +199,7 @@ def test_the_commit_mark_moves_forward_only():
     assert log.committed == 3
 
 
-def test_a_stored_commit_mark_lies_within_the_log():
+def test_stored_commit_index_must_be_within_the_log():
     log = log_with((1, 2, 3), compacted=2)
     for commit in (1, 4):
         with pytest.raises(LocalError):
@@ -208,12 +208,12 @@ def test_a_stored_commit_mark_lies_within_the_log():
     assert log.committed == 3
 
 
-def test_a_log_begins_applied_up_to_what_was_compacted():
+def test_applied_index_starts_at_the_compacted_index():
     log = log_with((1, 2, 3), compacted=2)
     assert (log.applied, log.applying, log.committed) == (2, 2, 2)
 
 
-def test_handing_out_for_applying_pauses_at_the_limit():
+def test_delivery_of_committed_entries_pauses_at_the_limit():
     log = log_with((1,) * 6, max_applying_size=2 * ENTRY_OVERHEAD)
     log.commit_to(6)
     batch = log.next_committed(allow_unstable=True)
@@ -227,7 +227,7 @@ def test_handing_out_for_applying_pauses_at_the_limit():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3, 4]
 
 
-def test_handing_out_pauses_where_the_limit_cut_the_batch():
+def test_delivery_pauses_when_the_limit_truncated_the_batch():
     log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD + 5)
     log.commit_to(3)
     log.accept_committed(2, 2 * ENTRY_OVERHEAD, allow_unstable=True)
@@ -236,7 +236,7 @@ def test_handing_out_pauses_where_the_limit_cut_the_batch():
     assert log.has_next_committed(allow_unstable=True)
 
 
-def test_handing_out_does_not_pause_below_the_limit():
+def test_delivery_does_not_pause_below_the_limit():
     log = log_with((1,) * 3, max_applying_size=2 * ENTRY_OVERHEAD + 5)
     log.commit_to(2)
     log.accept_committed(2, 2 * ENTRY_OVERHEAD, allow_unstable=True)
@@ -245,7 +245,7 @@ def test_handing_out_does_not_pause_below_the_limit():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3]
 
 
-def test_unstable_entries_are_handed_out_only_where_allowed():
+def test_unstable_entries_are_delivered_only_if_allowed():
     log = log_with((1,), (1, 1))
     log.commit_to(3)
     assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [1]
@@ -257,7 +257,7 @@ def test_unstable_entries_are_handed_out_only_where_allowed():
     assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [2]
 
 
-def test_nothing_is_handed_out_while_a_snapshot_waits():
+def test_nothing_is_delivered_while_a_snapshot_is_pending():
     log = log_with((1, 1))
     log.restore(Snapshot(5, 2, STATE))
     log.append(entries(6, 2))
@@ -270,14 +270,14 @@ def test_nothing_is_handed_out_while_a_snapshot_waits():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [6]
 
 
-def test_what_was_not_handed_out_cannot_be_accepted():
+def test_undelivered_entries_cannot_be_accepted():
     log = log_with((1, 1))
     log.commit_to(1)
     with pytest.raises(InternalError):
         log.accept_committed(2, 0, allow_unstable=True)
 
 
-def test_the_applied_mark_moves_forward_within_what_is_committed():
+def test_applied_index_advances_only_within_the_commit_index():
     log = log_with((1, 1, 1))
     log.commit_to(2)
     log.applied_to(2, 0)
@@ -287,7 +287,7 @@ def test_the_applied_mark_moves_forward_within_what_is_committed():
             log.applied_to(index, 0)
 
 
-def test_a_storage_that_gives_nothing_is_found_out():
+def test_storage_returning_no_entries_is_an_internal_error():
     storage = storage_with((1, 1))
     log = Log(storage, NO_LIMIT)
     log._storage = type("Empty", (), {"entries": lambda *_: [], "first_index": lambda _: 1})()
@@ -312,13 +312,13 @@ def state(unstable):
     return (unstable.offset, unstable.in_progress, [entry.term for entry in unstable.entries])
 
 
-def test_terms_in_the_tail():
+def test_unstable_tail_reports_terms():
     unstable = tail(5, 1, 2, snapshot=Snapshot(4, 1, STATE))
     assert [unstable.term(i) for i in range(3, 8)] == [None, 1, 1, 2, None]
     assert tail(5).term(4) is None
 
 
-def test_what_was_handed_out_is_not_handed_out_again():
+def test_accepted_entries_are_not_delivered_again():
     unstable = tail(5, 1, 1, snapshot=Snapshot(4, 1, STATE))
     assert [entry.index for entry in unstable.next_entries()] == [5, 6]
     assert unstable.next_snapshot() is not None
@@ -356,13 +356,13 @@ def test_only_acknowledged_entries_leave_the_tail(index, term, stored, after):
         (entries(6, 2, 2, 2), (5, 6, [1, 2, 2, 2])),
     ],
 )
-def test_appending_to_the_tail(new, after):
+def test_append_extends_or_truncates_the_tail(new, after):
     unstable = tail(5, 1, 1, in_progress=6)
     unstable.append(new)
     assert state(unstable) == after
 
 
-def test_replacing_what_was_handed_out_hands_it_out_again():
+def test_replaced_in_progress_entries_are_delivered_again():
     unstable = tail(5, 1, 1, 1)
     unstable.accept()
     unstable.append(entries(6, 2))
@@ -381,7 +381,7 @@ def test_a_snapshot_replaces_the_tail():
     assert not unstable.snapshot_in_progress
 
 
-def test_slices_of_the_tail_are_checked():
+def test_tail_slices_are_bounds_checked():
     unstable = tail(5, 1, 1)
     assert [entry.index for entry in unstable.slice(5, 7)] == [5, 6]
     assert unstable.slice(6, 6) == []
@@ -393,7 +393,7 @@ def test_slices_of_the_tail_are_checked():
 # --- storage in memory ------------------------------------------------------------------------------------
 
 
-def test_storage_serves_what_it_holds():
+def test_storage_returns_entries_and_raises_outside_its_range():
     storage = storage_with((1, 2, 3, 4))
     storage.compact(2)
     assert (storage.first_index(), storage.last_index()) == (3, 4)
@@ -421,7 +421,7 @@ def test_storage_serves_what_it_holds():
         ([], [3, 4]),
     ],
 )
-def test_storage_replaces_from_the_first_index_on(new, terms):
+def test_storage_append_overwrites_from_its_first_index(new, terms):
     storage = storage_with((1, 2, 3, 4))
     storage.compact(2)
     storage.append(new)
@@ -435,7 +435,7 @@ def test_storage_refuses_gaps():
     assert storage.last_index() == 2
 
 
-def test_storage_snapshots():
+def test_storage_creates_and_applies_snapshots():
     storage = storage_with((1, 2, 3))
     assert storage.snapshot().index == 0
     made = storage.create_snapshot(2, STATE, b"data")
@@ -456,6 +456,6 @@ def test_storage_snapshots():
     assert storage.initial_state()[1] == other
 
 
-def test_a_founding_snapshot():
+def test_founding_snapshot_has_index_1_and_the_membership():
     made = Snapshot.founding([3, 1], [2], b"seed")
     assert made == Snapshot(1, 1, ConfState((1, 3), learners=(2,)), b"seed")

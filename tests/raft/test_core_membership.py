@@ -56,7 +56,7 @@ def test_a_node_that_starts_empty_joins(v1):
     assert group[2].data() == [b"after"], "what was before is in the snapshot that it was sent"
 
 
-def test_a_change_comes_into_force_when_it_is_applied():
+def test_change_takes_effect_when_applied():
     group = Group(1, 2, 3, nodes={4: joiner(4)})
     leader = group.elect(1)
     group.down = {2, 3}
@@ -118,7 +118,7 @@ def test_newcomers_are_probed_at_once_and_count_as_active():
     assert node.progress(4).active
 
 
-def test_one_change_at_a_time():
+def test_only_one_change_can_be_pending():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -136,11 +136,11 @@ def test_one_change_at_a_time():
     assert len(pending(node)) == 1
 
 
-def test_a_follower_knows_of_no_pending_change():
+def test_follower_reports_no_pending_change():
     assert Node().raw.conf_change_misfit(ConfChange.add_voter(4)) is None
 
 
-def test_one_change_at_a_time_within_one_proposal():
+def test_only_the_first_change_in_a_proposal_is_kept():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -155,7 +155,7 @@ def test_one_change_at_a_time_within_one_proposal():
     assert node.raft.pending_conf_index == 3
 
 
-def test_a_new_leader_waits_until_its_logs_tail_is_applied():
+def test_new_leader_refuses_changes_until_its_log_is_applied():
     """The tail may hold a change that it does not know of (thesis 4.3)."""
     node = Node(storage=storage_with((1, 1), term=1))
     node.lead()
@@ -165,7 +165,7 @@ def test_a_new_leader_waits_until_its_logs_tail_is_applied():
     assert node.raw.conf_change_misfit(ConfChange.add_voter(4)) is None
 
 
-def test_who_has_unapplied_changes_does_not_campaign():
+def test_node_with_unapplied_changes_does_not_campaign():
     storage = storage_with((1,), term=1)
     storage.append([Entry(1, 2, EntryType.CONF_CHANGE_V2, ConfChange.remove(1).encode())])
     node = Node(storage=storage)
@@ -182,7 +182,7 @@ def test_who_has_unapplied_changes_does_not_campaign():
     assert node.raw.role is Role.FOLLOWER, "now it is no member any more"
 
 
-def test_only_committed_and_unapplied_changes_keep_from_campaigning():
+def test_only_committed_unapplied_changes_block_campaigning():
     def node_with(committed, applied):
         storage = storage_with((1, 1), term=1)
         storage.append(
@@ -252,7 +252,7 @@ def test_a_forwarded_change_that_leaves_no_voter_becomes_an_empty_entry():
     assert node.raw.conf_state.voters == (1,)
 
 
-def test_a_broken_change_is_refused():
+def test_malformed_change_is_refused():
     node = Node(voters=(1,), learners=(2,))
     node.raw.campaign()
     node.work()
@@ -279,7 +279,7 @@ def test_a_joint_membership_must_be_left_before_the_next_change():
     assert leader.raw.conf_change_misfit(ConfChange.leave_joint()) is Misfit.NOT_JOINT
 
 
-def test_without_validation_a_misfit_shows_when_it_is_applied():
+def test_without_validation_an_invalid_change_fails_when_applied():
     node = Node(voters=(1,), validate_conf_changes=False)
     node.raw.campaign()
     node.work()
@@ -289,7 +289,7 @@ def test_without_validation_a_misfit_shows_when_it_is_applied():
     assert node.raw.conf_state == ConfState((1,))
 
 
-def test_entries_of_the_first_kind_hold_one_change():
+def test_v1_entry_holds_exactly_one_change():
     from wetware.errors import LocalError
 
     node = Node()
@@ -303,7 +303,7 @@ def test_entries_of_the_first_kind_hold_one_change():
             node.raw.propose_conf_change(wish, v1=True)
 
 
-def test_the_context_travels_with_the_change():
+def test_context_is_stored_with_the_change():
     group = Group(1, 2)
     leader = group.elect(1)
     leader.raw.propose_conf_change(ConfChange.add_learner(3, b"where it lives"))
@@ -332,7 +332,7 @@ def test_a_joint_decision_needs_both_halves():
     assert node.log.committed == last
 
 
-def test_a_joint_membership_that_leaves_by_itself():
+def test_joint_membership_is_left_automatically():
     group = Group(1, 2, 3, nodes={4: joiner(4), 5: joiner(5)})
     leader = group.elect(1)
     leader.raw.propose_conf_change(change((ADD, 4), (ADD, 5), (REMOVE, 2), (REMOVE, 3)))
@@ -353,7 +353,7 @@ def test_a_single_change_can_go_through_a_joint_membership():
     assert leader.raw.conf_state == ConfState((1, 2))
 
 
-def test_two_changes_go_through_a_joint_membership_by_themselves():
+def test_multiple_changes_use_joint_consensus_automatically():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     leader.raw.propose_conf_change(change((REMOVE, 3), (LEARN, 2)))
@@ -392,7 +392,7 @@ def test_a_joint_membership_is_left_once():
     assert len(pending(node)) == 1
 
 
-def test_leaving_waits_while_leadership_is_handed_over():
+def test_leaving_joint_waits_for_a_leadership_transfer():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -411,7 +411,7 @@ def test_leaving_waits_while_leadership_is_handed_over():
     assert len(pending(node)) == 1, "with the next entry that is applied"
 
 
-def test_votes_are_asked_of_both_halves():
+def test_votes_are_requested_from_both_halves():
     joint = ConfState((1, 4), (1, 2, 3))
     node = Node(storage=storage_with(conf_state=joint))
     node.raw.campaign()
@@ -422,7 +422,7 @@ def test_votes_are_asked_of_both_halves():
     assert node.raw.role is Role.LEADER
 
 
-def test_a_leader_hears_from_both_halves():
+def test_check_quorum_requires_both_halves():
     joint = ConfState((1, 4, 5), (1, 2, 3))
     node = Node(storage=storage_with(conf_state=joint), check_quorum=True)
     node.lead(2, 4)
@@ -446,7 +446,7 @@ def test_progress_of_a_demoted_voter_is_kept():
 # --- learners (4.2.1) -------------------------------------------------------------------------------------
 
 
-def test_a_learner_receives_but_does_not_decide():
+def test_learner_replicates_but_does_not_count_for_quorum():
     group = Group(1, 2, learners=(2,))
     leader = group.elect(1)
     group.down = {2}
@@ -486,7 +486,7 @@ def test_a_removed_or_demoted_leader_steps_down_when_that_is_applied(wish):
     group.elect(2)
 
 
-def test_a_removed_leader_may_be_told_to_stay_and_does_not_count_itself():
+def test_removed_leader_can_stay_but_refuses_proposals():
     group = Group(1, 2, 3, step_down_on_removal=False)
     leader = group.elect(1)
     leader.raw.propose_conf_change(ConfChange.remove(1))
@@ -501,7 +501,7 @@ def test_a_removed_leader_may_be_told_to_stay_and_does_not_count_itself():
 # --- where newcomers begin --------------------------------------------------------------------------------
 
 
-def test_a_snapshot_from_before_a_newcomer_joined_is_not_sent_to_it():
+def test_snapshot_without_the_newcomer_is_not_sent_to_it():
     """It would ignore a state in which it is no member, and its leader would wait for ever."""
     node = Node(1, storage=MemoryStorage(Snapshot.founding([1])))
     node.raw.campaign()
@@ -515,7 +515,7 @@ def test_a_snapshot_from_before_a_newcomer_joined_is_not_sent_to_it():
     assert [message.snapshot.index for message in node.sent(T.SNAP)] == [node.log.applied]
 
 
-def test_two_nodes_that_both_founded_a_cluster_never_become_one():
+def test_separately_founded_clusters_never_merge():
     """Why joiners start empty: their logs differ at the same index and term, which matching cannot see."""
     group = Group(1, nodes={2: Node(2, voters=(2,))})
     group.elect(1)
@@ -530,7 +530,7 @@ def test_two_nodes_that_both_founded_a_cluster_never_become_one():
     assert leader.raw.role is Role.LEADER
 
 
-def test_a_stored_membership_that_contradicts_itself_is_refused():
+def test_contradictory_stored_membership_is_refused():
     with pytest.raises(ProtocolError):
         Node(storage=storage_with(conf_state=ConfState((1, 2), learners=(2,))))
 
@@ -546,7 +546,7 @@ def test_a_stored_membership_that_contradicts_itself_is_refused():
         ConfState((1,), learners=(0,)),
     ],
 )
-def test_memberships_are_checked(state):
+def test_invalid_memberships_are_rejected(state):
     with pytest.raises(ProtocolError):
         Membership.from_conf_state(state)
 
@@ -560,5 +560,5 @@ def test_memberships_are_checked(state):
         ConfState((1, 2), (2, 3), (4,), (3,), auto_leave=True),
     ],
 )
-def test_memberships_survive_being_stored(state):
+def test_membership_round_trips_through_conf_state(state):
     assert Membership.from_conf_state(state).conf_state() == state

@@ -1,4 +1,4 @@
-"""Counting heads, held against a model that tries everything; and what a leader keeps of one follower."""
+"""Quorum calculations, compared with an exhaustive model, and a leader's progress tracking per follower."""
 
 from itertools import combinations
 
@@ -55,12 +55,12 @@ def naive_vote(halves, votes):
 
 
 @given(VOTERS, INDEXES)
-def test_the_index_of_a_majority(voters, indexes):
+def test_majority_index_matches_the_model(voters, indexes):
     assert majority_index(voters, lambda voter: indexes.get(voter, 0)) == naive_index([voters], indexes)
 
 
 @given(VOTERS, VOTERS, INDEXES)
-def test_the_index_of_a_joint_majority(incoming, outgoing, indexes):
+def test_joint_index_matches_the_model(incoming, outgoing, indexes):
     def index_of(voter):
         return indexes.get(voter, 0)
 
@@ -69,12 +69,12 @@ def test_the_index_of_a_joint_majority(incoming, outgoing, indexes):
 
 
 @given(VOTERS, VOTES)
-def test_the_vote_of_a_majority(voters, votes):
+def test_majority_vote_matches_the_model(voters, votes):
     assert majority_vote(voters, votes) is naive_vote([voters], votes)
 
 
 @given(VOTERS, VOTERS, VOTES)
-def test_the_vote_of_a_joint_majority(incoming, outgoing, votes):
+def test_joint_vote_matches_the_model(incoming, outgoing, votes):
     assert joint_vote(incoming, outgoing, votes) is naive_vote([incoming, outgoing], votes)
     assert joint_vote(outgoing, incoming, votes) is naive_vote([incoming, outgoing], votes)
 
@@ -88,12 +88,12 @@ CONF_CHANGES = st.builds(ConfChange, CHANGES, st.sampled_from(list(Transition)),
 
 
 @given(CONF_CHANGES)
-def test_changes_survive_being_written(change):
+def test_conf_change_round_trips(change):
     assert ConfChange.decode(change.encode()) == change
 
 
 @given(st.binary(max_size=40))
-def test_any_bytes_are_a_change_or_refused(data):
+def test_arbitrary_bytes_decode_or_are_refused(data):
     try:
         change = ConfChange.decode(data)
     except ProtocolError:
@@ -101,7 +101,7 @@ def test_any_bytes_are_a_change_or_refused(data):
     assert change.encode() == data or not data
 
 
-def test_the_step_out_of_a_joint_membership_is_written_as_nothing():
+def test_leave_joint_encodes_as_empty():
     assert ConfChange.leave_joint().encode() == b""
     assert ConfChange.decode(b"") == ConfChange()
     assert ConfChange.leave_joint(b"c").encode() != b""
@@ -116,24 +116,24 @@ def test_the_step_out_of_a_joint_membership_is_written_as_nothing():
         ConfChange((Change(ChangeType.REMOVE, 1),) * 65536),
     ],
 )
-def test_changes_that_cannot_be_written(change):
+def test_invalid_change_cannot_be_encoded(change):
     with pytest.raises(ConfChangeError):
         change.encode()
 
 
-def test_the_largest_change_can_be_written():
+def test_largest_change_round_trips():
     change = ConfChange((Change(ChangeType.REMOVE, 2**64 - 3),) * 65535)
     assert ConfChange.decode(change.encode()) == change
 
 
 @pytest.mark.parametrize("data", [b"\0", b"\0\0", b"\0\0\1", b"\0\0\1\x09" + b"\0" * 8, b"\x09\0\0"])
-def test_bytes_that_are_no_change(data):
+def test_malformed_change_is_refused(data):
     with pytest.raises(ProtocolError):
         ConfChange.decode(data)
 
 
 @given(st.lists(CONF_CHANGES, max_size=12))
-def test_memberships_stay_sound_whatever_is_asked(changes):
+def test_membership_invariants_hold_for_any_changes(changes):
     """From one voter on: always a voter, never a node in two roles, single steps change one voter at most."""
     members = Membership(frozenset({1}))
     for change in changes:
@@ -158,7 +158,7 @@ def test_memberships_stay_sound_whatever_is_asked(changes):
 
 
 @given(CHANGES)
-def test_both_ways_lead_to_the_same_membership(changes):
+def test_joint_and_simple_changes_give_the_same_membership(changes):
     """Entering and leaving a joint membership ends where a single step does, if that is possible."""
     members = Membership(frozenset({1, 2, 3}), learners=frozenset({4}))
     try:
@@ -171,7 +171,7 @@ def test_both_ways_lead_to_the_same_membership(changes):
 # --- the window -------------------------------------------------------------------------------------------
 
 
-def test_a_window_of_appends():
+def test_inflights_window_is_limited_by_count():
     window = Inflights(3, 0)
     for index in (5, 6, 9):
         assert not window.full
@@ -190,7 +190,7 @@ def test_a_window_of_appends():
     assert len(window) == 0
 
 
-def test_a_window_of_bytes():
+def test_inflights_window_is_limited_by_bytes():
     window = Inflights(10, 100)
     window.add(1, 99)
     assert not window.full
@@ -228,7 +228,7 @@ def progress(state=FlowState.PROBE, match=3, next_index=5, **fields):
         (FlowState.SNAPSHOT, True, True),
     ],
 )
-def test_pauses(state, flow_paused, paused):
+def test_paused_depends_on_state_and_flow_control(state, flow_paused, paused):
     assert progress(state, flow_paused=flow_paused).paused is paused
 
 
@@ -236,7 +236,7 @@ def test_pauses(state, flow_paused, paused):
     ("index", "news", "match", "next_index"),
     [(2, False, 3, 5), (3, False, 3, 5), (4, True, 4, 5), (5, True, 5, 6), (9, True, 9, 10)],
 )
-def test_acknowledgements(index, news, match, next_index):
+def test_acknowledgement_advances_match_and_next(index, news, match, next_index):
     one = progress(flow_paused=True)
     assert one.acknowledged(index) is news
     assert (one.match, one.next, one.flow_paused) == (match, next_index, not news)
@@ -260,7 +260,7 @@ def test_acknowledgements(index, news, match, next_index):
         (FlowState.PROBE, 0, 1, 0, 0, True, 1),
     ],
 )
-def test_rejections(state, match, next_index, rejected, hint, news, after):
+def test_rejection_lowers_next_unless_stale(state, match, next_index, rejected, hint, news, after):
     one = progress(state, match, next_index, flow_paused=True, sent_commit=9)
     assert one.rejected(rejected, hint) is news
     assert one.next == after
@@ -268,11 +268,11 @@ def test_rejections(state, match, next_index, rejected, hint, news, after):
     assert one.flow_paused is not (news and state is FlowState.PROBE)
 
 
-def test_at_first_nothing_was_said_about_the_commit_index():
+def test_new_progress_can_bump_the_commit_index():
     assert progress(match=0, next_index=2).can_bump_commit(1)
 
 
-def test_becoming_probed():
+def test_become_probe_resets_next_and_inflights():
     one = progress(FlowState.REPLICATE, 3, 9, sent_commit=8, flow_paused=True)
     one.inflights.add(5, 1)
     one.become_probe()
@@ -285,13 +285,13 @@ def test_becoming_probed():
     )
 
 
-def test_becoming_probed_with_nothing_known_begins_at_the_first_entry():
+def test_become_probe_without_a_match_starts_at_index_1():
     one = progress(FlowState.REPLICATE, 0, 9)
     one.become_probe()
     assert one.next == 1
 
 
-def test_becoming_probed_after_a_snapshot():
+def test_become_probe_after_a_snapshot_starts_behind_it():
     one = progress()
     one.become_snapshot(20)
     assert (one.state, one.next, one.pending_snapshot, one.sent_commit) == (FlowState.SNAPSHOT, 21, 20, 20)
@@ -303,13 +303,13 @@ def test_becoming_probed_after_a_snapshot():
     assert one.next == 31
 
 
-def test_becoming_streamed_to():
+def test_become_replicate_starts_after_match():
     one = progress(flow_paused=True)
     one.become_replicate()
     assert (one.state, one.next, one.flow_paused) == (FlowState.REPLICATE, 4, False)
 
 
-def test_sending_while_probing():
+def test_sending_entries_while_probing_pauses():
     one = progress()
     one.sent(0, 0, 7)
     assert (one.next, one.paused, one.sent_commit) == (5, False, 7)
@@ -317,7 +317,7 @@ def test_sending_while_probing():
     assert (one.next, one.paused, one.sent_commit, len(one.inflights)) == (5, True, 8, 0)
 
 
-def test_sending_while_streaming():
+def test_sending_while_replicating_fills_the_window():
     one = progress(FlowState.REPLICATE)
     one.sent(3, 10, 7)
     assert (one.next, one.paused, len(one.inflights), one.sent_commit) == (8, False, 1, 7)
@@ -330,7 +330,7 @@ def test_sending_while_streaming():
     assert not one.paused
 
 
-def test_nothing_is_sent_while_a_snapshot_is_under_way():
+def test_sending_during_a_snapshot_is_an_internal_error():
     one = progress()
     one.become_snapshot(9)
     with pytest.raises(InternalError):
@@ -348,7 +348,7 @@ def test_nothing_is_sent_while_a_snapshot_is_under_way():
         (9, 5, 6, False),
     ],
 )
-def test_commit_news(commit, sent_commit, next_index, can):
+def test_can_bump_commit_only_when_the_follower_would_learn_more(commit, sent_commit, next_index, can):
     assert progress(next_index=next_index, sent_commit=sent_commit).can_bump_commit(commit) is can
 
 
@@ -371,7 +371,7 @@ def tracker(*voters, learners=()):
     return made
 
 
-def test_newcomers_begin_at_the_end_of_the_log():
+def test_newcomers_start_at_the_end_of_the_log():
     made = tracker(3, 1, learners=(2,))
     assert list(made.progress) == [1, 2, 3]
     assert [(one.match, one.next, one.learner, one.active) for one in made.progress.values()] == [
@@ -393,7 +393,7 @@ def test_members_keep_their_progress_through_a_change():
     assert list(made.progress) == [1]
 
 
-def test_a_new_term_forgets_what_is_known():
+def test_new_term_resets_votes_and_progress():
     made = tracker(1, 2, learners=(3,))
     made.record_vote(2, granted=True)
     made.progress[2].match = 5
@@ -406,7 +406,7 @@ def test_a_new_term_forgets_what_is_known():
     ]
 
 
-def test_who_decides_alone():
+def test_singleton_means_the_only_voter():
     assert tracker(1).is_singleton(1)
     assert not tracker(1).is_singleton(2)
     assert not tracker(1, 2).is_singleton(1)
@@ -416,7 +416,7 @@ def test_who_decides_alone():
     assert not joint.is_singleton(1)
 
 
-def test_activity():
+def test_quorum_active_counts_recently_active_voters():
     made = tracker(1, 2, 3)
     assert made.quorum_active()
     made.clear_active(1)

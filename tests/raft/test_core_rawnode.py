@@ -1,4 +1,4 @@
-"""The door of the core: `Ready`, `advance`, asynchronous storage, hard state, status, errors."""
+"""The core's public interface: `Ready`, `advance`, asynchronous storage, hard state, status and errors."""
 
 import itertools
 import random
@@ -63,7 +63,7 @@ def test_advance_must_follow_a_ready():
         Node().raw.advance()
 
 
-def test_has_ready_says_whether_ready_holds_anything():
+def test_has_ready_matches_the_contents_of_ready():
     """At every moment of a busy little history, on every node."""
     group = Group(1, 2, 3, seed=4)
     dice = random.Random(1)
@@ -83,7 +83,7 @@ def test_has_ready_says_whether_ready_holds_anything():
     assert group.leader() is not None
 
 
-def test_soft_state_is_told_when_it_changes():
+def test_soft_state_is_reported_when_it_changes():
     node = Node(voters=(1,))
     node.raw.campaign()
     assert node.handle().soft_state == SoftState(0, Role.CANDIDATE)
@@ -91,7 +91,7 @@ def test_soft_state_is_told_when_it_changes():
     assert node.handle().soft_state is None
 
 
-def test_hard_state_is_told_when_it_changes():
+def test_hard_state_is_reported_when_it_changes():
     node = Node(storage=storage_with((1, 1), term=1))
     assert node.handle().hard_state is None
     node.step(T.HEARTBEAT, 2, commit=1)
@@ -120,7 +120,7 @@ def test_entries_alone_must_be_synced():
     assert (ready.hard_state, ready.must_sync) == (None, True)
 
 
-def test_nothing_is_handed_out_twice():
+def test_nothing_is_delivered_twice():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -134,7 +134,7 @@ def test_nothing_is_handed_out_twice():
     assert is_empty(node.raw.ready())
 
 
-def test_what_happens_during_a_ready_comes_with_the_next():
+def test_changes_during_a_ready_appear_in_the_next():
     node = Node(voters=(1,))
     node.raw.campaign()
     node.work()
@@ -170,14 +170,14 @@ def test_a_follower_may_apply_what_the_same_ready_stores():
     assert [entry.index for entry in ready.committed] == [1]
 
 
-def test_proposals_say_where_they_went():
+def test_propose_returns_term_and_index():
     node = Node()
     node.lead()
     assert node.raw.propose(b"a", b"b") == (1, 2)
     assert node.raw.propose_conf_change(ConfChange.add_voter(4)) == (1, 4)
 
 
-def test_an_error_leaves_the_node_as_it_was():
+def test_error_leaves_the_node_unchanged():
     node = Node(storage=storage_with((1, 1), term=1))
     for message in (
         Message(T.APP, to=1, from_=2, term=1, index=2, log_term=1, entries=[Entry(1, 9)]),
@@ -224,7 +224,7 @@ def give(node, messages):
     return others
 
 
-def test_advance_has_no_place_with_asynchronous_writes():
+def test_advance_is_rejected_with_async_storage_writes():
     node = Node(async_storage_writes=True)
     node.raw.ready()
     node.raw.ready()
@@ -245,7 +245,7 @@ def async_leader(**settings):
     return node
 
 
-def test_the_own_vote_comes_back_through_the_append_thread():
+def test_own_vote_returns_through_the_append_thread():
     node = Node(voters=(1,), async_storage_writes=True)
     node.raw.campaign()
     append, apply, rest = parts(node.raw.ready())
@@ -256,7 +256,7 @@ def test_the_own_vote_comes_back_through_the_append_thread():
     assert node.raw.role is Role.LEADER
 
 
-def test_appends_leave_before_the_own_disk_has_them():
+def test_appends_are_sent_before_the_local_write():
     node = async_leader()
     append, _, rest = parts(node.raw.ready())
     assert [message.type for message in rest] == [T.APP, T.APP]
@@ -271,7 +271,7 @@ def test_appends_leave_before_the_own_disk_has_them():
     assert node.log.committed == 1
 
 
-def test_only_stored_entries_are_handed_out_for_applying():
+def test_only_stored_entries_are_delivered_for_applying():
     node = async_leader()
     append, _, _ = parts(node.raw.ready())
     node.step(T.APP_RESP, 2, index=1)
@@ -287,7 +287,7 @@ def test_only_stored_entries_are_handed_out_for_applying():
     assert node.raw.applied == 1
 
 
-def test_several_writes_may_be_under_way():
+def test_several_writes_may_be_in_flight():
     node = async_leader()
     node.acknowledge(2, 3)
     writes = []
@@ -303,7 +303,7 @@ def test_several_writes_may_be_under_way():
     assert not node.log.has_unstable()
 
 
-def test_an_acknowledgement_of_a_replaced_log_does_not_count():
+def test_storage_acknowledgement_from_an_old_term_is_ignored():
     """Stored, replaced and back to the same last entry (A-B-A): only the word of the present term counts."""
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1))
@@ -321,7 +321,7 @@ def test_an_acknowledgement_of_a_replaced_log_does_not_count():
     assert node.storage.term(1) == 1
 
 
-def test_an_acknowledgement_leaves_only_through_the_append_thread():
+def test_acknowledgement_is_sent_only_through_the_append_thread():
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1))
     append, _, rest = parts(node.raw.ready())
@@ -330,7 +330,7 @@ def test_an_acknowledgement_leaves_only_through_the_append_thread():
     assert (answer.type, answer.to, answer.index) == (T.APP_RESP, 2, 1)
 
 
-def test_answers_wait_for_earlier_writes_even_without_entries_of_their_own():
+def test_responses_without_entries_wait_for_earlier_writes():
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1))
     node.raw.ready()
@@ -379,7 +379,7 @@ def test_applying_is_bounded_across_ready():
     assert [entry.index for entry in second.entries] == [3, 4]
 
 
-def test_two_applies_may_be_under_way_within_the_limit():
+def test_two_applies_may_be_in_flight_within_the_limit():
     node = async_leader(voters=(1,), max_committed_size_per_ready=1000)
     work = []
     for i in range(2):
@@ -394,7 +394,7 @@ def test_two_applies_may_be_under_way_within_the_limit():
     assert node.raw.applied == 3
 
 
-def test_an_apply_that_leaves_committed_but_unstored_entries_pauses_nothing():
+def test_unstored_committed_entries_do_not_pause_applying():
     node = async_leader()
     first, _, _ = parts(node.raw.ready())
     node.raw.propose(b"x")
@@ -409,7 +409,7 @@ def test_an_apply_that_leaves_committed_but_unstored_entries_pauses_nothing():
     assert [entry.index for entry in apply.entries] == [2], "though the first one is not applied yet"
 
 
-def test_threads_in_any_order_lead_to_the_same_log():
+def test_any_thread_interleaving_gives_the_same_log():
     """Append and apply threads and the network run at their own pace; each keeps its own order."""
     for seed in range(20):
         dice = random.Random(seed)
@@ -479,7 +479,7 @@ def test_status_of_a_leader_shows_its_followers():
     assert status.progress[3].match == 0, "it is a copy"
 
 
-def test_status_of_a_follower_shows_nobody():
+def test_follower_status_has_no_progress():
     node = Node()
     assert node.raw.status().progress == {}
     assert (node.raw.id, node.raw.lead, node.raw.term, node.raw.role) == (1, 0, 0, Role.FOLLOWER)
@@ -488,7 +488,7 @@ def test_status_of_a_follower_shows_nobody():
 # --- kinds of messages ------------------------------------------------------------------------------------
 
 
-def test_kinds_of_messages():
+def test_message_type_sets_are_consistent():
     assert {kind.name for kind in LOCAL} >= {"HUP", "BEAT", "UNREACHABLE", "SNAP_STATUS", "CHECK_QUORUM"}
     assert all(kind.name.endswith("RESP") or kind is T.UNREACHABLE for kind in RESPONSES)
     assert {kind for kind in T if kind.name.endswith("RESP")} <= RESPONSES
@@ -522,12 +522,12 @@ def test_kinds_of_messages():
         {"id": 1, "applied": -1},
     ],
 )
-def test_wrong_settings_are_refused(wrong):
+def test_invalid_settings_are_refused(wrong):
     with pytest.raises(LocalError):
         Config(**wrong)
 
 
-def test_settings_on_the_edge():
+def test_boundary_settings_are_accepted():
     Config(id=1, election_tick=2, heartbeat_tick=1)
     Config(id=APPLY_THREAD - 1)
     Config(id=1, max_inflight_bytes=11, max_size_per_message=11, max_inflight_messages=1)
@@ -537,7 +537,7 @@ def test_settings_on_the_edge():
     assert Config(id=1, election_tick=3, read_mode=ReadMode.LEASE).lease == 1
 
 
-def test_the_defaults_have_the_safety_nets_on():
+def test_safety_options_are_on_by_default():
     config = Config(id=1)
     assert config.pre_vote
     assert config.check_quorum
@@ -546,7 +546,7 @@ def test_the_defaults_have_the_safety_nets_on():
     assert config.max_uncommitted_size < NO_LIMIT
 
 
-def test_errors_say_whose_fault_it_was():
+def test_errors_belong_to_the_right_families():
     assert issubclass(NoLeaderError, BrokenError)
     assert issubclass(RefusedError, LocalError)
     assert issubclass(OverloadedError, LimitError)
@@ -554,7 +554,7 @@ def test_errors_say_whose_fault_it_was():
     assert issubclass(ProtocolError, RemoteError)
 
 
-def test_the_dice_decide_everything():
+def test_same_seed_gives_the_same_messages():
     """The same seeds give the same run, message by message."""
 
     def run():
@@ -569,7 +569,7 @@ def test_the_dice_decide_everything():
     assert run() == run()
 
 
-def test_a_node_is_built_from_the_public_names_alone():
+def test_node_works_with_only_public_names():
     storage = MemoryStorage(Snapshot.founding([1]))
     node = RawNode(Config(id=1), storage, random.Random(1).randrange)
     for _ in range(20):

@@ -45,7 +45,7 @@ def test_a_read_waits_for_a_round_of_heartbeats():
     assert node.read_states == [ReadState(1, b"r")]
 
 
-def test_a_read_is_at_the_commit_index_of_when_it_came():
+def test_read_index_is_the_commit_index_at_request_time():
     node = established()
     node.raw.read_index(b"r")
     beats = node.sent(T.HEARTBEAT)
@@ -59,7 +59,7 @@ def test_a_read_is_at_the_commit_index_of_when_it_came():
     assert node.read_states == [ReadState(1, b"r")]
 
 
-def test_answers_to_heartbeats_from_before_the_read_prove_nothing():
+def test_responses_to_earlier_heartbeats_do_not_confirm_a_read():
     node = established()
     node.raw.read_index(b"old")
     old = node.sent(T.HEARTBEAT)
@@ -82,7 +82,7 @@ def test_a_later_round_confirms_earlier_reads_in_order():
     assert [state.context for state in node.read_states] == [b"a", b"b", b"c"]
 
 
-def test_reads_that_come_together_share_a_round():
+def test_concurrent_reads_share_a_round():
     node = established()
     for name in (b"a", b"b", b"c"):
         node.raw.read_index(name)
@@ -93,7 +93,7 @@ def test_reads_that_come_together_share_a_round():
     assert len(answer_heartbeats(node)) == 2, "what left already proves nothing for a later read"
 
 
-def test_lost_heartbeats_of_a_round_are_made_up_for_by_the_next():
+def test_next_heartbeat_recovers_a_lost_round():
     node = established()
     node.raw.read_index(b"r")
     node.work()
@@ -157,7 +157,7 @@ def test_a_new_leader_first_commits_an_entry_of_its_term():
     assert node.read_states == [ReadState(3, b"r")]
 
 
-def test_a_leader_alone_answers_at_once_but_not_before_its_first_entry():
+def test_single_voter_answers_reads_only_after_its_first_entry():
     """Its stored commit index may lag behind what it told its clients before it restarted."""
     storage = storage_with((1, 1), voters=(1,), term=1, commit=1)
     node = Node(storage=storage)
@@ -172,7 +172,7 @@ def test_a_leader_alone_answers_at_once_but_not_before_its_first_entry():
     assert node.handle().read_states == [ReadState(3, b"s")]
 
 
-def test_a_leader_alone_with_learners_answers_them():
+def test_single_voter_answers_learner_reads():
     node = Node(voters=(1,), learners=(2,))
     node.raw.campaign()
     node.work()
@@ -195,7 +195,7 @@ def test_followers_and_learners_read_through_the_leader(settings):
     assert leader.read_states == []
 
 
-def test_two_readers_may_use_the_same_name():
+def test_two_readers_may_use_the_same_context():
     group = Group(1, 2, 3)
     group.elect(1)
     for reader in (1, 2, 3):
@@ -204,7 +204,7 @@ def test_two_readers_may_use_the_same_name():
     assert [len(node.read_states) for node in group.nodes.values()] == [1, 1, 1]
 
 
-def test_a_cut_off_leader_confirms_nothing():
+def test_partitioned_leader_confirms_no_reads():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     group.cut(1)
@@ -220,7 +220,7 @@ def test_a_cut_off_leader_confirms_nothing():
     assert leader.raw.role is Role.FOLLOWER
 
 
-def test_reads_end_with_the_leaders_term():
+def test_pending_reads_are_dropped_when_the_term_ends():
     node = established()
     node.raw.read_index(b"r")
     beats = node.sent(T.HEARTBEAT)
@@ -234,13 +234,13 @@ def test_reads_end_with_the_leaders_term():
     assert node.read_states == []
 
 
-def test_without_a_leader_there_is_no_read():
+def test_read_without_a_leader_raises():
     node = Node()
     with pytest.raises(NoLeaderError):
         node.raw.read_index(b"r")
 
 
-def test_a_read_names_one_request():
+def test_read_message_must_have_exactly_one_request():
     node = established()
     for several in ([], [Entry(), Entry()]):
         with pytest.raises(ProtocolError, match="one request"):
@@ -296,7 +296,7 @@ def test_a_lease_can_begin_at_the_first_tick():
     assert not reads.has_lease(members, 4, 3)
 
 
-def test_late_answers_do_not_take_back_newer_ones():
+def test_late_responses_do_not_override_newer_ones():
     reads = Reads(1, 10)
     members = Membership(frozenset({1, 2, 3}))
     old = reads.heartbeat_context(1)
@@ -310,7 +310,7 @@ def test_late_answers_do_not_take_back_newer_ones():
 # --- by lease (6.4.1) -------------------------------------------------------------------------------------
 
 
-def test_a_lease_answers_without_a_message():
+def test_lease_read_sends_no_messages():
     node = established(**LEASE)
     node.tick()
     answer_heartbeats(node, 2)
@@ -360,7 +360,7 @@ def test_a_lease_needs_a_majority():
     assert [state.context for state in node.raft.read_states] == [b"r", b"s"]
 
 
-def test_who_told_another_to_campaign_holds_no_lease_any_more():
+def test_sending_timeout_now_ends_the_lease():
     node = established(**LEASE)
     node.raw.transfer_leader(2)
     assert node.sent(T.TIMEOUT_NOW)
@@ -372,7 +372,7 @@ def test_who_told_another_to_campaign_holds_no_lease_any_more():
     assert len(node.raft.read_states) == 1, "a round still proves it"
 
 
-def test_a_transfer_that_has_not_told_anybody_keeps_the_lease():
+def test_transfer_keeps_the_lease_until_timeout_now():
     node = established(**LEASE)
     node.raw.propose(b"x")
     node.raw.transfer_leader(2)
@@ -383,7 +383,7 @@ def test_a_transfer_that_has_not_told_anybody_keeps_the_lease():
     assert len(node.raft.read_states) == 1
 
 
-def test_the_lease_is_at_most_what_followers_wait():
+def test_lease_cannot_exceed_the_election_timeout():
     for lease in (-1, 9, 10):
         with pytest.raises(LocalError, match="lease_tick"):
             Config(id=1, read_mode=ReadMode.LEASE, lease_tick=lease)
@@ -409,7 +409,7 @@ def test_followers_under_a_lease_do_not_campaign_on_request():
     assert node.raw.role is Role.CANDIDATE
 
 
-def test_who_restarts_under_a_lease_stays_silent_for_an_election_timeout():
+def test_restarted_node_under_a_lease_does_not_vote_for_an_election_timeout():
     """It forgot whom it heard, but a leader may count on its silence."""
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
@@ -432,7 +432,7 @@ def test_a_new_node_under_a_lease_votes_at_once():
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_without_a_lease_who_restarts_votes_at_once():
+def test_restarted_node_without_a_lease_votes_immediately():
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -441,7 +441,7 @@ def test_without_a_lease_who_restarts_votes_at_once():
     assert not again.sent(T.VOTE_RESP)[0].reject
 
 
-def test_under_a_lease_a_heartbeats_answer_waits_for_the_term_to_be_stored():
+def test_heartbeat_response_under_a_lease_waits_for_the_term_to_be_stored():
     node = Node(**LEASE, async_storage_writes=True)
     node.step(T.HEARTBEAT, 2, term=3)
     ready = node.raw.ready()
@@ -451,7 +451,7 @@ def test_under_a_lease_a_heartbeats_answer_waits_for_the_term_to_be_stored():
     assert [message.type for message in append.responses] == [T.HEARTBEAT_RESP]
 
 
-def test_leases_never_give_an_old_value_when_the_leader_is_cut_off():
+def test_partitioned_leader_never_serves_a_stale_lease_read():
     """Whatever the moment: once others have elected a leader, the old one does not answer by itself."""
     overlaps = 0
     for seed in range(30):

@@ -16,7 +16,7 @@ from wetware.raft.core.tracker.progress import FlowState
 # --- a leader's beginning ---------------------------------------------------------------------------------
 
 
-def test_a_new_leader_opens_its_term_with_an_entry_of_its_own():
+def test_new_leader_appends_an_entry_of_its_term():
     node = Node(storage=storage_with((1, 2), term=2))
     messages = node.lead()
     appends = [message for message in messages if message.type is T.APP]
@@ -75,7 +75,7 @@ def test_a_leader_does_not_count_itself_before_its_disk_has_the_entry():
         ((2, 1, 2, 2), (1, 1), 2, 0),
     ],
 )
-def test_only_entries_of_the_present_term_are_committed_by_counting(matches, terms, term, committed):
+def test_only_current_term_entries_are_committed_by_counting(matches, terms, term, committed):
     from wetware.raft.core import replication
 
     node = Node(storage=storage_with(terms, voters=range(1, len(matches) + 1), term=term))
@@ -95,7 +95,7 @@ def test_figure_8_an_old_entry_on_a_majority_is_not_committed():
     assert node.log.committed == 3
 
 
-def test_a_leader_commits_what_a_majority_holds_and_tells_it_at_once():
+def test_leader_commits_on_a_majority_and_announces_it():
     node = Node()
     node.lead()
     node.acknowledge(2)
@@ -113,7 +113,7 @@ def test_a_follower_commits_no_further_than_its_log_matches():
     assert node.log.committed == 3
 
 
-def test_a_heartbeat_tells_the_commit_index_and_never_lowers_it():
+def test_heartbeat_raises_but_never_lowers_the_commit_index():
     node = Node(storage=storage_with((1, 1, 1), term=1, commit=1))
     node.step(T.HEARTBEAT, 2, commit=2)
     assert node.log.committed == 2
@@ -122,7 +122,7 @@ def test_a_heartbeat_tells_the_commit_index_and_never_lowers_it():
     assert [message.type for message in node.work()] == [T.HEARTBEAT_RESP] * 2
 
 
-def test_a_leader_sends_in_a_heartbeat_no_more_than_the_follower_is_known_to_hold():
+def test_heartbeat_commit_index_is_capped_at_the_follower_match():
     node = Node()
     node.lead()
     node.raw.propose(b"a", b"b")
@@ -134,7 +134,7 @@ def test_a_leader_sends_in_a_heartbeat_no_more_than_the_follower_is_known_to_hol
     assert [(message.to, message.commit) for message in node.sent(T.HEARTBEAT)] == [(2, 3), (3, 1)]
 
 
-def test_a_leader_that_counts_on_lost_entries_is_told_so():
+def test_commit_index_beyond_the_log_is_a_protocol_error():
     node = Node(storage=storage_with((1,), term=1))
     with pytest.raises(ProtocolError, match="log ends at 1"):
         node.step(T.HEARTBEAT, 2, commit=5)
@@ -176,7 +176,7 @@ def test_commitment_in_a_group_of_five_needs_three():
         (2, 2, (), 4, (1, 2), 2, 2),
     ],
 )
-def test_an_append_is_taken_where_the_entry_before_it_matches(
+def test_append_is_accepted_if_the_previous_entry_matches(
     index, log_term, new, commit, after, last, committed
 ):
     node = Node(storage=storage_with((1, 2), term=2))
@@ -204,7 +204,7 @@ def test_a_conflicting_tail_is_replaced_from_the_first_difference_on():
     assert node.storage.last_index() == 3
 
 
-def test_a_late_or_repeated_append_cuts_nothing():
+def test_late_or_repeated_append_does_not_truncate():
     """TCP hides such messages, other transports do not; a log that is cut here loses acknowledged entries."""
     node = Node(storage=storage_with((1, 1, 1, 1), term=1))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1))
@@ -212,14 +212,14 @@ def test_a_late_or_repeated_append_cuts_nothing():
     assert node.sent(T.APP_RESP)[0].index == 2
 
 
-def test_an_append_from_before_the_commit_index_is_answered_with_it():
+def test_append_below_the_commit_index_is_answered_with_that_index():
     node = Node(storage=storage_with((1, 1, 1), term=1, commit=2))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1, 1))
     (answer,) = node.sent(T.APP_RESP)
     assert (answer.index, answer.reject) == (2, False)
 
 
-def test_an_append_at_the_commit_index_is_taken():
+def test_append_at_the_commit_index_is_accepted():
     node = Node(storage=storage_with((1, 1), term=1, commit=2))
     node.step(T.APP, 2, index=2, log_term=1, entries=entries(3, 1))
     assert node.sent(T.APP_RESP)[0].index == 3
@@ -269,7 +269,7 @@ def test_a_rejection_skips_whole_terms(leader, follower, hint_index, hint_term, 
     assert (probe.to, probe.index) == (2, next_probe)
 
 
-def test_a_rejection_without_a_hint_of_a_term_steps_to_the_hint():
+def test_rejection_without_a_term_hint_probes_at_the_hint_index():
     node = Node(storage=storage_with((1, 1, 1, 1), term=1))
     node.lead()
     node.step(T.APP_RESP, 2, index=4, reject=True, reject_hint=2)
@@ -301,7 +301,7 @@ def test_old_rejections_change_nothing():
         (1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3),
     ],
 )
-def test_a_leader_brings_any_log_of_figure_7_in_line(terms):
+def test_leader_repairs_every_log_of_figure_7(terms):
     """Thesis figure 3.6 (figure 7 of the paper)."""
     leader = (1, 1, 1, 4, 4, 5, 5, 6, 6, 6)
     nodes = {
@@ -320,7 +320,7 @@ def test_a_leader_brings_any_log_of_figure_7_in_line(terms):
 # --- acknowledgements and storage (3.8) -------------------------------------------------------------------
 
 
-def test_an_acknowledgement_leaves_with_the_ready_that_stores_the_entries():
+def test_acknowledgement_is_sent_with_the_ready_that_stores_the_entries():
     node = Node(storage=storage_with((1,), term=1))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1))
     ready = node.raw.ready()
@@ -337,7 +337,7 @@ def test_a_commit_index_alone_need_not_be_synced():
     assert not ready.must_sync
 
 
-def test_an_acknowledgement_of_what_was_never_sent_is_refused():
+def test_acknowledgement_beyond_the_log_is_refused():
     node = Node()
     node.lead()
     with pytest.raises(ProtocolError, match="log ends at 1"):
@@ -345,7 +345,7 @@ def test_an_acknowledgement_of_what_was_never_sent_is_refused():
     assert node.progress(2).match == 0
 
 
-def test_answers_of_strangers_are_refused():
+def test_responses_from_unknown_peers_are_refused():
     node = Node()
     node.lead()
     for kind in (T.APP_RESP, T.HEARTBEAT_RESP, T.VOTE_RESP, T.PRE_VOTE_RESP, T.READ_INDEX_RESP):
@@ -356,7 +356,7 @@ def test_answers_of_strangers_are_refused():
 @pytest.mark.parametrize(
     "kind", [T.HUP, T.BEAT, T.CHECK_QUORUM, T.UNREACHABLE, T.SNAP_STATUS, T.FORGET_LEADER]
 )
-def test_local_messages_do_not_come_from_the_network(kind):
+def test_local_message_types_from_the_network_are_refused(kind):
     node = Node()
     node.lead()
     with pytest.raises(ProtocolError):
@@ -365,7 +365,7 @@ def test_local_messages_do_not_come_from_the_network(kind):
 
 
 @pytest.mark.parametrize("kind", [T.APP, T.HEARTBEAT, T.VOTE, T.SNAP, T.TIMEOUT_NOW, T.TRANSFER_LEADER])
-def test_messages_without_a_term_do_not_come_from_the_network(kind):
+def test_network_messages_without_a_term_are_refused(kind):
     node = Node(storage=storage_with(term=1))
     with pytest.raises(ProtocolError, match="without a term"):
         node.step(kind, 2, term=0)
@@ -398,7 +398,7 @@ def test_a_follower_forwards_proposals():
     assert [node.data() for node in group.nodes.values()] == [[b"x"]] * 3
 
 
-def test_a_forwarded_proposal_has_no_term_and_names_who_asked():
+def test_forwarded_proposal_has_no_term_and_keeps_its_sender():
     node = Node()
     node.step(T.HEARTBEAT, 2, term=4)
     node.work()
@@ -418,7 +418,7 @@ def test_a_forwarded_message_is_a_copy():
     assert mine.to == 1
 
 
-def test_a_follower_that_does_not_forward_refuses():
+def test_proposal_is_refused_when_forwarding_is_off():
     node = Node(forward_proposals=False)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -450,7 +450,7 @@ def test_data_of_zero_bytes_can_be_proposed():
 # --- the whole --------------------------------------------------------------------------------------------
 
 
-def test_everybody_applies_the_same_in_spite_of_a_change_of_leader():
+def test_all_nodes_apply_the_same_entries_across_a_leader_change():
     group = Group(1, 2, 3, seed=2)
     leader = group.elect(1)
     for i in range(20):
@@ -467,7 +467,7 @@ def test_everybody_applies_the_same_in_spite_of_a_change_of_leader():
     assert len(group[1].data()) == 40
 
 
-def test_uncommitted_entries_of_a_cut_off_leader_are_replaced():
+def test_uncommitted_entries_of_a_partitioned_leader_are_replaced():
     group = Group(1, 2, 3)
     group.elect(1)
     group.cut(1)
@@ -483,7 +483,7 @@ def test_uncommitted_entries_of_a_cut_off_leader_are_replaced():
     assert group[1].raw.role is Role.FOLLOWER
 
 
-def test_a_follower_that_was_away_catches_up():
+def test_returning_follower_catches_up():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     group.down = {3}
@@ -545,7 +545,7 @@ def test_a_lost_append_is_sent_again_after_a_heartbeat():
     assert group[3].data() == [b"x"]
 
 
-def test_a_founding_snapshot_is_where_everybody_begins():
+def test_node_starts_from_the_founding_snapshot():
     storage = MemoryStorage(Snapshot.founding([3, 1, 2]))
     node = Node(storage=storage)
     assert node.raw.conf_state.voters == (1, 2, 3)
@@ -553,7 +553,7 @@ def test_a_founding_snapshot_is_where_everybody_begins():
     assert storage.entries(2, 2, NO_LIMIT) == []
 
 
-def test_a_message_is_only_read():
+def test_step_does_not_modify_the_message():
     """A network may hand one message to two nodes, or twice to one."""
     group = Group(1, 2, 3)
     seen = []

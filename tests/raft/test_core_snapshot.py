@@ -30,7 +30,7 @@ def needs_snapshot(node, follower=2):
 # --- sending ----------------------------------------------------------------------------------------------
 
 
-def test_who_needs_what_was_compacted_gets_a_snapshot():
+def test_follower_behind_the_compacted_log_gets_a_snapshot():
     node = compacted(11)
     needs_snapshot(node)
     (message,) = node.sent(T.SNAP)
@@ -40,7 +40,7 @@ def test_who_needs_what_was_compacted_gets_a_snapshot():
     assert (progress.state, progress.pending_snapshot, progress.next) == (FlowState.SNAPSHOT, 11, 12)
 
 
-def test_nothing_else_is_sent_while_a_snapshot_is_under_way():
+def test_only_heartbeats_are_sent_during_a_snapshot():
     node = compacted(11)
     needs_snapshot(node)
     node.work()
@@ -51,7 +51,7 @@ def test_nothing_else_is_sent_while_a_snapshot_is_under_way():
     assert {message.to for message in node.sent(T.HEARTBEAT)} == {2, 3}
 
 
-def test_no_snapshot_is_sent_to_who_was_not_heard_from():
+def test_inactive_follower_gets_no_snapshot():
     node = compacted(11)
     node.progress(2).next = 5
     node.raw.propose(b"x")
@@ -59,7 +59,7 @@ def test_no_snapshot_is_sent_to_who_was_not_heard_from():
     assert node.progress(2).state is FlowState.PROBE
 
 
-def test_a_snapshot_that_is_not_at_hand_is_asked_for_again():
+def test_unavailable_snapshot_is_retried():
     node = compacted(11)
     calls = []
 
@@ -100,7 +100,7 @@ def test_a_storage_without_any_snapshot_sends_none():
 # --- reports ----------------------------------------------------------------------------------------------
 
 
-def test_a_delivered_snapshot_lets_the_follower_be_probed_behind_it():
+def test_delivered_snapshot_resumes_probing_after_it():
     node = compacted(11)
     needs_snapshot(node)
     node.work()
@@ -114,7 +114,7 @@ def test_a_delivered_snapshot_lets_the_follower_be_probed_behind_it():
     assert (append.index, len(append.entries)) == (11, 1)
 
 
-def test_a_lost_snapshot_lets_the_follower_be_probed_from_the_start():
+def test_failed_snapshot_resumes_probing_from_the_start():
     node = compacted(11)
     needs_snapshot(node)
     node.work()
@@ -126,7 +126,7 @@ def test_a_lost_snapshot_lets_the_follower_be_probed_from_the_start():
     assert [message.type for message in node.work()] == [T.SNAP]
 
 
-def test_reports_on_who_waits_for_no_snapshot_change_nothing():
+def test_snapshot_report_without_a_pending_snapshot_is_ignored():
     node = compacted(11)
     before = node.progress(2).status()
     node.raw.report_snapshot(2, ok=True)
@@ -142,7 +142,7 @@ def test_unreachable_does_not_end_a_snapshot():
     assert node.progress(2).state is FlowState.SNAPSHOT
 
 
-def test_an_acknowledged_snapshot_lets_the_stream_begin():
+def test_acknowledged_snapshot_starts_replication():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -153,7 +153,7 @@ def test_an_acknowledged_snapshot_lets_the_stream_begin():
     assert (append.index, len(append.entries)) == (11, 4)
 
 
-def test_any_snapshot_counts_from_which_the_log_can_take_over():
+def test_acknowledgement_within_the_log_ends_the_snapshot_state():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -161,7 +161,7 @@ def test_any_snapshot_counts_from_which_the_log_can_take_over():
     assert (node.progress(2).state, node.progress(2).match) == (FlowState.REPLICATE, 13)
 
 
-def test_an_older_state_from_which_the_log_cannot_take_over_does_not_count():
+def test_acknowledgement_before_the_log_keeps_the_snapshot_state():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -190,7 +190,7 @@ def test_a_snapshot_replaces_log_and_membership():
     assert (node.storage.first_index(), node.storage.last_index()) == (12, 11)
 
 
-def test_entries_wait_for_the_snapshot_below_them():
+def test_entries_are_applied_only_after_the_preceding_snapshot():
     node = Node(storage=storage_with(term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(11, 1, THREE))
     node.step(T.APP, 2, index=11, log_term=1, entries=entries(12, 1), commit=12)
@@ -212,7 +212,7 @@ def test_an_old_snapshot_is_answered_with_the_commit_index():
     assert node.log.last_index == 3
 
 
-def test_a_snapshot_of_what_the_log_holds_only_moves_the_commit_index():
+def test_snapshot_matching_the_log_only_advances_the_commit_index():
     node = Node(storage=storage_with((1, 1, 1), term=1, commit=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(2, 1, THREE))
     assert (node.log.committed, node.log.last_index) == (2, 3)
@@ -236,7 +236,7 @@ def test_learners_and_outgoing_voters_install_too(state):
     assert node.log.last_index == 9
 
 
-def test_a_snapshot_with_a_broken_membership_is_refused():
+def test_snapshot_with_an_invalid_membership_is_refused():
     node = Node(storage=storage_with((1,), term=1))
     with pytest.raises(ProtocolError):
         node.step(T.SNAP, 2, snapshot=Snapshot(9, 1, ConfState((1, 2), learners=(2,))))
@@ -260,7 +260,7 @@ def test_a_promoted_learner_learns_it_from_the_snapshot():
 # --- a node and its compacted log -------------------------------------------------------------------------
 
 
-def test_a_follower_that_was_away_too_long_catches_up_by_snapshot():
+def test_lagging_follower_catches_up_by_snapshot():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     group.down = {3}

@@ -1,4 +1,4 @@
-"""Handing over leadership: thesis 3.10."""
+"""Leadership transfer: thesis 3.10."""
 
 import pytest
 from raft_group import Group, Node, T
@@ -22,7 +22,7 @@ def behind():
 
 
 @pytest.mark.parametrize("settings", [{}, {"check_quorum": True}, {"check_quorum": True, "pre_vote": True}])
-def test_leadership_is_handed_to_who_holds_everything(settings):
+def test_leadership_transfers_to_an_up_to_date_follower(settings):
     group = Group(1, 2, 3, **settings)
     leader = group.elect(1)
     leader.raw.transfer_leader(2)
@@ -44,7 +44,7 @@ def test_the_transferee_campaigns_at_once_and_without_pre_vote():
     assert {message.context for message in requests} == {b"transfer"}
 
 
-def test_voters_who_hear_the_leader_vote_where_it_asked_for_it():
+def test_transfer_vote_overrides_the_leader_lease():
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -54,7 +54,7 @@ def test_voters_who_hear_the_leader_vote_where_it_asked_for_it():
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_a_follower_passes_the_wish_on():
+def test_follower_forwards_a_transfer_request():
     group = Group(1, 2, 3)
     group.elect(1)
     group[3].raw.transfer_leader(3)
@@ -62,13 +62,13 @@ def test_a_follower_passes_the_wish_on():
     assert group.leader() is group[3]
 
 
-def test_a_wish_without_a_leader_is_dropped():
+def test_transfer_without_a_leader_is_dropped():
     node = Node()
     node.raw.transfer_leader(2)
     assert node.work() == []
 
 
-def test_who_lacks_entries_gets_them_first():
+def test_lagging_transferee_gets_entries_first():
     node = behind()
     node.raw.transfer_leader(3)
     assert node.sent(T.TIMEOUT_NOW) == []
@@ -77,7 +77,7 @@ def test_who_lacks_entries_gets_them_first():
     assert (message.to, message.term) == (3, 1)
 
 
-def test_old_acknowledgements_do_not_start_it():
+def test_old_acknowledgements_do_not_trigger_timeout_now():
     node = behind()
     node.raw.transfer_leader(3)
     node.acknowledge(3, index=1)
@@ -106,7 +106,7 @@ def test_a_transferee_behind_the_compacted_log_gets_a_snapshot_first():
     assert group.leader() is group[3]
 
 
-def test_no_proposals_while_it_lasts():
+def test_proposals_are_refused_during_a_transfer():
     node = behind()
     node.raw.transfer_leader(3)
     assert node.raw.status().transferee == 3
@@ -116,7 +116,7 @@ def test_no_proposals_while_it_lasts():
         node.raw.step(Message(T.PROP, to=1, from_=2, entries=[Entry(data=b"y")]))
 
 
-def test_it_is_given_up_after_an_election_timeout():
+def test_transfer_is_aborted_after_an_election_timeout():
     node = behind()
     node.tick(7)
     node.raw.transfer_leader(3)
@@ -128,7 +128,7 @@ def test_it_is_given_up_after_an_election_timeout():
     assert node.raw.role is Role.LEADER
 
 
-def test_asking_again_does_not_prolong_it():
+def test_repeated_request_does_not_extend_a_transfer():
     node = behind()
     node.raw.transfer_leader(3)
     node.tick(5)
@@ -137,7 +137,7 @@ def test_asking_again_does_not_prolong_it():
     assert node.raw.status().transferee == 0
 
 
-def test_another_wish_replaces_it():
+def test_new_request_replaces_a_transfer():
     node = behind()
     node.raw.transfer_leader(3)
     node.raw.transfer_leader(2)
@@ -145,7 +145,7 @@ def test_another_wish_replaces_it():
     assert node.raw.status().transferee == 2
 
 
-def test_a_wish_to_stay_ends_it():
+def test_transfer_to_self_aborts_a_transfer():
     node = behind()
     node.raw.transfer_leader(3)
     node.raw.transfer_leader(1)
@@ -154,7 +154,7 @@ def test_a_wish_to_stay_ends_it():
     node.raw.propose(b"y")
 
 
-def test_strangers_and_learners_are_no_transferees():
+def test_transfer_to_a_learner_or_unknown_node_is_ignored():
     node = Node(learners=(4,))
     node.lead()
     for transferee in (4, 9):
@@ -163,13 +163,13 @@ def test_strangers_and_learners_are_no_transferees():
     node.raw.propose(b"x")
 
 
-def test_a_learner_ignores_the_call():
+def test_learner_ignores_timeout_now():
     node = Node(4, learners=(4,))
     node.step(T.TIMEOUT_NOW, 2, term=1)
     assert (node.raw.role, node.raw.term) == (Role.FOLLOWER, 1)
 
 
-def test_a_removed_transferee_ends_it():
+def test_removing_the_transferee_aborts_the_transfer():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -183,7 +183,7 @@ def test_a_removed_transferee_ends_it():
     node.raw.propose(b"x")
 
 
-def test_another_members_removal_does_not_end_it():
+def test_removing_another_member_does_not_abort_the_transfer():
     node = Node(voters=(1, 2, 3, 4))
     node.lead()
     node.acknowledge(2, 3, 4)
@@ -196,7 +196,7 @@ def test_another_members_removal_does_not_end_it():
     assert node.raw.status().transferee == 3
 
 
-def test_a_higher_term_ends_it():
+def test_higher_term_aborts_the_transfer():
     node = behind()
     node.raw.transfer_leader(3)
     node.step(T.HEARTBEAT, 2, term=9)
@@ -206,7 +206,7 @@ def test_a_higher_term_ends_it():
     node.raw.propose(b"x")
 
 
-def test_a_leader_whose_message_was_lost_stays():
+def test_leader_stays_if_timeout_now_is_lost():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     group.drop = lambda message: message.type is T.TIMEOUT_NOW

@@ -1,4 +1,4 @@
-"""The example, run as its README says."""
+"""Runs the Raft key-value example as its README describes."""
 
 import asyncio
 import os
@@ -48,7 +48,7 @@ def told_of(text, rows):
     return marks, killed, [int(number) for number in numbers]
 
 
-async def test_leaders_are_killed_and_the_counter_is_right():
+async def test_counter_is_correct_after_leaders_are_killed():
     program, *options = next(words for words in commands() if words[0].endswith("run.py"))
     process, told, wrong = await run(program, *options)
     text = told.decode()
@@ -67,7 +67,7 @@ async def test_leaders_are_killed_and_the_counter_is_right():
 @pytest.mark.timeout(900)  # the first Python guest has its interpreter built
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
-async def test_processes_and_nodes_are_killed_and_the_counter_is_right():
+async def test_counter_is_correct_after_processes_and_nodes_are_killed():
     program, *options = next(words for words in commands() if words[0].endswith("cluster.py"))
     process, told, wrong = await run(program, *options, cap=800)
     text = told.decode()
@@ -88,7 +88,7 @@ async def test_processes_and_nodes_are_killed_and_the_counter_is_right():
     assert acknowledged == counter > 0
 
 
-async def test_a_member_by_hand_ends_with_its_input(tmp_path):
+async def test_manually_started_member_exits_on_stdin_eof(tmp_path):
     program, number, _, *options = next(words for words in commands() if words[0].endswith("member.py"))
     process, told, wrong = await run(program, number, str(tmp_path), *options)
     assert (process.returncode, told, wrong) == (0, b"ready\n", b"")
@@ -105,7 +105,7 @@ def test_the_generated_module_is_up_to_date():
     assert path.read_text() == text
 
 
-def test_what_the_picture_is_made_of(monkeypatch):
+def test_timeline_shows_roles_and_failover_times(monkeypatch):
     monkeypatch.syspath_prepend(str(README.parent))
     from timeline import KILLED, NODE_KILLED, Kill, Timeline
 

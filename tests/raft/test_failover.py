@@ -1,4 +1,4 @@
-"""How long a group is without a leader, in simulated time."""
+"""Failover time of a Raft group, in simulated time."""
 
 from statistics import mean
 

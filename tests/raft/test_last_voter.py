@@ -1,9 +1,9 @@
-"""A leader that takes itself out of a group of two does not leave the other stuck.
+"""A leader that removes itself from a group of two does not leave the other member stuck.
 
-Found by the simulation (seeds 1185, 2014 and 2834). The leader steps down as soon as it has applied its own
-demotion or removal. If its last messages are lost, the other holds that change without knowing that it is
-committed. It then still needs the old leader's vote, which refuses because its own log is longer; and the
-old leader, no voter any more, does not campaign. Nobody ever led again.
+Found by the simulation (seeds 1185, 2014 and 2834). The leader steps down once it has applied its own
+demotion or removal. If its last messages are lost, the other member has that change but does not know that it
+is committed, so it still needs the old leader's vote. The old leader refuses because its own log is longer,
+and does not campaign because it is not a voter. Without the fix, no leader was ever elected.
 """
 
 import random
@@ -61,7 +61,7 @@ class Pair:
 
 @pytest.mark.parametrize("pre_vote", [True, False])
 @pytest.mark.parametrize("kind", [ChangeType.REMOVE, ChangeType.ADD_LEARNER])
-def test_the_other_learns_that_it_is_alone(kind, pre_vote):
+def test_remaining_voter_learns_the_commit_and_becomes_leader(kind, pre_vote):
     pair = Pair(pre_vote=pre_vote)
     one, two = pair.nodes[1], pair.nodes[2]
     one.campaign()

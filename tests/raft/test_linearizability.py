@@ -1,4 +1,4 @@
-"""The checker finds an order where there is one, and none where there is none."""
+"""The linearizability checker finds a valid order exactly when one exists."""
 
 import itertools
 import random
@@ -76,12 +76,12 @@ BAD = {
 
 
 @pytest.mark.parametrize("name", GOOD)
-def test_accepts(name):
+def test_linearizable_history_is_accepted(name):
     assert check_register(GOOD[name]) is None
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_rejects(name):
+def test_non_linearizable_history_is_rejected(name):
     violation = check_register(BAD[name])
     assert violation is not None
     assert violation.key == "k"
@@ -96,23 +96,23 @@ def test_keys_are_independent():
     assert check_register(bad).key == "z"
 
 
-def test_says_how_far_it_came():
+def test_violation_reports_the_explained_prefix():
     violation = check_register(BAD["a stale read"])
     assert [operation.input for operation in violation.explained] == [PUT1, PUT2]
     assert violation.unexplained.output == 1
 
 
-def test_refuses_a_history_that_runs_backwards():
+def test_return_before_call_is_rejected():
     with pytest.raises(LocalError, match="returns before it is called"):
         check_register(history(("a", 5, 4, GET, None)))
 
 
-def test_refuses_an_unknown_operation():
+def test_unknown_operation_is_rejected():
     with pytest.raises(LocalError, match="knows no operation"):
         check_register(history(("a", 0, 1, ("increment",), None)))
 
 
-def test_gives_up_loudly():
+def test_exceeding_the_search_limit_raises():
     """A search that is cut off is no verdict."""
     many = history(*[(n, 0, 100, ("put", n), None) for n in range(12)], ("r", 101, 102, GET, "never written"))
     with pytest.raises(LimitError) as caught:
@@ -121,7 +121,7 @@ def test_gives_up_loudly():
     assert caught.value.allowed == 500
 
 
-def test_writes_without_an_answer_cost_little():
+def test_unanswered_writes_do_not_blow_up_the_search():
     """Each may have taken effect at any time since: a search that tries all subsets finds no end."""
     lost = [(n, 10 * n, None, ("put", f"lost {n}"), None) for n in range(40)]
     seen = [
@@ -159,7 +159,7 @@ def explained_by_some_permutation(operations):
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_agrees_with_the_definition(seed):
+def test_checker_agrees_with_brute_force(seed):
     rng = random.Random(seed)
     verdicts = set()
     for _ in range(15):
@@ -182,7 +182,7 @@ def test_agrees_with_the_definition(seed):
     assert verdicts == {True, False}, "the sample shows nothing: it needs histories of both kinds"
 
 
-def test_a_long_history_is_cheap():
+def test_long_history_is_checked_within_the_limit():
     """Ten thousand operations by eight clients, generated from a machine that is linearizable by
     construction."""
     rng = random.Random(1)

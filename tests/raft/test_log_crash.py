@@ -1,9 +1,8 @@
-"""A crash at every single operation: what was acknowledged is there, what was not is there whole or not at
-all.
+"""A crash at every operation: acknowledged steps survive, and other steps are atomic.
 
-Each run replays the same steps on the same simulated disk and stops the machine before its n-th operation,
-for every n. Half of the runs lose power (what was not synced is torn and forgotten), half only the process.
-After the recovery the log goes on, and is crashed once more.
+Each run replays the same steps on the same simulated disk, and stops the machine before its n-th operation,
+for every n. Half of the runs lose power, which tears or drops unsynced data. The others lose only the
+process. After recovery, the log continues and is crashed once more.
 """
 
 import errno
@@ -66,7 +65,7 @@ def total_operations(todo):
 
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("how", ["power", "kill"])
-def test_crash_at_every_operation(seed, how):
+def test_log_recovers_from_a_crash_at_every_operation(seed, how):
     todo = steps(random.Random(seed), 30)
     total = total_operations(todo)
     assert total > 80
@@ -108,12 +107,12 @@ def test_crash_at_every_operation(seed, how):
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(100, 160))
 @pytest.mark.parametrize("how", ["power", "kill"])
-def test_crash_at_every_operation_at_length(seed, how):
-    test_crash_at_every_operation(seed, how)
+def test_log_recovers_from_crashes_for_many_seeds(seed, how):
+    test_log_recovers_from_a_crash_at_every_operation(seed, how)
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_every_new_name_is_durable_when_a_step_is_acknowledged(seed):
+def test_new_file_names_are_durable_before_acknowledgement(seed):
     """Segments, snapshots and renames: a power failure right after the step takes back removals only."""
     fs = SimulatedDisk(random.Random(seed))
     log = opened(fs)
@@ -124,7 +123,7 @@ def test_every_new_name_is_durable_when_a_step_is_acknowledged(seed):
     assert min(name for name in fs.names() if name.endswith(".segment")) > "0000000000000002"
 
 
-def test_a_torn_tail_is_cut_and_said():
+def test_torn_tail_is_truncated_and_reported():
     """Sector by sector, every way in which the last, unacknowledged batch can be torn."""
     seen = set()
     for seed in range(150):
@@ -147,7 +146,7 @@ def test_a_torn_tail_is_cut_and_said():
     assert seen == {(1, False), (1, True), (5, False)}
 
 
-def test_what_an_older_life_left_is_not_taken():
+def test_stale_data_from_before_a_truncation_is_ignored():
     """A torn batch is cut, another is written in its place, and the cut turns out not to have lasted."""
     for seed in range(60):
         fs = SimulatedDisk(random.Random(seed))
@@ -171,7 +170,7 @@ def test_what_an_older_life_left_is_not_taken():
         assert data <= {b"kep", b"new"}
 
 
-def test_a_batch_that_was_not_synced_is_written_again():
+def test_unsynced_batch_is_rewritten_on_open():
     """After a failed sync the kernel shows what the disk has not; opening the log must not believe it."""
     shown = 0
     for seed in range(20):

@@ -1,7 +1,6 @@
-"""A flip of every bit, a cut at every length, a missing or foreign file: found and refused, or without
-effect.
+"""Bit flips, truncations, and missing or foreign files are either detected or harmless.
 
-Never used: what a damaged log gives is what was acknowledged, or `CorruptLogError`.
+A damaged log returns what was acknowledged, or raises `CorruptLogError`. It never returns damaged data.
 """
 
 import random
@@ -64,7 +63,7 @@ def outcome(fs, state):
 # every seventh bit meets each position in a byte, and each byte but one in seven or eight
 @pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.nightly)])
 @pytest.mark.parametrize("close", [True, False], ids=["closed", "killed"])
-def test_every_bit(close, step):
+def test_every_bit_flip_is_detected_or_harmless(close, step):
     fs, state = a_log(close=close)
     refused = harmless = 0
     for name in fs.names():
@@ -87,7 +86,7 @@ def test_every_bit(close, step):
 
 
 @pytest.mark.parametrize("close", [True, False], ids=["closed", "killed"])
-def test_every_cut(close):
+def test_every_truncation_is_detected_or_harmless(close):
     fs, state = a_log(close=close)
     refused = 0
     for name in fs.names():
@@ -103,7 +102,7 @@ def test_every_cut(close):
 
 
 @pytest.mark.parametrize("close", [True, False], ids=["closed", "killed"])
-def test_every_missing_file(close):
+def test_every_missing_file_is_detected_or_harmless(close):
     fs, state = a_log(close=close)
     for name in fs.names():
         damaged = fs.copy(random.Random(0))
@@ -113,7 +112,7 @@ def test_every_missing_file(close):
         assert (error is None) == (name in {"acknowledged", f"{1:016x}.segment"}), name
 
 
-def test_all_log_files_missing():
+def test_loss_of_all_segments_is_detected():
     fs, state = a_log(close=True)
     for keep in (".snapshot", "acknowledged"):
         damaged = fs.copy(random.Random(0))
@@ -123,7 +122,7 @@ def test_all_log_files_missing():
         assert re.search("every log file is missing", str(outcome(damaged, state)))
 
 
-def test_files_of_another_log():
+def test_files_of_another_log_are_detected():
     """The same names, the same shape, another identity: never mixed in."""
     fs, state = a_log(close=True)
     other = SimulatedDisk(random.Random(8))
@@ -141,7 +140,7 @@ def test_files_of_another_log():
         assert outcome(mixed, state) is not None
 
 
-def test_an_older_copy_of_a_file():
+def test_outdated_copy_of_a_file_is_detected():
     """A file restored from a backup has lost what was acknowledged since."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
@@ -165,7 +164,7 @@ def unacknowledged_log(batches, *, commit=0):
     return fs, [name for name in fs.names() if name.endswith(".segment")]
 
 
-def test_damage_that_only_later_batches_show():
+def test_damage_followed_by_later_batches_is_detected():
     """The mark is gone with a power failure, and no commit index was written."""
     fs, names = unacknowledged_log(3)
     assert len(names) == 1
@@ -177,7 +176,7 @@ def test_damage_that_only_later_batches_show():
         opened(damaged)
 
 
-def test_a_missing_newest_file_that_only_the_mark_shows():
+def test_missing_newest_segment_is_detected_by_the_mark():
     fs, names = unacknowledged_log(9)
     fs.put(names[-1], None)
     with pytest.raises(CorruptLogError, match="the file is missing") as caught:
@@ -185,7 +184,7 @@ def test_a_missing_newest_file_that_only_the_mark_shows():
     assert caught.value.file == names[-1]
 
 
-def test_a_file_cut_between_two_batches():
+def test_truncation_between_batches_is_detected():
     """Whole batches are there, and the next file goes on: but not from where this one ends."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
@@ -201,7 +200,7 @@ def test_a_file_cut_between_two_batches():
         opened(fs)
 
 
-def test_a_file_of_another_log_that_would_fit():
+def test_matching_segment_of_another_log_is_detected():
     """Everything is right but the identity."""
     fs, names = unacknowledged_log(9)
     contents = fs.contents(names[-1])
@@ -211,7 +210,7 @@ def test_a_file_of_another_log_that_would_fit():
         opened(fs)
 
 
-def test_a_file_in_the_place_of_another():
+def test_misplaced_segment_is_detected():
     fs, names = unacknowledged_log(9)
     contents = fs.contents(names[-1])
     header = SegmentHeader.decode(contents)
@@ -221,7 +220,7 @@ def test_a_file_in_the_place_of_another():
         opened(fs)
 
 
-def test_a_log_that_ends_before_its_commit_index():
+def test_log_ending_before_its_commit_index_is_detected():
     """The mark is gone, and the file ends between two batches: only the commit index shows it."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
@@ -254,7 +253,7 @@ def test_a_log_that_ends_before_its_commit_index():
         opened(fs)
 
 
-def test_one_place_of_the_mark_is_enough():
+def test_one_intact_mark_slot_detects_truncation():
     """Marks are written in two places by turns: with one damaged, the other tells of all but the last."""
     fs, names = unacknowledged_log(3)
     contents = fs.contents(names[0])
@@ -267,7 +266,7 @@ def test_one_place_of_the_mark_is_enough():
             opened(damaged)
 
 
-def test_a_snapshot_of_another_length():
+def test_snapshot_with_the_wrong_length_is_detected():
     fs, _ = a_log(close=True)
     name = next(name for name in fs.names() if name.endswith(".snapshot"))
     for contents in (fs.contents(name)[:-1], fs.contents(name) + b"x"):
@@ -276,7 +275,7 @@ def test_a_snapshot_of_another_length():
             opened(fs)
 
 
-def test_zeroed_ranges():
+def test_zeroed_sectors_are_detected_or_harmless():
     """Whole sectors that come back as zeros."""
     fs, state = a_log(close=True)
     for name in fs.names():
@@ -289,7 +288,7 @@ def test_zeroed_ranges():
             assert error is not None or blank == contents or name == "acknowledged"
 
 
-def test_several_bits():
+def test_multiple_bit_flips_are_detected_or_harmless():
     fs, state = a_log(close=True)
     rng = random.Random(3)
     names = [name for name in fs.names() if name != "acknowledged"]
@@ -301,7 +300,7 @@ def test_several_bits():
         outcome(damaged, state)
 
 
-def test_a_flip_in_a_batch_before_the_last_needs_no_mark():
+def test_flip_before_the_last_batch_is_detected_without_a_mark():
     """A power failure may take the mark with it: then what follows the damage shows that it had been
     acknowledged."""
     fs, _ = a_log(close=False)
@@ -316,7 +315,7 @@ def test_a_flip_in_a_batch_before_the_last_needs_no_mark():
             opened(damaged)
 
 
-def test_an_entry_damaged_while_the_log_is_open():
+def test_entry_damaged_while_open_is_detected_on_read():
     fs = SimulatedDisk(random.Random(1))
     log = opened(fs, LogConfig(segment_size=4096, cache_size=0))
     for index in range(1, 20):
@@ -336,7 +335,7 @@ def test_an_entry_damaged_while_the_log_is_open():
     assert all("not the one written" in refusal for refusal in refusals)
 
 
-def test_a_snapshot_damaged_while_the_log_is_open():
+def test_snapshot_damaged_while_open_is_detected_on_read():
     fs = SimulatedDisk(random.Random(1))
     log = opened(fs, SMALL)
     log.save(HardState(1, 1, 1), [Entry(1, 1)])

@@ -1,4 +1,4 @@
-"""Full and failing disks: the error says which, nothing acknowledged is lost, nothing more is taken."""
+"""Full and failing disks: the error names the cause, acknowledged data survives, and appends stop."""
 
 import errno
 import random
@@ -23,7 +23,7 @@ def filled(fs, last=5):
     return log
 
 
-def test_a_full_disk():
+def test_full_disk_stops_appends_and_keeps_data():
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)
     log.save(entries=[entry(6, size=4000)])
@@ -43,7 +43,7 @@ def test_a_full_disk():
         log.save(entries=[entry(log.last_index() + 1)])
 
 
-def test_a_disk_too_full_to_reserve_still_takes_what_fits():
+def test_failed_preallocation_does_not_block_appends():
     fs = SimulatedDisk(random.Random(0))
     log = opened(fs, LogConfig())
     log.save(HardState(1, 1, 0), [entry(1)])
@@ -55,7 +55,7 @@ def test_a_disk_too_full_to_reserve_still_takes_what_fits():
 
 
 @pytest.mark.parametrize("operation", ["write", "sync"])
-def test_a_failing_disk(operation):
+def test_failing_disk_stops_appends_and_keeps_data(operation):
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)
     before = held(log)
@@ -75,7 +75,7 @@ def test_a_failing_disk(operation):
         assert held(log) == before
 
 
-def test_a_mark_that_cannot_be_written_stops_the_next_append():
+def test_failed_mark_write_stops_the_next_append():
     """The batch itself is durable, so it is acknowledged."""
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)
@@ -91,7 +91,7 @@ def test_a_mark_that_cannot_be_written_stops_the_next_append():
 
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
 @pytest.mark.parametrize("operation", ["create", "write", "sync", "rename", "sync_names"])
-def test_a_snapshot_that_cannot_be_written_changes_nothing(operation, error):
+def test_failed_snapshot_write_changes_nothing(operation, error):
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)
     log.save(HardState(1, 1, 5))
@@ -133,7 +133,7 @@ def test_a_snapshot_whose_record_failed_keeps_its_file(power):
     assert recovered == ({b"two"} if power else {b"four"})
 
 
-def test_a_file_that_cannot_be_read_is_an_error_not_an_absence():
+def test_unreadable_file_is_an_error_not_a_missing_file():
     fs = SimulatedDisk(random.Random(0))
     filled(fs).close()
     for operation in ("open", "read"):
@@ -147,14 +147,14 @@ def test_a_file_that_cannot_be_read_is_an_error_not_an_absence():
         assert log.entries(1, 2, 0)[0] == entry(1)
 
 
-def test_a_directory_that_cannot_be_used(tmp_path):
+def test_unusable_directory_raises_disk_error(tmp_path):
     (tmp_path / "file").write_text("in the way")
     for where in (tmp_path / "file", tmp_path / "file" / "log"):
         with pytest.raises(DiskError, match="opening the log in"):
             opened(where)
 
 
-def test_a_failed_opening_leaves_nothing_open(tmp_path):
+def test_failed_open_leaks_no_lock_or_descriptor(tmp_path):
     """Neither a lock nor a descriptor."""
     opened(tmp_path).close()
     segment = next(tmp_path.glob("*.segment"))
@@ -170,7 +170,7 @@ def test_a_failed_opening_leaves_nothing_open(tmp_path):
     opened(tmp_path).close()
 
 
-def test_a_file_that_cannot_be_removed_leaves_the_log_sound():
+def test_failed_file_removal_leaves_the_log_consistent():
     fs = SimulatedDisk(random.Random(0))
     log = opened(fs)
     for index in range(1, 40):
@@ -188,7 +188,7 @@ def test_a_file_that_cannot_be_removed_leaves_the_log_sound():
 
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
-def test_a_failure_of_every_operation(seed, error):
+def test_log_is_consistent_after_any_failed_operation(seed, error):
     """Whatever fails first: the log is as acknowledged, before and after the crash that follows."""
     todo = steps(random.Random(seed), 25)
     kinds = [
@@ -236,7 +236,7 @@ def test_a_failure_of_every_operation(seed, error):
     assert failed > 20
 
 
-def test_capacity_of_every_size():
+def test_log_is_consistent_at_any_disk_capacity():
     """The disk is full at every possible moment."""
     todo = steps(random.Random(11), 20)
     for capacity in range(0, 30_000, 151):

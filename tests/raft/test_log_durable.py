@@ -1,5 +1,4 @@
-"""The durable log is a storage like the one in memory, whatever is cached, and however often it is opened
-again."""
+"""The durable log behaves like the in-memory storage, for any cache size and across reopens."""
 
 import os
 import random
@@ -41,7 +40,7 @@ def files(fs, suffix):
     return [name for name in fs.names() if name.endswith(suffix)]
 
 
-def test_an_empty_log(fs):
+def test_new_log_is_empty(fs):
     with opened(fs) as log:
         assert log.initial_state() == (HardState(), EMPTY_CONF_STATE)
         assert (log.first_index(), log.last_index(), log.term(0)) == (1, 0, 0)
@@ -54,7 +53,7 @@ def test_an_empty_log(fs):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_agrees_with_memory(fs, seed):
+def test_log_matches_the_in_memory_storage(fs, seed):
     """Every answer, after every step, whether or not the log was closed, killed or simply kept open before
     it."""
     rng = random.Random(seed)
@@ -97,7 +96,7 @@ def test_agrees_with_memory(fs, seed):
     log.close()
 
 
-def test_everything_comes_back(fs):
+def test_reopen_restores_hard_state_snapshot_and_entries(fs):
     with opened(fs) as log:
         log.save(snapshot=Snapshot.founding([1, 2, 3], [4], b"state"))
         log.save(HardState(3, 2, 5), numbered(2, 9, 3))
@@ -108,7 +107,7 @@ def test_everything_comes_back(fs):
         assert log.term(1) == 1
 
 
-def test_membership_comes_back_whole(fs):
+def test_reopen_restores_joint_membership(fs):
     membership = ConfState((1, 2**64 - 3), (3, 4, 5), (6,), (7, 8), auto_leave=True)
     with opened(fs) as log:
         log.save(snapshot=Snapshot(10, 4, membership, b""))
@@ -117,7 +116,7 @@ def test_membership_comes_back_whole(fs):
         assert log.snapshot().conf_state == membership
 
 
-def test_sizes_are_counted_as_the_core_does(fs):
+def test_entry_size_limit_matches_the_core(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 9, size=100))
         each = 100 + ENTRY_OVERHEAD
@@ -127,7 +126,7 @@ def test_sizes_are_counted_as_the_core_does(fs):
         assert list(log.entries(4, 4, UNLIMITED)) == []
 
 
-def test_a_conflicting_suffix_is_gone_for_good(fs):
+def test_overwritten_suffix_stays_gone_after_reopen(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 1), numbered(1, 50, 1, size=300))
         log.save(HardState(2, 1, 1), numbered(7, 8, 2))
@@ -141,7 +140,7 @@ def test_a_conflicting_suffix_is_gone_for_good(fs):
         assert list(log.entries(1, 10, UNLIMITED)) == expected
 
 
-def test_compacted_entries_are_passed_over(fs):
+def test_saving_compacted_entries_is_ignored(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 9), numbered(1, 9))
         log.create_snapshot(6, ConfState((1,)), b"")
@@ -152,7 +151,7 @@ def test_compacted_entries_are_passed_over(fs):
         assert log.last_index() == 12
 
 
-def test_bad_steps_are_refused_and_change_nothing(fs):
+def test_invalid_saves_are_refused_and_change_nothing(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 4), numbered(1, 9))
         log.create_snapshot(4, ConfState((1,)), b"four")
@@ -203,7 +202,7 @@ def test_compaction_frees_files(fs):
         assert log.first_index() <= 141
 
 
-def test_files_keep_to_their_size(fs):
+def test_segments_roll_over_at_their_size_limit(fs):
     """A batch that would make a file larger begins another; one larger than that stands in a file alone."""
     with opened(fs, SMALL) as log:
         log.save(HardState(1, 1, 0), numbered(1, 1, size=3000))
@@ -226,7 +225,7 @@ def test_a_vote_alone_is_stored():
         assert log.initial_state()[0] == HardState(3, 2, 0)
 
 
-def test_one_snapshot_is_kept(fs):
+def test_only_the_latest_snapshot_is_kept(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 9), numbered(1, 9))
         for index in (2, 5, 9):
@@ -250,7 +249,7 @@ def test_a_restored_snapshot_replaces_the_log_and_its_files(fs):
         assert list(log.entries(201, 203, UNLIMITED)) == numbered(201, 202, 2)
 
 
-def test_a_commit_index_alone_costs_nothing():
+def test_commit_only_update_does_not_write():
     fs = SimulatedDisk(random.Random(0))
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 9))
@@ -263,7 +262,7 @@ def test_a_commit_index_alone_costs_nothing():
         assert log.initial_state()[0] == HardState(1, 1, 7)
 
 
-def test_a_commit_index_that_commits_a_membership_change_is_worth_a_sync():
+def test_commit_of_a_membership_change_is_synced():
     """Else a member could go by the change, be killed, and need the votes of those that it removed."""
     fs = SimulatedDisk(random.Random(0))
     log = opened(fs)
@@ -300,7 +299,7 @@ def test_a_step_is_one_write_and_one_sync():
     ]
 
 
-def test_a_thread_may_do_the_disks_part(fs):
+def test_prepared_write_is_invisible_until_adopted(fs):
     """Between `prepare` and `adopt` the core sees the log as it was."""
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 3))
@@ -333,7 +332,7 @@ def test_total_size_refuses_entries_until_compacted(fs):
         assert log.last_index() == index + 1
 
 
-def test_one_writer(fs):
+def test_second_writer_is_refused(fs):
     log = opened(fs)
     with pytest.raises(LogLockedError, match="another writer"):
         opened(fs)
@@ -384,7 +383,7 @@ def test_files_are_for_their_owner_only(tmp_path):
 
 
 @pytest.mark.parametrize("made", ["by the log", "by its user"])
-def test_the_directory_is_durable_before_anything_is_acknowledged(tmp_path, monkeypatch, made):
+def test_directory_is_synced_before_the_first_acknowledgement(tmp_path, monkeypatch, made):
     directory = tmp_path / "a" / "b" / "log"
     if made == "by its user":
         directory.mkdir(parents=True)
@@ -394,7 +393,7 @@ def test_the_directory_is_durable_before_anything_is_acknowledged(tmp_path, monk
         assert synced[-4:] == [tmp_path, tmp_path / "a", tmp_path / "a" / "b", directory]
 
 
-def test_writes_and_reads_that_the_system_cuts_short(tmp_path, monkeypatch):
+def test_short_reads_and_writes_are_retried(tmp_path, monkeypatch):
     pread, pwrite = os.pread, os.pwrite
     monkeypatch.setattr(os, "pread", lambda fd, size, offset: pread(fd, min(size, 7), offset))
     monkeypatch.setattr(os, "pwrite", lambda fd, data, offset: pwrite(fd, data[:5], offset))
@@ -405,7 +404,7 @@ def test_writes_and_reads_that_the_system_cuts_short(tmp_path, monkeypatch):
         assert list(log.entries(1, 6, UNLIMITED)) == numbered(1, 5, size=100)
 
 
-def test_a_system_that_writes_nothing_is_an_error(tmp_path, monkeypatch):
+def test_zero_length_write_is_an_error(tmp_path, monkeypatch):
     log = opened(tmp_path)
     monkeypatch.setattr(os, "pwrite", lambda fd, data, offset: 0)
     with pytest.raises(DiskError):
@@ -413,7 +412,7 @@ def test_a_system_that_writes_nothing_is_an_error(tmp_path, monkeypatch):
     log.close()
 
 
-def test_a_closed_log_says_so(fs):
+def test_closed_log_raises_closed_error(fs):
     log = opened(fs)
     log.save(HardState(1, 1, 0), numbered(1, 3))
     log.close()
@@ -432,12 +431,12 @@ def test_a_closed_log_says_so(fs):
 @pytest.mark.parametrize(
     "sizes", [{"segment_size": 100}, {"segment_size": 1 << 40}, {"total_size": -1}, {"cache_size": -1}]
 )
-def test_senseless_sizes_are_refused(sizes):
+def test_invalid_sizes_are_refused(sizes):
     with pytest.raises(LocalError):
         LogConfig(**sizes)
 
 
-def test_an_entry_larger_than_a_segment(fs):
+def test_entry_larger_than_a_segment_is_stored(fs):
     with opened(fs, SMALL) as log:
         log.save(HardState(1, 1, 0), numbered(1, 1))
         log.save(entries=numbered(2, 2, size=50_000))

@@ -1,4 +1,4 @@
-"""Where entries stand, and which of the newest are kept."""
+"""The index of entry positions, and its cache of the newest entries."""
 
 import random
 
@@ -19,7 +19,7 @@ def cached(index):
     return [number for number in range(index.first, index.last + 1) if index.cached(number) is not None]
 
 
-def test_places_come_back():
+def test_index_returns_term_position_and_size():
     index = EntryIndex(4, 2, cache_size=0)
     fill(index, 5, 30, term=3)
     assert (index.first, index.last) == (5, 30)
@@ -28,13 +28,13 @@ def test_places_come_back():
     assert index.size(17) == 10
 
 
-def test_the_newest_are_kept():
+def test_newest_entries_are_cached():
     index = EntryIndex(0, 0, cache_size=3 * (10 + ENTRY_OVERHEAD))
     fill(index, 1, 9)
     assert cached(index) == [7, 8, 9]
 
 
-def test_what_is_forgotten_is_not_counted():
+def test_truncated_and_compacted_entries_leave_the_cache():
     index = EntryIndex(0, 0, cache_size=4 * (10 + ENTRY_OVERHEAD))
     fill(index, 1, 4)
     index.truncate(3)
@@ -68,7 +68,7 @@ def test_membership_changes_are_found():
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_agrees_with_a_list(seed):
+def test_index_matches_a_list_model(seed):
     rng = random.Random(seed)
     index, model, before = EntryIndex(0, 0, cache_size=rng.choice([0, 200, 10_000])), [], 0
     for term in range(1, 120):

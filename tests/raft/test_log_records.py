@@ -1,4 +1,4 @@
-"""Records, headers and marks: sound where they were written, and nowhere else."""
+"""Records, headers and marks are valid only at the position and in the log where they were written."""
 
 import random
 
@@ -31,7 +31,7 @@ def read(data, offset=0, *, salt=SALT, prev=0, number=0):
     return read_batch(memoryview(bytes(data)), offset, salt=salt, prev=prev, batch=number)
 
 
-def test_a_batch_comes_back():
+def test_batch_round_trips():
     data, offsets, crc = batch(b"", b"one", b"x" * 1000)
     records, end = read(data)
     assert end == len(data)
@@ -44,7 +44,7 @@ def test_a_batch_comes_back():
     assert records[-1].crc == crc
 
 
-def test_numbers_have_64_bits():
+def test_term_and_index_use_64_bits():
     big = 2**64 - 1
     data, _, _ = encode_batch(
         [Record(Kind.HARD_STATE, 0, big, big, b"")], salt=SALT, offset=0, prev=0, batch=2**32 - 1
@@ -64,13 +64,13 @@ def test_every_flipped_bit_is_found():
         assert where <= bit // 8
 
 
-def test_every_cut_is_found():
+def test_every_truncation_is_detected():
     data, _, _ = batch(b"first", b"second")
     for size in range(len(data)):
         assert read(data[:size])[0] == []
 
 
-def test_a_batch_without_its_end_is_none():
+def test_batch_without_its_last_record_is_ignored():
     data, offsets, _ = batch(b"a", b"b", b"c")
     assert read(data[: offsets[2]]) == ([], offsets[2])
 
@@ -80,12 +80,12 @@ def test_a_batch_without_its_end_is_none():
     [{"salt": SALT + 1}, {"offset": 8}, {"prev": 1}, {"number": 1}],
     ids=["another salt", "another offset", "another predecessor", "another number"],
 )
-def test_an_older_life_is_not_taken(other):
+def test_stale_record_is_rejected(other):
     data, _, _ = batch(b"stale", **other)
     assert read(data)[0] == []
 
 
-def test_a_record_is_found_wherever_it_follows_the_damage():
+def test_later_batch_is_found_at_any_offset_after_damage():
     first, _, crc = batch(b"damaged")
     second, _, _ = batch(b"acknowledged after it", offset=len(first), prev=crc, number=1)
     for length in (1, 10, len(first)):
@@ -93,20 +93,20 @@ def test_a_record_is_found_wherever_it_follows_the_damage():
         assert is_later_batch(data, 0, salt=SALT, batch=0)
 
 
-def test_the_rest_of_the_same_batch_proves_nothing():
+def test_rest_of_a_torn_batch_is_not_a_later_batch():
     data, offsets, _ = batch(b"torn", b"reached the disk", b"reached it too")
     torn = bytes(offsets[1]) + bytes(data[offsets[1] :])
     assert read(torn) == ([], 0)
     assert not is_later_batch(torn, 0, salt=SALT, batch=0)
 
 
-def test_a_salt_by_chance_proves_nothing():
+def test_salt_in_random_data_is_not_a_later_batch():
     rng = random.Random(1)
     noise = b"".join(SALT.to_bytes(4, "little") + rng.randbytes(rng.randint(0, 80)) for _ in range(500))
     assert not is_later_batch(noise, 0, salt=SALT, batch=0)
 
 
-def test_an_entry_that_holds_records_of_this_log_proves_nothing():
+def test_records_embedded_in_an_entry_are_not_a_later_batch():
     """Bytes of the log inside an entry stand at another offset."""
     inner, _, _ = batch(b"inner", number=9)
     data, _, _ = batch(bytes(inner))
@@ -116,7 +116,7 @@ def test_an_entry_that_holds_records_of_this_log_proves_nothing():
 
 
 @pytest.mark.interpreted  # compiled modules do not ask a class of bytes for its length
-def test_too_large_an_entry():
+def test_oversized_entry_is_rejected():
     class Huge(bytes):
         def __len__(self):
             return 1 << 31
@@ -125,7 +125,7 @@ def test_too_large_an_entry():
         batch(Huge())
 
 
-def test_header():
+def test_segment_header_round_trips_and_detects_damage():
     header = SegmentHeader(b"i" * 16, 2**63, SALT, 12)
     data = header.encode()
     assert len(data) == HEADER_SIZE
@@ -138,7 +138,7 @@ def test_header():
         assert SegmentHeader.decode(bytes(flipped)) is None
 
 
-def test_mark():
+def test_mark_round_trips_and_detects_damage():
     mark = Mark(3, 4096, 17, 0xDEAD)
     data = mark.encode(b"i" * 16)
     assert len(data) == MARK_SIZE

@@ -1,4 +1,4 @@
-"""A member as a program sees it, over ports in memory."""
+"""A Raft member's public API, over in-memory ports."""
 
 import asyncio
 import random
@@ -51,7 +51,7 @@ async def test_a_group_of_one_grows_by_five_that_join_at_once():
             assert node.status().voters == (1, 2, 3, 4, 5, 6)
 
 
-async def test_a_member_is_added_and_removed_by_way_of_any_other():
+async def test_membership_can_be_changed_through_any_member():
     async with group_of(1, 2, 3) as group:
         await group.start(4)
         leader = leader_of(group)
@@ -66,7 +66,7 @@ async def test_a_member_is_added_and_removed_by_way_of_any_other():
         assert await group.nodes[4].put(b"a", b"b") == b""
 
 
-async def test_a_leader_that_is_removed_hands_over_first():
+async def test_removed_leader_transfers_leadership_first():
     async with group_of(1, 2, 3) as group:
         leader = leader_of(group)
         await leader.remove(leader.id, timeout=60)
@@ -75,7 +75,7 @@ async def test_a_leader_that_is_removed_hands_over_first():
         assert leader.id not in others[0].status().voters
 
 
-async def test_members_of_old_are_let_go():
+async def test_links_to_removed_members_are_released():
     async with group_of(1, 2, 3) as group:
         leader = leader_of(group)
         gone = next(node for node in group.nodes.values() if node is not leader)
@@ -83,13 +83,13 @@ async def test_members_of_old_are_let_go():
         await until(lambda: gone.id not in leader._links and gone.id not in leader.member.outbound.outboxes)
 
 
-async def test_the_last_voter_stays():
+async def test_last_voter_cannot_be_removed():
     async with group_of(1) as group:
         with pytest.raises(ConfChangeError, match="last voter"):
             await group.nodes[1].remove(1)
 
 
-async def test_a_newcomer_that_never_comes_is_taken_out_again():
+async def test_unreachable_newcomer_is_removed_again():
     async with group_of(1) as group:
         with pytest.raises(MembershipTimeoutError, match="taken out"):
             await group.nodes[1].add(9, timeout=0.3)
@@ -97,7 +97,7 @@ async def test_a_newcomer_that_never_comes_is_taken_out_again():
         assert group.nodes[1].status().voters == (1,)
 
 
-async def test_a_learner_learns_and_does_not_vote():
+async def test_learner_replicates_without_voting():
     async with group_of(1) as group:
         await group.start(2)
         await group.nodes[1].add(2, voter=False, timeout=60)
@@ -120,7 +120,7 @@ async def test_a_late_joiner_after_compaction_gets_a_snapshot():
         assert await late.put(b"more", b"1") == b""
 
 
-async def test_a_member_left_far_behind_catches_up_by_snapshot_while_others_go_on():
+async def test_lagging_member_catches_up_by_snapshot_while_others_continue():
     async with group_of(1, 2, 3, snapshot_bytes=4096, keep_entries=3) as group:
         leader = leader_of(group)
         behind = next(node for node in group.nodes.values() if node is not leader)
@@ -142,7 +142,7 @@ async def lose(leader, written, group):
     group.heal()
 
 
-async def test_puts_are_done_once_through_the_loss_of_every_leader_in_turn():
+async def test_puts_apply_once_across_repeated_leader_loss():
     class Counter(ItemMap):
         """Counts what it is given."""
 
@@ -173,7 +173,7 @@ async def test_puts_are_done_once_through_the_loss_of_every_leader_in_turn():
             assert sorted(dict(await node.items())) == sorted(written)
 
 
-async def test_a_put_without_a_majority_says_that_its_outcome_is_unknown_or_that_nothing_was_done():
+async def test_put_without_a_majority_raises_outcome_unknown_or_no_leader():
     async with group_of(1, 2, 3) as group:
         leader = leader_of(group)
         await leader.put(b"a", b"0")
@@ -187,7 +187,7 @@ async def test_a_put_without_a_majority_says_that_its_outcome_is_unknown_or_that
             await leader.get(b"a", timeout=0.2)
 
 
-async def test_one_peer_that_hangs_stalls_nobody():
+async def test_hanging_peer_does_not_stall_the_group():
     async with group_of(1, 2, 3, send_timeout=60) as group:
         leader = leader_of(group)
         slow = next(node for node in group.nodes.values() if node is not leader)
@@ -198,7 +198,7 @@ async def test_one_peer_that_hangs_stalls_nobody():
         assert leader.member.leads()
 
 
-async def test_a_state_machine_that_raises_fails_the_put_and_nothing_else():
+async def test_state_machine_exception_fails_only_the_put():
     class Picky(ItemMap):
         def apply(self, item):
             if item.value == b"bad":
@@ -225,7 +225,7 @@ async def test_a_state_machine_that_raises_fails_the_put_and_nothing_else():
 
 @pytest.mark.parametrize("kind", [SystemExit, asyncio.CancelledError])
 @pytest.mark.parametrize("waits", [False, True])
-async def test_a_state_machine_that_wants_to_end_the_program_ends_nothing(kind, waits):
+async def test_state_machine_exit_exception_fails_only_the_put(kind, waits):
     class Exits(ItemMap):
         def apply(self, item):
             if item.value == b"bad":
@@ -246,7 +246,7 @@ async def test_a_state_machine_that_wants_to_end_the_program_ends_nothing(kind, 
             assert await node.get(b"a") == b"good"
 
 
-async def test_a_state_machine_that_exits_when_it_is_saved_or_restored_ends_at_most_its_member():
+async def test_exit_during_snapshot_or_restore_fails_at_most_that_member():
     class Exits(ItemMap):
         def snapshot(self):
             raise SystemExit
@@ -264,7 +264,7 @@ async def test_a_state_machine_that_exits_when_it_is_saved_or_restored_ends_at_m
         assert await group.nodes[1].get(b"7") == b"x" * 100
 
 
-async def test_a_host_that_ends_while_an_item_is_applied_does_not_count_that_as_a_refusal():
+async def test_shutdown_during_apply_is_not_a_refusal():
     begun = asyncio.Event()
 
     class Stuck(ItemMap):
@@ -283,7 +283,7 @@ async def test_a_host_that_ends_while_an_item_is_applied_does_not_count_that_as_
     assert node.member.applied < node.member.core.committed
 
 
-async def test_a_state_machine_may_be_made_of_coroutines():
+async def test_state_machine_may_be_async():
     class Slow(ItemMap):
         async def apply(self, item):
             await asyncio.sleep(0)
@@ -315,7 +315,7 @@ async def test_a_state_machine_may_be_made_of_coroutines():
         assert len(await group.nodes[4].items()) == 100
 
 
-async def test_a_slow_state_machine_does_not_cost_a_leader_its_office():
+async def test_slow_state_machine_does_not_cost_leadership():
     gate = asyncio.Event()
 
     class Stuck(ItemMap):
@@ -335,7 +335,7 @@ async def test_a_slow_state_machine_does_not_cost_a_leader_its_office():
         await waiting
 
 
-async def test_pause_and_resume():
+async def test_paused_member_catches_up_after_resume():
     async with group_of(1, 2, 3) as group:
         leader = leader_of(group)
         leader.pause()
@@ -351,7 +351,7 @@ async def test_pause_and_resume():
         assert await leader.get(b"b") == b"2"
 
 
-async def test_stop_hands_over_ends_what_waits_and_leaves_the_host_alone():
+async def test_stop_transfers_leadership_and_fails_pending_calls():
     async with group_of(1, 2, 3) as group:
         leader = leader_of(group)
         others = [node for node in group.nodes.values() if node is not leader]
@@ -375,7 +375,7 @@ async def test_stop_hands_over_ends_what_waits_and_leaves_the_host_alone():
             await waiting
 
 
-async def test_a_member_whose_disk_fails_stops_and_the_others_go_on():
+async def test_disk_failure_stops_only_that_member():
     class Bad:
         """A log whose disk fails when it is told to."""
 
@@ -407,7 +407,7 @@ async def test_a_member_whose_disk_fails_stops_and_the_others_go_on():
         assert await others[1].get(b"a") == b"2"
 
 
-async def test_a_member_whose_disk_is_full_stops_and_comes_back_when_there_is_room(tmp_path):
+async def test_member_with_a_full_disk_stops_and_recovers_after_restart(tmp_path):
     disks = {one: SimulatedDisk(random.Random(one)) for one in (1, 2, 3)}
     stores = {one: DurableLog.open(disk) for one, disk in disks.items()}
     async with group_of(1, 2, 3, stores=stores.get) as group:
@@ -435,7 +435,7 @@ async def test_a_member_whose_disk_is_full_stops_and_comes_back_when_there_is_ro
         assert acknowledged.items() <= dict(await again.items()).items()
 
 
-async def test_a_learner_becomes_a_voter_that_counts():
+async def test_promoted_learner_counts_for_quorum():
     async with group_of(1, 2) as group:
         await group.start(3)
         await group.nodes[2].add(3, voter=False, timeout=60)
@@ -451,7 +451,7 @@ async def test_a_learner_becomes_a_voter_that_counts():
         group.heal()
 
 
-async def test_transfer_of_leadership():
+async def test_leadership_transfers_to_the_requested_member():
     async with group_of(1, 2, 3) as group:
         for target in (3, 1, 2):
             assert await group.nodes[target % 3 + 1].transfer(target, timeout=60) == target
@@ -469,7 +469,7 @@ async def test_dead_members_are_removed_by_policy_and_a_majority_is_kept():
         assert len(leader.status().voters) == 2
 
 
-async def test_restart_from_disk(tmp_path):
+async def test_members_recover_from_disk_after_restart(tmp_path):
     def open_log(one):
         return DurableLog.open(tmp_path / str(one))
 
@@ -495,7 +495,7 @@ async def test_without_threads_the_disk_is_written_on_the_loop(tmp_path, monkeyp
         assert log.last_index() >= 3
 
 
-async def test_limits_are_told():
+async def test_size_and_queue_limits_raise_overloaded():
     async with group_of(1, max_command_size=1000, max_waiting=10) as group:
         node = group.nodes[1]
         with pytest.raises(OverloadedError, match="max_command_size"):
@@ -505,7 +505,7 @@ async def test_limits_are_told():
         assert await node.put(b"a", b"c") == b""
 
 
-async def test_what_contradicts_itself_is_refused():
+async def test_invalid_founders_and_double_start_are_refused():
     group = Group()
     with pytest.raises(LocalError, match="founders"):
         await group.start(1, founders=(2, 3))
@@ -515,7 +515,7 @@ async def test_what_contradicts_itself_is_refused():
     await group.stop()
 
 
-async def test_reads_see_what_was_written_before_by_anybody():
+async def test_reads_see_earlier_writes_from_any_member():
     async with group_of(1, 2, 3) as group:
         for number in range(60):
             writer, reader = group.nodes[number % 3 + 1], group.nodes[(number + 1) % 3 + 1]

@@ -1,4 +1,4 @@
-"""What a member has to say to a peer travels with the answer to what the peer has sent."""
+"""A member's messages to a peer are piggybacked on its response to that peer's call."""
 
 import asyncio
 import contextlib
@@ -54,13 +54,13 @@ def kinds(batch):
     return [message.type for message in decode_batch(bytes(batch), 2)]
 
 
-async def test_it_comes_with_the_answer(group):
+async def test_reply_is_piggybacked_on_the_response(group):
     node, peer = group
     assert kinds((await ask(node, takes=True)).answer) == [MessageType.PRE_VOTE_RESP]
     assert not peer.got
 
 
-async def test_who_does_not_take_it_so_is_called(group):
+async def test_peer_without_piggyback_support_gets_a_separate_call(group):
     node, peer = group
     call = ask(node, takes=False)
     await until(lambda: peer.got)
@@ -69,7 +69,7 @@ async def test_who_does_not_take_it_so_is_called(group):
     assert not (await call).answer
 
 
-async def test_of_several_calls_one_is_answered_with_it_and_all_are_answered(group):
+async def test_concurrent_calls_all_return_and_carry_each_reply_once(group):
     node, _ = group
     quiet = encode_batch([])
     raft = Raft(hook_of(node.capability))
@@ -80,7 +80,7 @@ async def test_of_several_calls_one_is_answered_with_it_and_all_are_answered(gro
     assert all(not answer.answer for answer in [await call for call in others])
 
 
-async def test_who_has_given_up_is_called(group):
+async def test_peer_that_cancelled_gets_a_separate_call(group):
     node, peer = group
     heard = Message(MessageType.HEARTBEAT_RESP, to=1, from_=2, term=1)  # which it has nothing to say to
     call = Raft(hook_of(node.capability)).send(msg=encode_batch([heard]), takes_answer=True)

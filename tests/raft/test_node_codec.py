@@ -1,4 +1,4 @@
-"""Bytes between members: all that was meant arrives, and nothing else is taken."""
+"""Encoding of messages between members: valid messages round trip, and all others are refused."""
 
 import random
 
@@ -48,7 +48,7 @@ MESSAGES = [
 ]
 
 
-def test_a_batch_comes_back_as_it_was():
+def test_batch_round_trips():
     batch = encode_batch(MESSAGES)
     assert decode_batch(batch, 1) == MESSAGES
     assert decode_batch(memoryview(batch), 1) == MESSAGES
@@ -56,7 +56,7 @@ def test_a_batch_comes_back_as_it_was():
     assert decode_batch(encode_batch([]), 1) == []
 
 
-def test_every_cut_and_every_flip_is_refused_or_harmless():
+def test_every_truncation_and_bit_flip_is_refused_or_harmless():
     batch = encode_batch(MESSAGES)
     whole = {3}
     for count in range(1, len(MESSAGES) + 1):
@@ -81,7 +81,7 @@ def test_every_cut_and_every_flip_is_refused_or_harmless():
 
 
 @pytest.mark.parametrize("sender", [0, 1, APPEND_THREAD, APPLY_THREAD])
-def test_nobody_speaks_as_the_member_itself_or_as_its_threads(sender):
+def test_own_or_thread_sender_ids_are_refused(sender):
     with pytest.raises(ProtocolError, match="sender"):
         decode_batch(encode_batch([Message(MessageType.APP_RESP, to=1, from_=sender, term=1)]), 1)
     head = encode_snapshot_head(
@@ -91,7 +91,7 @@ def test_nobody_speaks_as_the_member_itself_or_as_its_threads(sender):
         decode_snapshot_head(head, 1)
 
 
-def test_what_this_member_forwarded_and_comes_back_is_left_out():
+def test_own_forwarded_messages_are_dropped():
     back = [Message(kind, to=1, from_=1, entries=[Entry(data=b"asked")]) for kind in sorted(FORWARDED)]
     other = Message(MessageType.HEARTBEAT, to=1, from_=2, term=3)
     assert decode_batch(encode_batch([*back, other]), 1, 2) == [other]
@@ -107,7 +107,7 @@ def test_what_this_member_forwarded_and_comes_back_is_left_out():
         pytest.param(99, marks=pytest.mark.interpreted),  # compiled, a message refuses to be given it
     ],
 )
-def test_what_never_leaves_a_member_is_not_taken(kind):
+def test_local_message_types_are_refused(kind):
     message = Message(MessageType.APP, to=1, from_=2, term=1)
     message.type = kind
     with pytest.raises(ProtocolError, match="unknown type"):
@@ -127,7 +127,7 @@ def test_other_encodings_are_refused(junk):
         decode_snapshot_head(junk, 1)
 
 
-def test_a_snapshot_comes_back_as_it_was():
+def test_snapshot_round_trips():
     state = ConfState((1, 2), (3,), (4, BIG), (5,), auto_leave=True)
     message = Message(MessageType.SNAP, to=1, from_=2, term=7, snapshot=Snapshot(5, 6, state, b"data" * 9))
     encoded = encode_snapshot_head(message)
@@ -146,7 +146,7 @@ def test_a_snapshot_comes_back_as_it_was():
             decode_snapshot_head(encode_snapshot_head(message), 1)
 
 
-def test_items():
+def test_item_round_trips_and_junk_is_refused():
     for item in (Item(b"", b""), Item(b"key", b""), Item(b"", b"value"), Item(b"k" * 300, b"v" * 5)):
         assert decode_item(encode_item(item)) == item
     for junk in (b"", b"abc", b"\x05\0\0\0abcd"):

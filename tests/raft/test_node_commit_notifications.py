@@ -1,4 +1,4 @@
-"""Who learns when what is committed."""
+"""When followers are notified of commits."""
 
 from raft_group import Node, T
 
@@ -30,7 +30,7 @@ def commit(node):
     return sent
 
 
-def test_a_core_that_does_not_announce_tells_with_the_next_append_or_heartbeat():
+def test_without_announcements_commit_travels_with_the_next_message():
     node, _ = leading()
     assert commit(node) == [(2, 1, 1), (3, 1, 1)]
     assert told(node) == []
@@ -39,7 +39,7 @@ def test_a_core_that_does_not_announce_tells_with_the_next_append_or_heartbeat()
     assert [message.commit for message in node.sent(T.HEARTBEAT)] == [3, 3]
 
 
-def test_an_announcement_reaches_whom_it_is_news_for():
+def test_announcement_goes_only_to_followers_that_lack_it():
     node, _ = leading()
     commit(node)
     node.raw.announce_commit(1)
@@ -61,7 +61,7 @@ def test_a_follower_announces_nothing():
     assert node.work() == []
 
 
-def test_whom_a_change_removes_is_told_that_it_is_committed():
+def test_removed_member_is_notified_of_the_commit():
     node, _ = leading()
     node.raw.propose_conf_change(ConfChange.remove(3))
     node.work()
@@ -71,7 +71,7 @@ def test_whom_a_change_removes_is_told_that_it_is_committed():
     assert (3, changed.index, 0) in told(node)
 
 
-def test_news_are_told_after_a_while_or_with_an_append():
+def test_commit_is_announced_after_a_delay_or_with_an_append():
     node, notifications = leading()
     notifications.send(1.0)
     assert (told(node), notifications.due) == ([], 1.0 + MAX_DELAY)
@@ -89,7 +89,7 @@ def test_news_are_told_after_a_while_or_with_an_append():
     assert (told(node), notifications.due) == ([], None)
 
 
-def test_who_has_asked_lately_is_told_at_once():
+def test_recent_requester_is_notified_immediately():
     node, notifications = leading()
     notifications.send(1.0)
     notifications.request_from(2)
@@ -105,7 +105,7 @@ def test_who_has_asked_lately_is_told_at_once():
     assert told(node) == []
 
 
-def test_who_does_not_lead_has_no_news():
+def test_former_leader_sends_no_notifications():
     node, notifications = leading()
     notifications.send(1.0)
     commit(node)

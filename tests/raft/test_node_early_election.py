@@ -1,4 +1,4 @@
-"""Who campaigns, and when, after the leader's connection is lost."""
+"""Which member campaigns, and when, after the connection to the leader is lost."""
 
 from raft_group import Node, T, storage_with
 
@@ -49,7 +49,7 @@ def test_the_loss_of_another_member_changes_nothing():
     assert follower.node.raw.lead == 1
 
 
-def test_a_voter_gives_way_to_a_candidate_that_can_win():
+def test_voter_defers_to_a_candidate_that_can_win():
     follower = Follower(draw=1)
     follower.early.leader_lost(1)
     assert follower.asked(2, index=5)
@@ -64,7 +64,7 @@ def test_a_voter_campaigns_at_once_when_the_only_other_candidate_has_an_older_lo
     assert follower.campaigns
 
 
-def test_it_does_so_too_when_the_leader_fell_silent():
+def test_voter_campaigns_early_after_leader_silence_too():
     follower = Follower()
     follower.node.tick(12)
     assert not follower.asked(2, index=4)
@@ -88,7 +88,7 @@ def test_a_voter_that_hears_the_leader_does_not_campaign():
     assert follower.node.raw.role is Role.FOLLOWER
 
 
-def test_a_member_without_a_vote_does_not_campaign():
+def test_non_voter_does_not_campaign():
     for voters in ((2,), (1, 2)):
         follower = Follower(voters=voters)
         follower.early.leader_lost(1)
@@ -96,7 +96,7 @@ def test_a_member_without_a_vote_does_not_campaign():
         assert follower.ticks_until_campaign() is None
 
 
-def test_the_request_of_a_member_without_a_vote_changes_nothing():
+def test_request_from_a_non_voter_is_ignored():
     follower = Follower(draw=2)
     follower.early.leader_lost(1)
     follower.asked(9, index=9)

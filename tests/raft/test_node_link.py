@@ -1,4 +1,4 @@
-"""The task that sends a peer what waits for it."""
+"""The task that sends queued messages to a peer."""
 
 import asyncio
 from types import SimpleNamespace
@@ -86,7 +86,7 @@ class Way:
         await asyncio.gather(self.task, return_exceptions=True)
 
 
-async def test_what_is_found_dead_is_not_found(monkeypatch):
+async def test_dead_lookup_result_counts_as_not_found(monkeypatch):
     async with Way(monkeypatch, Port(dead=True)) as way:
         for _ in range(1000):  # turns, each of which could be a look-up
             way.post()
@@ -95,7 +95,7 @@ async def test_what_is_found_dead_is_not_found(monkeypatch):
         assert way.looked < 100
 
 
-async def test_a_peer_that_goes_is_looked_up_at_once(monkeypatch):
+async def test_lost_peer_is_looked_up_immediately(monkeypatch):
     first, second = Port(), Port()
     async with Way(monkeypatch, first, second) as way, asyncio.timeout(CAP):
         way.post()

@@ -1,4 +1,4 @@
-"""Goals for the membership: one step after the other, each following from what is in force."""
+"""Membership goals are reached step by step, with each step derived from the current configuration."""
 
 import pytest
 
@@ -50,7 +50,7 @@ class Leader:
             pass
 
 
-def test_a_newcomer_learns_until_it_is_nearly_as_far_and_then_votes():
+def test_newcomer_is_a_learner_until_nearly_caught_up():
     leader = Leader(1)
     leader.want("a", 2, Goal.VOTER)
     leader.run()
@@ -65,7 +65,7 @@ def test_a_newcomer_learns_until_it_is_nearly_as_far_and_then_votes():
     assert len(leader.queue) == 0
 
 
-def test_one_that_is_slow_delays_nobody_else():
+def test_slow_newcomer_does_not_delay_others():
     leader = Leader(1)
     for one in (2, 3, 4):
         leader.want(one, one, Goal.VOTER)
@@ -75,7 +75,7 @@ def test_one_that_is_slow_delays_nobody_else():
     assert leader.told == [(3, None), (4, None)]
 
 
-def test_what_is_so_already_is_done_at_once():
+def test_satisfied_goal_completes_immediately():
     leader = Leader(1, 2)
     leader.want("a", 2, Goal.VOTER)
     leader.want("b", 7, Goal.GONE)
@@ -83,7 +83,7 @@ def test_what_is_so_already_is_done_at_once():
     assert not leader.step()
 
 
-def test_asked_twice_is_done_once_and_both_are_told():
+def test_duplicate_requests_share_one_change():
     leader = Leader(1)
     leader.want("a", 2, Goal.LEARNER)
     leader.want("b", 2, Goal.LEARNER)
@@ -91,7 +91,7 @@ def test_asked_twice_is_done_once_and_both_are_told():
     assert (leader.steps, leader.told) == ([("ADD_LEARNER", 2)], [("a", None), ("b", None)])
 
 
-def test_who_asks_for_the_opposite_overrides():
+def test_opposite_request_overrides_the_earlier_one():
     leader = Leader(1, 2, 3)
     leader.want("a", 4, Goal.VOTER)
     leader.step()
@@ -117,7 +117,7 @@ def test_a_voter_may_become_a_learner():
     assert leader.state == ConfState((1,), learners=(2,))
 
 
-def test_nothing_happens_within_a_joint_membership():
+def test_no_step_is_taken_during_joint_consensus():
     leader = Leader(1, 2)
     leader.state = leader.state._replace(voters_outgoing=(1, 3))
     leader.want("a", 2, Goal.VOTER)
@@ -125,7 +125,7 @@ def test_nothing_happens_within_a_joint_membership():
     assert (leader.step(), leader.told) == (False, [])
 
 
-def test_a_newcomer_that_is_late_is_taken_out_and_an_old_member_is_not():
+def test_timeout_removes_a_newcomer_but_not_an_existing_member():
     leader = Leader(1, 2)
     leader.state = leader.state._replace(learners=(5,))
     leader.want("new", 3, Goal.VOTER, deadline=1)
@@ -145,7 +145,7 @@ def test_a_newcomer_that_is_late_is_taken_out_and_an_old_member_is_not():
     assert len(leader.queue) == 0
 
 
-def test_a_newcomer_that_is_asked_for_again_while_it_is_taken_out_stays():
+def test_newcomer_requested_again_during_removal_stays():
     leader = Leader(1)
     leader.want("a", 2, Goal.VOTER, deadline=1)
     leader.run()
@@ -156,7 +156,7 @@ def test_a_newcomer_that_is_asked_for_again_while_it_is_taken_out_stays():
     assert (leader.state, leader.told) == (ConfState((1, 2)), [("b", None)])
 
 
-def test_who_leads_no_more_gives_the_requests_back():
+def test_lost_leadership_returns_pending_requests():
     leader = Leader(1)
     leader.want("a", 2, Goal.VOTER)
     leader.want("b", 3, Goal.VOTER)
@@ -176,7 +176,7 @@ def test_who_leads_no_more_gives_the_requests_back():
         ((1, 2, 3, 4), (), {3, 4}, 1, []),
     ],
 )
-def test_dead_members(voters, learners, silent, min_voters, removed):
+def test_dead_members_are_removed_within_the_minimum(voters, learners, silent, min_voters, removed):
     dead = DeadMembers(after=3, min_voters=min_voters)
     state = ConfState(voters, learners=learners)
     for tick in range(3):
@@ -192,7 +192,7 @@ def test_dead_members_stay_without_a_policy():
     assert [dead.tick(ConfState((1, 2, 3)), 1) for _ in range(100)] == [[]] * 100
 
 
-def test_who_asked_is_told_when_an_entry_behind_the_change_is_applied():
+def test_requester_is_notified_after_a_later_entry_is_applied():
     in_force = InForce()
     assert not in_force
     assert not in_force.wants_entry

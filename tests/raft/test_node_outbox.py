@@ -1,4 +1,4 @@
-"""What waits for a peer is bounded, ordered, and newest where it must choose."""
+"""A peer's outbox is bounded and ordered, and drops old messages first."""
 
 import random
 
@@ -18,7 +18,7 @@ def vote(term):
     return Message(MessageType.VOTE, to=2, from_=1, term=term)
 
 
-def test_first_in_first_out_in_batches():
+def test_messages_are_taken_in_fifo_batches():
     outbox = Outbox(max_messages=100, max_bytes=10**6)
     messages = [app(number) if number % 2 else vote(number) for number in range(1, 8)]
     assert all(outbox.push(message) for message in messages)
@@ -31,7 +31,7 @@ def test_first_in_first_out_in_batches():
     assert (len(outbox), outbox.bytes) == (0, 0)
 
 
-def test_past_its_bounds_the_oldest_appends_go_first():
+def test_overflow_drops_the_oldest_appends_first():
     outbox = Outbox(max_messages=4, max_bytes=10**6)
     for message in (app(1), vote(1), app(2), vote(2)):
         assert outbox.push(message)
@@ -41,7 +41,7 @@ def test_past_its_bounds_the_oldest_appends_go_first():
     assert outbox.take(10**6) == [vote(term) for term in (2, 3, 4, 5)]
 
 
-def test_bytes_are_bounded_too_and_a_large_message_waits_alone():
+def test_bytes_are_bounded_and_a_large_message_is_queued_alone():
     outbox = Outbox(max_messages=100, max_bytes=1000)
     for index in range(1, 30):
         outbox.push(app(index, 100))
@@ -52,7 +52,7 @@ def test_bytes_are_bounded_too_and_a_large_message_waits_alone():
     assert outbox.bytes == 0
 
 
-def test_its_counts_hold_whatever_happens():
+def test_counts_stay_consistent_under_random_operations():
     dice = random.Random(5)
     outbox = Outbox(max_messages=6, max_bytes=900)
     for _ in range(5000):
@@ -71,7 +71,7 @@ def test_its_counts_hold_whatever_happens():
         assert outbox.bytes <= 900 or len(outbox) == 1
 
 
-def test_mail_makes_queues_for_members_and_a_few_others():
+def test_outboxes_for_non_members_are_limited():
     mail = Outbound(Options())
     members = ConfState((1, 2, 3))
     for peer in range(2, 100):

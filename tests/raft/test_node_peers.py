@@ -1,4 +1,4 @@
-"""What peers may do to a member, and what they are told of it."""
+"""What peers may do to a member, and which error details they see."""
 
 import asyncio
 
@@ -57,7 +57,7 @@ class Doors:
             await vat.close()
 
 
-async def test_members_that_know_who_calls_work_as_others_do(tmp_path):
+async def test_group_works_with_authenticated_peers(tmp_path):
     doors = Doors(tmp_path, (1, 2, 3, 4))
     try:
         for one in (1, 2, 3):
@@ -73,7 +73,7 @@ async def test_members_that_know_who_calls_work_as_others_do(tmp_path):
         await doors.close()
 
 
-async def test_a_peer_cannot_speak_as_another_one(tmp_path):
+async def test_peer_cannot_impersonate_another(tmp_path):
     doors = Doors(tmp_path, (1, 2, 3))
     try:
         node = await doors.start(1, (1, 2, 3))
@@ -94,7 +94,7 @@ async def test_a_peer_cannot_speak_as_another_one(tmp_path):
         await doors.close()
 
 
-async def test_what_a_peer_learns_of_others_does_not_speak_in_this_members_name(tmp_path):
+async def test_listed_member_capabilities_cannot_send_raft_messages(tmp_path):
     async with site_of(tmp_path, 1, 2, 3) as site:
         door = Vat(site.nodes[1].peer(2), options=KEEP)
         await door.listen_unix(str(tmp_path / "door"))
@@ -136,7 +136,7 @@ SECRETS = [CorruptLogError("0001.segment", 77, "the sum is wrong"), DiskError("t
 
 
 @pytest.mark.parametrize("secret", SECRETS)
-async def test_a_log_that_breaks_while_a_message_is_taken_ends_the_member_and_is_not_told(secret):
+async def test_log_failure_during_receive_stops_the_member_without_leaking_details(secret):
     async with group_of(1, 2, 3, stores=lambda one: Brittle()) as group:
         await group.nodes[1].put(b"a", b"1")
         victim = next(node for node in group.nodes.values() if not node.member.leads())
@@ -154,7 +154,7 @@ async def test_a_log_that_breaks_while_a_message_is_taken_ends_the_member_and_is
 
 
 @pytest.mark.parametrize("secret", SECRETS)
-async def test_a_log_that_breaks_while_leadership_is_handed_over_is_not_told(secret, monkeypatch):
+async def test_log_failure_during_transfer_does_not_leak_details(secret, monkeypatch):
     def read_the_log(*_):
         raise secret
 
@@ -168,7 +168,7 @@ async def test_a_log_that_breaks_while_leadership_is_handed_over_is_not_told(sec
         await until(lambda: leader.failure is not None)
 
 
-async def test_the_failure_of_a_member_reaches_a_peer_as_a_kind_and_a_line(tmp_path):
+async def test_member_failure_reaches_a_peer_as_a_generic_error(tmp_path):
     async with site_of(tmp_path, 1, 2, 3) as site:
         node = site.nodes[3]
         raft = await site.member(3)
@@ -187,7 +187,7 @@ async def test_the_failure_of_a_member_reaches_a_peer_as_a_kind_and_a_line(tmp_p
             assert isinstance(caught.value, DisconnectedError)
 
 
-def test_the_sender_must_be_who_called():
+def test_batch_sender_must_match_the_caller():
     batch = encode_batch([Message(MessageType.HEARTBEAT, to=1, from_=2, term=1)])
     assert decode_batch(batch, 1, 2) == decode_batch(batch, 1)
     with pytest.raises(ProtocolError, match="came from member 3"):
@@ -198,7 +198,7 @@ def test_the_sender_must_be_who_called():
 
 
 @pytest.mark.interpreted
-async def test_the_last_voter_learns_that_it_is_alone():
+async def test_remaining_voter_learns_that_it_is_alone():
     """The leader of two takes itself out. Its log is longer, so it refuses its vote, and has to say why."""
     async with group_of(1, 2) as group:
         leader = next(node for node in group.nodes.values() if node.member.leads())

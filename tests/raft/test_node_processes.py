@@ -1,4 +1,4 @@
-"""Members in processes of their own, killed without warning while clients write."""
+"""Members in separate processes, killed without warning while clients write."""
 
 import asyncio
 
@@ -21,7 +21,7 @@ async def write_until(done, client, name, acknowledged):
 
 # the quick suite has the example for this one (`test_example_kv.py`)
 @pytest.mark.slow
-async def test_no_acknowledged_write_is_lost_and_each_is_done_once_when_leaders_are_killed(tmp_path):
+async def test_acknowledged_writes_apply_once_when_leaders_are_killed(tmp_path):
     async with processes(tmp_path, 1, 2, 3) as group:
         done, acknowledged = asyncio.Event(), {}
         clients = [group.client(1, 2, 3, attempt=2.0) for _ in range(4)]
@@ -43,7 +43,7 @@ async def test_no_acknowledged_write_is_lost_and_each_is_done_once_when_leaders_
             assert {bytes(one.key): bytes(one.value) for one in objects} == acknowledged
 
 
-async def test_everything_is_there_after_all_were_killed_at_once(tmp_path):
+async def test_data_survives_killing_all_members(tmp_path):
     async with processes(tmp_path, 1, 2, 3, more=["--snapshot-bytes", "4000"]) as group:
         client = group.client(1, 2, 3)
         for number in range(120):
@@ -58,7 +58,7 @@ async def test_everything_is_there_after_all_were_killed_at_once(tmp_path):
 
 # the quick suite has it in one process (`test_node_rpc.py`, `test_node.py`)
 @pytest.mark.slow
-async def test_five_join_at_once_and_one_late_after_compaction(tmp_path):
+async def test_concurrent_joiners_and_a_late_joiner_catch_up(tmp_path):
     async with processes(tmp_path, 1, more=["--snapshot-bytes", "20000", "--keep-entries", "5"]) as group:
         client = group.client(1)
         await client.put(b"first", b"1")

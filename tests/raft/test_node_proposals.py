@@ -1,4 +1,4 @@
-"""Commands on their way: each takes effect once, and whoever waits is told what is known."""
+"""Pending proposals: each command takes effect once, and its caller gets the best known outcome."""
 
 import itertools
 
@@ -59,7 +59,7 @@ def test_a_put_opens_a_session_first():
     assert len(log.proposals) == 0
 
 
-def test_what_is_proposed_twice_takes_effect_once():
+def test_repeated_proposal_takes_effect_once():
     log = Log()
     log.proposals.put("a", b"1", 9)
     opening = log.take()
@@ -75,7 +75,7 @@ def test_what_is_proposed_twice_takes_effect_once():
     assert answers(log.told) == {"a": b"ok 1"}
 
 
-def test_no_more_than_half_the_answers_of_the_own_session_are_under_way():
+def test_in_flight_commands_are_limited_to_half_the_session_window():
     log = Log(max_results=8)
     for number in range(20):
         log.proposals.put(number, b"%d" % number, 9)
@@ -96,7 +96,7 @@ def test_batches_are_bounded_and_one_always_fits():
     assert [len(log.take(size=size)) for size in (1, 200, 10**6)] == [1, 2, 1]
 
 
-def test_what_the_core_did_not_take_comes_again_in_its_order():
+def test_rejected_proposals_are_retried_in_order():
     log = Log()
     for number in range(3):
         log.proposals.put(number, b"%d" % number, 9)
@@ -108,7 +108,7 @@ def test_what_the_core_did_not_take_comes_again_in_its_order():
     assert all(isinstance(error, OutcomeUnknownError) for _, error in late)
 
 
-def test_a_deadline_says_whether_anything_was_done():
+def test_timeout_error_shows_whether_the_outcome_is_unknown():
     log = Log()
     log.proposals.put("early", b"1", 5)
     assert [(t, type(e)) for t, e in log.proposals.tick(5, leads=False)] == [("early", NoLeaderError)]
@@ -125,7 +125,7 @@ def test_a_deadline_says_whether_anything_was_done():
     assert len(log.proposals) == 0
 
 
-def test_a_command_that_was_given_up_is_not_done_after_the_next_one():
+def test_abandoned_command_is_not_applied_after_its_successor():
     log = Log()
     log.proposals.put("warm", b"0", 9)
     log.settle()
@@ -138,7 +138,7 @@ def test_a_command_that_was_given_up_is_not_done_after_the_next_one():
     assert log.executed == [b"0", b"2"]
 
 
-def test_a_follower_proposes_again_after_a_while_and_a_leader_does_not():
+def test_only_followers_repropose_after_a_delay():
     log = Log()
     log.proposals.put("a", b"1", 99)
     assert len(log.take(0)) == 1
@@ -157,7 +157,7 @@ def test_a_follower_proposes_again_after_a_while_and_a_leader_does_not():
     assert len(log.take(4)) == 1
 
 
-def test_a_client_that_asks_twice_waits_once():
+def test_duplicate_client_request_is_proposed_once():
     log = Log()
     log.proposals.open("open", 9)
     log.settle()
@@ -181,7 +181,7 @@ def test_a_client_that_asks_twice_waits_once():
     assert log.told[-1] == ("e", Answer(Verdict.EXPIRED, session, 2))
 
 
-def test_a_forgotten_own_session_is_replaced_where_nothing_can_have_been_done():
+def test_expired_session_is_replaced_when_retry_is_safe():
     log = Log(max_sessions=1)
     log.proposals.put("a", b"1", 9)
     log.settle()
@@ -194,7 +194,7 @@ def test_a_forgotten_own_session_is_replaced_where_nothing_can_have_been_done():
     assert answers(log.told) == {"b": b"ok 2", "c": b"ok 3"}
 
 
-def test_a_forgotten_own_session_leaves_open_what_was_proposed_twice():
+def test_expired_session_after_a_retry_is_outcome_unknown():
     log = Log(max_sessions=1)
     log.proposals.put("a", b"1", 9)
     log.settle()
@@ -211,7 +211,7 @@ def test_a_forgotten_own_session_leaves_open_what_was_proposed_twice():
     assert (token, type(error)) == ("b", OutcomeUnknownError)
 
 
-def test_what_waits_is_bounded():
+def test_pending_proposals_are_bounded():
     log = Log(max_waiting=3, max_bytes=100)
     for number in range(3):
         log.proposals.put(number, b"x" * 10, 9)
@@ -230,7 +230,7 @@ def test_what_waits_is_bounded():
     assert len(log.told) == 5
 
 
-def test_the_end():
+def test_stop_fails_proposed_and_queued_commands_differently():
     log = Log()
     log.proposals.put("a", b"1", 9)
     log.apply(log.take())

@@ -1,4 +1,4 @@
-"""Reads: confirmed by a question that left after them, answered when that index is applied."""
+"""Reads are confirmed by a ReadIndex request sent after them, and answered once that index is applied."""
 
 import pytest
 
@@ -11,7 +11,7 @@ def queue(**more):
     return ReadQueue(7, **({"max_waiting": 10, "ask_again_after": 1.0} | more))
 
 
-def test_reads_share_the_next_question_and_never_one_under_way():
+def test_reads_share_the_next_request_but_not_one_in_flight():
     reads = queue()
     reads.ask("a", 9)
     reads.ask("b", 9)
@@ -29,7 +29,7 @@ def test_reads_share_the_next_question_and_never_one_under_way():
     assert len(reads) == 0
 
 
-def test_answers_to_nothing_are_ignored():
+def test_unknown_and_duplicate_confirmations_are_ignored():
     reads = queue()
     reads.ask("a", 9)
     context = reads.take(0)
@@ -40,7 +40,7 @@ def test_answers_to_nothing_are_ignored():
     assert context != ReadQueue(8, max_waiting=1, ask_again_after=1).take(0)
 
 
-def test_a_question_is_asked_again_under_another_name():
+def test_request_is_retried_with_a_new_context():
     reads = queue()
     reads.ask("a", 9)
     first = reads.take(0)
@@ -60,7 +60,7 @@ def test_a_question_is_asked_again_under_another_name():
     assert reads.ready(9) == ["a"]
 
 
-def test_deadlines_hold_in_every_state():
+def test_deadlines_apply_in_every_state():
     reads = queue()
     reads.ask("confirmed", 1)
     reads.confirmed(reads.take(0), 100)
@@ -76,7 +76,7 @@ def test_deadlines_hold_in_every_state():
     assert len(reads) == 0
 
 
-def test_what_waits_is_bounded():
+def test_pending_reads_are_bounded():
     reads = queue(max_waiting=2)
     reads.ask("a", 9)
     reads.ask("b", 9)

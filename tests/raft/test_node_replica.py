@@ -1,4 +1,4 @@
-"""Sessions and machine: every entry comes to something, the same everywhere."""
+"""Sessions and the state machine: every entry has an outcome, which is the same on all replicas."""
 
 import pytest
 
@@ -45,7 +45,7 @@ def put(replica, number, value, key=b"key"):
     return replica.apply(number + 1, encode_command(1, number, 0, encode_item(Item(key, value))))
 
 
-def test_commands_have_answers_and_repetitions_the_same():
+def test_repeated_command_gets_the_same_result():
     replica, _ = made()
     for _ in range(2):
         answer = put(replica, 1, b"1")
@@ -53,7 +53,7 @@ def test_commands_have_answers_and_repetitions_the_same():
     assert replica.machine.values == {b"key": b"1"}
 
 
-def test_exceptions_are_answers_too_and_tell_no_secrets():
+def test_exception_becomes_a_result_without_leaking_details():
     replica, reports = made()
     for number, (value, text) in enumerate(
         [
@@ -69,20 +69,20 @@ def test_exceptions_are_answers_too_and_tell_no_secrets():
     assert [(index, type(error)) for index, error in reports] == [(3, OSError)]
 
 
-def test_running_out_of_memory_is_no_answer():
+def test_memory_error_propagates():
     replica, _ = made()
     with pytest.raises(MemoryError):
         put(replica, 1, b"memory")
 
 
-def test_what_is_no_item_is_a_refusal():
+def test_malformed_item_or_command_is_refused():
     replica, _ = made()
     answer = replica.apply(2, encode_command(1, 1, 0, b"junk"))
     assert answer.verdict is Verdict.FAILED
     assert replica.apply(3, b"\xff").verdict is Verdict.MALFORMED
 
 
-def test_a_snapshot_makes_the_same_replica():
+def test_snapshot_restores_an_identical_replica():
     replica, _ = made()
     put(replica, 1, b"1")
     put(replica, 2, b"refuse")
@@ -109,7 +109,7 @@ def test_damaged_snapshots_are_refused():
         run(replica.restore(b"x" * 40))
 
 
-def test_a_machine_whose_snapshot_is_no_bytes_is_told_so():
+def test_non_bytes_snapshot_is_rejected():
     replica, _ = made()
     replica.machine.snapshot = dict
     with pytest.raises(LocalError, match="dict"):

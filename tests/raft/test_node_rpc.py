@@ -1,4 +1,4 @@
-"""Members as capabilities: vats of one process over Unix sockets."""
+"""Members as capabilities, in vats of one process connected over Unix sockets."""
 
 import asyncio
 import contextlib
@@ -96,7 +96,7 @@ async def site_of(folder, *ids, machines=None, **settings):
         await site.close()
 
 
-async def test_the_interface_of_the_original(tmp_path):
+async def test_go_implementation_interface_works(tmp_path):
     async with site_of(tmp_path, 1) as site:
         raft = await site.member(1)
         assert (await raft.id()).id == 1
@@ -114,7 +114,7 @@ async def test_the_interface_of_the_original(tmp_path):
         assert list((await raft.members()).ids) == [1]
 
 
-async def test_batches_are_answered_together_and_who_gives_up_takes_nothing_from_the_others(tmp_path):
+async def test_batches_return_together_and_cancellation_affects_only_one(tmp_path):
     async with site_of(tmp_path, 1, tick=5.0, window=8) as site:
         raft = await site.member(1)
         site.nodes[1]._answer_batches()
@@ -134,7 +134,7 @@ async def test_batches_are_answered_together_and_who_gives_up_takes_nothing_from
         await later
 
 
-async def test_its_numbers_are_those_of_the_original():
+async def test_method_numbers_match_the_go_implementation():
     names = {name: number for (_, number), (name, _) in raft_capnp.Raft_Server.METHODS.items()}
     original = ["add", "remove", "send", "put", "items", "members", "id"]
     assert [names[f"Raft.{name}"] for name in original] == list(range(7))
@@ -147,7 +147,7 @@ def test_the_generated_module_is_up_to_date():
         assert path.read_text() == text, "run python -m wetware.capnp.generate src/wetware/schema/raft.capnp"
 
 
-async def test_five_join_at_once_by_way_of_different_members(tmp_path):
+async def test_five_members_join_concurrently_through_different_members(tmp_path):
     async with site_of(tmp_path, 1, 2, 3) as site:
         await site.nodes[1].put(b"a", b"1")
         for one in range(4, 9):
@@ -164,7 +164,7 @@ async def test_five_join_at_once_by_way_of_different_members(tmp_path):
             assert await node.get(b"a") == b"1"
 
 
-async def test_a_joiner_that_no_lookup_finds_is_reached_by_the_capability_it_was_added_with(tmp_path):
+async def test_undiscoverable_joiner_is_reached_by_its_capability(tmp_path):
     async with site_of(tmp_path, 1) as site:
         hidden = tmp_path / "hidden"
         hidden.mkdir()
@@ -180,7 +180,7 @@ async def test_a_joiner_that_no_lookup_finds_is_reached_by_the_capability_it_was
             await site.nodes[1].remove(2)
 
 
-async def test_a_client_may_put_get_and_look_and_nothing_else(tmp_path):
+async def test_client_capability_allows_only_put_get_and_status(tmp_path):
     async with site_of(tmp_path, 1) as site:
         member = await site.member(1)
         client = (await member.client()).client
@@ -205,7 +205,7 @@ async def test_a_client_may_put_get_and_look_and_nothing_else(tmp_path):
                 await call
 
 
-async def test_sessions_take_effect_once_whomever_is_asked(tmp_path):
+async def test_session_commands_apply_once_through_any_member(tmp_path):
     class Counter(ItemMap):
         def apply(self, item):
             if item.value == b"bad":
@@ -236,7 +236,7 @@ async def test_sessions_take_effect_once_whomever_is_asked(tmp_path):
         assert await site.nodes[1].get(b"a") == b"2"
 
 
-async def test_a_client_goes_on_when_the_member_it_asks_dies(tmp_path):
+async def test_client_fails_over_when_its_member_dies(tmp_path):
     class Once(ItemMap):
         def apply(self, item):
             if item.key in self.values:
@@ -288,7 +288,7 @@ async def test_a_late_joiner_gets_its_snapshot_in_chunks(tmp_path):
         assert late.status().first_index > 5
 
 
-async def test_a_peer_that_takes_nothing_of_a_snapshot_is_given_up(tmp_path):
+async def test_stalled_snapshot_transfer_is_aborted(tmp_path):
     class Stuck(raft_capnp.SnapshotSink_Server):
         async def write(self, *, data, context):
             await asyncio.Event().wait()
@@ -308,7 +308,7 @@ async def test_a_peer_that_takes_nothing_of_a_snapshot_is_given_up(tmp_path):
             await port.send_snapshot(b"head", b"x" * 1000)
 
 
-async def test_what_is_no_message_is_refused_and_hurts_nobody(tmp_path):
+async def test_malformed_message_is_refused(tmp_path):
     async with site_of(tmp_path, 1, 2, 3) as site:
         raft = await site.member(1)
         for junk in (b"", b"{}", b"ww\x01junk", b'{"type":3}', bytes(200)):
@@ -321,7 +321,7 @@ async def test_what_is_no_message_is_refused_and_hurts_nobody(tmp_path):
         await site.nodes[1].put(b"a", b"1")
 
 
-async def test_calls_that_are_held_open_end_when_the_member_stops(tmp_path):
+async def test_pending_calls_fail_when_the_member_stops(tmp_path):
     async with site_of(tmp_path, 1) as site:
         raft = await site.member(1)
         waiting = asyncio.ensure_future(raft.stopped())
@@ -332,7 +332,7 @@ async def test_calls_that_are_held_open_end_when_the_member_stops(tmp_path):
             await raft.put(item={"key": b"a", "value": b"1"})
 
 
-async def test_a_client_that_finds_nobody_says_so(tmp_path):
+async def test_client_without_reachable_members_times_out(tmp_path):
     site = Site(tmp_path)
     client = site.client(1, timeout=0.2)
     with pytest.raises(ReadTimeoutError, match="session"):
@@ -343,7 +343,7 @@ async def test_a_client_that_finds_nobody_says_so(tmp_path):
     await site.close()
 
 
-async def test_a_client_without_a_majority_does_not_know(tmp_path):
+async def test_put_without_a_majority_raises_outcome_unknown(tmp_path):
     async with site_of(tmp_path, 1, 2) as site:
         client = site.client(1, 2, timeout=1.0)
         await client.put(b"a", b"1")

@@ -1,4 +1,4 @@
-"""Whom a leader sends new entries at once, and whom a little later."""
+"""Thrifty replication: which followers get new entries immediately, and which slightly later."""
 
 from dataclasses import replace
 
@@ -46,14 +46,14 @@ class Leader:
             assert set(self.entry(*quick)) == set(self.others)
 
 
-def test_who_is_slower_is_spared_after_a_trial():
+def test_slower_follower_is_paused_after_a_trial():
     leader = Leader()
     leader.try_out(3)
     assert leader.node.raw.paused_followers == {2}
     assert leader.entry(3) == {3: 1}
 
 
-def test_the_spared_get_everything_with_the_news_of_commits():
+def test_paused_follower_gets_entries_with_the_commit_notification():
     leader = Leader()
     leader.try_out(3)
     leader.node.acknowledge(2)
@@ -63,7 +63,7 @@ def test_the_spared_get_everything_with_the_news_of_commits():
     assert leader.told()[2] == 5
 
 
-def test_a_late_entry_goes_to_all_and_shows_who_is_quick():
+def test_late_entry_goes_to_all_and_starts_a_new_trial():
     leader = Leader()
     leader.try_out(3)
     leader.node.raw.propose(b"x")
@@ -80,7 +80,7 @@ def test_a_late_entry_goes_to_all_and_shows_who_is_quick():
     assert leader.node.raw.paused_followers == {3}
 
 
-def test_what_is_late_depends_on_what_is_usual():
+def test_lateness_threshold_follows_typical_latency():
     leader = Leader()
     leader.try_out(3)
     assert leader.thrifty.late == MIN_LATE
@@ -92,7 +92,7 @@ def test_what_is_late_depends_on_what_is_usual():
     assert leader.thrifty.late == MAX_LATE
 
 
-def test_who_has_become_quicker_is_found_in_the_next_trial():
+def test_faster_follower_is_found_in_the_next_trial():
     leader = Leader()
     leader.try_out(3)
     leader.look(INTERVAL)
@@ -102,7 +102,7 @@ def test_who_has_become_quicker_is_found_in_the_next_trial():
     assert leader.node.raw.paused_followers == {3}
 
 
-def test_time_out_of_office_does_not_count():
+def test_time_as_a_follower_does_not_affect_the_threshold():
     leader = Leader()
     leader.node.raw.propose(b"x")
     leader.look()
@@ -115,7 +115,7 @@ def test_time_out_of_office_does_not_count():
     assert leader.thrifty.late == MIN_LATE
 
 
-def test_who_asks_is_not_spared():
+def test_requesting_follower_is_not_paused():
     leader = Leader()
     leader.try_out(3)
     leader.asking = (2,)
@@ -123,7 +123,7 @@ def test_who_asks_is_not_spared():
     assert leader.look() == {2: 1, 3: 1}
 
 
-def test_of_five_two_are_spared_and_of_two_nobody():
+def test_two_of_five_are_paused_and_none_of_two():
     leader = Leader(2, 3, 4, 5)
     leader.try_out(5, 2)
     assert leader.node.raw.paused_followers == {3, 4}
@@ -132,7 +132,7 @@ def test_of_five_two_are_spared_and_of_two_nobody():
     assert not leader.node.raw.paused_followers
 
 
-def test_nobody_is_spared_while_the_membership_changes():
+def test_no_follower_is_paused_during_a_membership_change():
     leader = Leader()
     leader.try_out(3)
     leader.node.raw.propose_conf_change(ConfChange.add_voter(4))
@@ -142,7 +142,7 @@ def test_nobody_is_spared_while_the_membership_changes():
     assert not leader.node.raw.paused_followers
 
 
-def test_the_next_leader_begins_anew():
+def test_losing_leadership_resets_the_state():
     leader = Leader()
     leader.try_out(3)
     leader.node.step(T.APP, 2, term=9, index=0, commit=0)

@@ -1,4 +1,4 @@
-"""Snapshots in pieces: nothing but the whole is taken, and nothing grows beyond what was announced."""
+"""Chunked snapshot transfer accepts only complete snapshots, and never exceeds the announced size."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def incoming(**more):
 
 
 @pytest.mark.parametrize("size", [1, 100, 1023, 1024, 5000])
-def test_all_pieces_make_the_whole(size):
+def test_chunks_assemble_into_the_snapshot(size):
     assembly = incoming().begin(head())
     for piece in chunks(DATA, size):
         assembly.write(piece)
@@ -34,7 +34,7 @@ def test_all_pieces_make_the_whole(size):
         assembly.done()
 
 
-def test_too_little_too_much_and_something_else_are_refused():
+def test_short_long_or_altered_data_is_refused():
     few = incoming().begin(head())
     few.write(DATA[:-1])
     with pytest.raises(ProtocolError, match="announced"):
@@ -51,7 +51,7 @@ def test_too_little_too_much_and_something_else_are_refused():
         other.done()
 
 
-def test_an_empty_snapshot_has_no_pieces():
+def test_empty_snapshot_has_no_chunks():
     assert list(chunks(b"", 10)) == []
     assert incoming().begin(head(data=b"")).done().snapshot.data == b""
 

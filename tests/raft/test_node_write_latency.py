@@ -1,4 +1,4 @@
-"""When the loop writes to the log itself."""
+"""When the event loop writes to the log directly instead of using the writer thread."""
 
 from wetware.raft.node.core.write_latency import WriteLatency
 
@@ -20,12 +20,12 @@ def until_here(pace: WriteLatency, seconds: float) -> int:
     return count
 
 
-def test_a_disk_that_is_not_known_is_written_to_by_the_thread() -> None:
+def test_unmeasured_disk_uses_the_thread() -> None:
     assert not WriteLatency().here(100)
     assert 0 < until_here(WriteLatency(), FAST) < 20
 
 
-def test_what_is_small_is_written_by_the_loop_and_what_is_large_is_not() -> None:
+def test_only_small_writes_run_on_the_loop() -> None:
     pace = settled()
     assert pace.here(0)
     assert pace.here(10_000)
@@ -40,27 +40,27 @@ def test_one_slow_write_sends_the_next_ones_to_the_thread() -> None:
     assert until_here(pace, FAST) < 1000
 
 
-def test_the_slower_it_was_the_longer_the_loop_keeps_away() -> None:
+def test_slower_write_keeps_the_loop_away_longer() -> None:
     slow, slower = settled(), settled()
     slow.took(SLOW)
     slower.took(10 * SLOW)
     assert until_here(slower, FAST) > 5 * until_here(slow, FAST)
 
 
-def test_a_disk_that_is_always_slow_is_never_written_to_by_the_loop() -> None:
+def test_slow_disk_always_uses_the_thread() -> None:
     assert until_here(WriteLatency(), SLOW) == 10_000
     pace = settled()
     pace.took(SLOW)
     assert until_here(pace, SLOW) == 10_000
 
 
-def test_a_disk_that_stood_still_once_is_trusted_again_in_the_end() -> None:
+def test_disk_is_trusted_again_after_one_stall() -> None:
     pace = settled()
     pace.took(30.0)
     assert 1000 < until_here(pace, FAST) < 10_000
 
 
-def test_the_share_of_time_that_slow_writes_take_of_the_loop_is_bounded() -> None:
+def test_loop_time_lost_to_slow_writes_is_bounded() -> None:
     pace, lost, writes = settled(), 0.0, 10_000
     for number in range(writes):
         took = 0.010 if number % 50 == 0 else FAST

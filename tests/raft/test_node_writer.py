@@ -1,4 +1,4 @@
-"""Who writes to the log, when, and who hears of it."""
+"""The log writer: which thread writes, and how completion is reported."""
 
 import asyncio
 import threading
@@ -43,7 +43,7 @@ class Desk:
         return self.writer.write(Job(self.happened, error))
 
 
-async def test_a_quick_disk_is_written_to_at_once(monkeypatch):
+async def test_fast_disk_is_written_on_the_loop(monkeypatch):
     desk = Desk(monkeypatch, quick=True)
     assert desk.write()
     assert (desk.happened, desk.writer.busy) == (["written by the loop"], False)
@@ -52,7 +52,7 @@ async def test_a_quick_disk_is_written_to_at_once(monkeypatch):
     desk.writer.close()
 
 
-async def test_what_goes_wrong_in_the_thread_is_told(monkeypatch):
+async def test_error_in_the_thread_is_reported(monkeypatch):
     desk = Desk(monkeypatch, quick=False)
     error = DiskError("gone")
     assert not desk.write(error=error)
@@ -61,7 +61,7 @@ async def test_what_goes_wrong_in_the_thread_is_told(monkeypatch):
     desk.writer.close()
 
 
-async def test_a_slow_disk_keeps_nobody(monkeypatch):
+async def test_slow_disk_does_not_block_the_loop(monkeypatch):
     desk = Desk(monkeypatch, quick=False)
     assert not desk.write()
     assert desk.writer.busy
@@ -70,7 +70,7 @@ async def test_a_slow_disk_keeps_nobody(monkeypatch):
     desk.writer.close()
 
 
-async def test_memory_needs_no_thread(monkeypatch):
+async def test_in_memory_log_needs_no_thread(monkeypatch):
     threads = threading.active_count()
     desk = Desk(monkeypatch, quick=False, in_memory=True)
     assert desk.write()

@@ -1,4 +1,4 @@
-"""What is written together, in which order, and what a snapshot parts."""
+"""Batching and ordering of log writes and snapshots."""
 
 import random
 
@@ -45,7 +45,7 @@ def places(save):
     return [(entry.term, entry.index) for entry in save.entries]
 
 
-def test_what_piled_up_is_one_write_and_later_replaces_earlier():
+def test_queued_appends_merge_and_later_entries_win():
     waiting = queue(
         append((1, 5), (1, 6), (1, 7), term=1, answer="a"),
         append(answer="b"),
@@ -59,7 +59,7 @@ def test_what_piled_up_is_one_write_and_later_replaces_earlier():
     assert (waiting.next(), waiting.bytes) == (None, 0)
 
 
-def test_entries_before_all_others_replace_all():
+def test_earlier_index_replaces_all_queued_entries():
     save = queue(append((1, 5), (1, 6)), append((2, 3))).next()
     assert places(save) == [(2, 3)]
 
@@ -70,7 +70,7 @@ def test_a_write_is_bounded_and_one_always_fits():
     assert len(queue(append((1, 1), (1, 2)), max_bytes=5).next().entries) == 2
 
 
-def test_a_snapshot_is_a_write_of_its_own():
+def test_snapshot_is_written_separately():
     snapshot = Snapshot(9, 2, MEMBERS, b"state")
     waiting = queue(append((1, 5)), append(snapshot=snapshot, term=2, answer="s"), append((2, 10)))
     assert places(waiting.next()) == [(1, 5)]
@@ -79,7 +79,7 @@ def test_a_snapshot_is_a_write_of_its_own():
     assert places(waiting.next()) == [(2, 10)]
 
 
-def test_other_work_keeps_its_place():
+def test_other_work_keeps_its_order():
     waiting = queue(append((1, 5)))
     waiting.add(Taken(file=None))
     waiting.append(append((1, 6)))
@@ -105,7 +105,7 @@ def fill(log, *, upto, first=2):
         log.grown(34)
 
 
-def test_a_snapshot_is_taken_when_the_log_has_grown_and_the_log_is_cut_behind_it():
+def test_log_growth_triggers_a_snapshot_and_compaction():
     log = writes(snapshot_bytes=340, keep_entries=3)
     fill(log, upto=10)
     assert not log.wants_snapshot(MEMBERS)
@@ -123,7 +123,7 @@ def test_a_snapshot_is_taken_when_the_log_has_grown_and_the_log_is_cut_behind_it
     assert not log.wants_snapshot(MEMBERS)
 
 
-def test_a_follower_gets_the_logs_snapshot_or_one_taken_for_it():
+def test_follower_gets_the_stored_snapshot_or_a_new_one():
     log = writes()
     fill(log, upto=10)
     assert log.recent(MEMBERS) is None
@@ -141,7 +141,7 @@ def test_a_follower_gets_the_logs_snapshot_or_one_taken_for_it():
     assert log.recent(more) is None
 
 
-def test_a_snapshot_that_the_leaders_overtook_is_dropped():
+def test_local_snapshot_overtaken_by_the_leader_is_dropped():
     log = writes()
     fill(log, upto=10)
     log.recent(ConfState((1, 2, 3, 4)))
@@ -153,7 +153,7 @@ def test_a_snapshot_that_the_leaders_overtook_is_dropped():
     assert log.wants_snapshot(ConfState((1, 2, 3, 4)))
 
 
-def test_a_snapshot_lets_writes_go_first():
+def test_snapshot_chunks_interleave_with_writes():
     log = writes(snapshot_bytes=1)
     fill(log, upto=10)
     assert log.wants_snapshot(MEMBERS)
@@ -226,7 +226,7 @@ def test_a_commit_index_never_runs_ahead_of_its_entries():
     assert store.initial_state()[0].commit == 0, "its entries were never written"
 
 
-def test_a_commit_index_that_waits_at_the_end_is_told_to_the_log():
+def test_pending_commit_index_is_saved_at_close():
     log = writes()
     fill(log, upto=10)
     log.append(append(term=1, commit=11))
@@ -240,7 +240,7 @@ def test_a_commit_index_that_waits_at_the_end_is_told_to_the_log():
     assert log.store.initial_state()[0].commit == 11
 
 
-def test_answers_alone_are_no_work_for_the_disk():
+def test_responses_alone_need_no_disk_write():
     log = writes()
     fill(log, upto=10)
     log.append(append(answer="a"))
@@ -278,7 +278,7 @@ def test_the_commit_of_a_membership_change_is_written_without_waiting_for_entrie
         assert store.stored_commit == 3
 
 
-def test_a_known_membership_change_does_not_even_wait_for_a_tick(tmp_path):
+def test_known_membership_change_is_written_without_a_tick(tmp_path):
     with DurableLog.open(tmp_path) as store:
         store.save(snapshot=Snapshot.founding((1, 2, 3)))
         change = ConfChange.add_voter(4)

@@ -1,9 +1,9 @@
-"""A candidate leads only once its own vote is stored, even if the others suffice.
+"""A candidate becomes leader only once its own vote is stored, even if the other votes suffice.
 
-Found by the simulation (seed 170 of its first version). With asynchronous storage writes, grants of two
-others may come back before the candidate's own term and vote are on disk. If it led then, crashed, and
-forgot, it could be granted the same votes again and lead a second time in the same term, with another log:
-two entries with one index and term that differ.
+Found by the simulation (seed 170 of its first version). With asynchronous storage writes, two other votes may
+arrive before the candidate's own term and vote are on disk. If it became leader and then crashed, it could
+win the same votes again and lead twice in one term with different logs. Two different entries would then have
+the same index and term.
 """
 
 import random
@@ -35,7 +35,7 @@ def candidate():
     return node, writes[0]
 
 
-def test_no_office_before_the_own_vote_is_stored():
+def test_candidate_does_not_lead_before_its_vote_is_stored():
     node, write = candidate()
     node.step(grant(2, node.term))
     node.step(grant(3, node.term))

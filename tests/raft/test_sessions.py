@@ -1,4 +1,4 @@
-"""A command proposed twice takes effect once, on every replica alike, for as long as the session lives."""
+"""Client sessions: a command proposed twice takes effect once on every replica while its session lives."""
 
 import random
 
@@ -67,7 +67,7 @@ def test_commands_may_come_in_any_order():
     assert sorted(replica.executed) == [(1, n, b"c%d" % n) for n in sequences]
 
 
-def test_an_answer_that_was_taken_is_forgotten_and_not_executed_again():
+def test_acknowledged_command_is_stale_and_not_executed_again():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     first = client.encode(client.next(), b"one")
@@ -78,7 +78,7 @@ def test_an_answer_that_was_taken_is_forgotten_and_not_executed_again():
     assert len(replica.executed) == 2
 
 
-def test_the_client_only_names_what_it_has_without_gaps():
+def test_client_acknowledges_only_a_contiguous_prefix():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     data = {sequence: client.encode(client.next(), b"x") for sequence in (1, 2, 3)}
@@ -93,7 +93,7 @@ def test_the_client_only_names_what_it_has_without_gaps():
     assert {replica.apply(data[n]).verdict for n in (1, 2, 3)} == {Verdict.STALE}
 
 
-def test_answers_that_nobody_takes_are_bounded():
+def test_unacknowledged_results_are_bounded():
     replica = Replica(max_results=3)
     client = ClientSession(replica.apply(open_session()).session)
     verdicts = [replica.apply(client.encode(client.next(), b"x")).verdict for _ in range(5)]
@@ -104,7 +104,7 @@ def test_answers_that_nobody_takes_are_bounded():
     assert len(replica.executed) == 4
 
 
-def test_the_session_unused_for_longest_gives_way():
+def test_least_recently_used_session_is_evicted():
     replica = Replica(max_sessions=2)
     one = ClientSession(replica.apply(open_session()).session)
     two = ClientSession(replica.apply(open_session()).session)
@@ -115,7 +115,7 @@ def test_the_session_unused_for_longest_gives_way():
     assert replica.apply(one.encode(one.next(), b"x")).verdict is Verdict.DONE
 
 
-def test_a_closed_session_is_gone():
+def test_closed_session_rejects_commands():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     assert replica.apply(close_session(client.session)) == Answer(Verdict.CLOSED, client.session)
@@ -136,19 +136,19 @@ def test_a_closed_session_is_gone():
         close_session(1) + b"x",
     ],
 )
-def test_bytes_that_are_no_command(data):
+def test_malformed_command_is_not_executed(data):
     replica = Replica()
     assert replica.apply(data) == Answer(Verdict.MALFORMED)
     assert replica.executed == []
 
 
-def test_a_nonce_is_short():
+def test_nonce_length_is_limited():
     with pytest.raises(LocalError, match="at most 64"):
         open_session(b"n" * 65)
 
 
 @pytest.mark.parametrize("limits", [{"max_sessions": 0}, {"max_results": 0}])
-def test_senseless_limits_are_refused(limits):
+def test_invalid_limits_are_refused(limits):
     with pytest.raises(LocalError):
         Sessions(**limits)
 

@@ -1,4 +1,4 @@
-"""The simulated disk loses what a disk may lose, and nothing else."""
+"""The simulated disk loses only what a real disk may lose."""
 
 import errno
 import random
@@ -34,7 +34,7 @@ def outcomes(prepare, seeds=200):
     return seen
 
 
-def test_what_was_synced_stays():
+def test_synced_data_survives_power_loss():
     assert outcomes(lambda fs: written(fs, data=b"abc")) == {(("f", b"abc"),)}
 
 
@@ -47,7 +47,7 @@ def test_contents_need_the_file_synced():
     assert seen == {(("f", b""),), (("f", b"abc"),), (("f", b"\0\0\0"),)}
 
 
-def test_sectors_are_lost_by_themselves():
+def test_sectors_are_lost_independently():
     def prepare(fs):
         file = written(fs, data=b"a" * 3 * SECTOR)
         file.write_at(0, b"b" * 3 * SECTOR)
@@ -70,7 +70,7 @@ def test_a_sector_keeps_the_order_of_its_writes():
     assert {state[0][1] for state in outcomes(prepare)} == {b"....", b"1...", b"12.."}
 
 
-def test_a_rename_may_be_lost_and_is_never_half_done():
+def test_rename_is_atomic_but_may_be_lost():
     def prepare(fs):
         written(fs, "old", b"x")
         fs.rename("old", "new")
@@ -78,7 +78,7 @@ def test_a_rename_may_be_lost_and_is_never_half_done():
     assert outcomes(prepare) == {(("old", b"x"),), (("new", b"x"),)}
 
 
-def test_later_removals_may_last_without_earlier_renames():
+def test_later_removal_may_persist_without_an_earlier_rename():
     def prepare(fs):
         written(fs, "one", b"1")
         written(fs, "two.new", b"2")
@@ -88,7 +88,7 @@ def test_later_removals_may_last_without_earlier_renames():
     assert (("two.new", b"2"),) in outcomes(prepare)
 
 
-def test_a_cut_may_be_lost():
+def test_truncation_may_be_lost():
     def prepare(fs):
         file = written(fs, data=b"abcd")
         file.truncate(2)
@@ -96,7 +96,7 @@ def test_a_cut_may_be_lost():
     assert {state[0][1] for state in outcomes(prepare)} >= {b"abcd", b"ab"}
 
 
-def test_a_kill_loses_nothing_but_handles():
+def test_kill_loses_only_open_handles():
     fs = disk()
     file = written(fs, data=b"abc", sync=False, names=False)
     lock = fs.lock()
@@ -109,7 +109,7 @@ def test_a_kill_loses_nothing_but_handles():
     fs.lock()
 
 
-def test_a_failed_sync_forgets():
+def test_failed_sync_loses_data_on_power_loss():
     """Readable until the power fails, and gone with it, though a later sync succeeded."""
     fs = disk()
     file = written(fs, data=b"abc")
@@ -123,7 +123,7 @@ def test_a_failed_sync_forgets():
     assert fs.contents("f") == b"abc"
 
 
-def test_a_full_disk_takes_what_fits():
+def test_full_disk_writes_what_fits():
     fs = disk(capacity=4)
     file = fs.create("f")
     with pytest.raises(OSError, match="space") as caught:
@@ -132,7 +132,7 @@ def test_a_full_disk_takes_what_fits():
     assert fs.contents("f") == b"abcd"
 
 
-def test_faults_wait_for_their_turn():
+def test_injected_fault_can_skip_operations():
     fs = disk()
     file = written(fs, data=b"abc")
     fs.fail("sync", errno.EIO, skip=1)
@@ -142,7 +142,7 @@ def test_faults_wait_for_their_turn():
     file.sync()
 
 
-def test_one_lock():
+def test_second_lock_is_refused():
     fs = disk()
     lock = fs.lock()
     with pytest.raises(LogLockedError):
@@ -164,7 +164,7 @@ def test_the_same_seed_gives_the_same_damage():
     assert len({run(seed) for seed in range(5)}) > 1
 
 
-def test_flip():
+def test_flipped_bit_is_durable():
     fs = disk()
     written(fs, data=b"\x00\x00")
     fs.flip("f", 9)

@@ -1,6 +1,6 @@
-"""Whole groups under fire, from seeds: safety at every step, liveness and linearizability at the end.
+"""Seeded fault simulations of whole groups: safety at each step, liveness and linearizability at the end.
 
-A failing seed prints itself, what happened last, and the command that shows it again.
+A failure prints its seed, the last events, and the command that reproduces it.
 """
 
 import os
@@ -53,7 +53,7 @@ MET = [
 ]
 
 
-def test_seeds():
+def test_seeds_pass_and_cover_every_fault_kind():
     """Nothing fails, and everything that is to be survived happens: else the seeds would show nothing."""
     total = Counter()
     for seed in range(40):
@@ -63,14 +63,14 @@ def test_seeds():
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("first", range(1000, 3000, 50))
-def test_many_seeds(first):
+def test_many_seeds_pass(first):
     for seed in range(first, first + 50):
         simulate(seed, 3000)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(5000, 5020))
-def test_long(seed):
+def test_long_simulation_passes(seed):
     simulate(seed, 30_000)
 
 
@@ -99,12 +99,12 @@ def test_the_same_seed_takes_the_same_steps_in_another_process():
     assert seen == {f"{[simulate(seed, 800).trace for seed in (3, 4)]}\n"}
 
 
-def test_options_can_be_given():
+def test_simulation_accepts_options():
     result = Simulation(1, 1500, options=Options(voters=5, calm=5000)).run()
     assert result.count["operations"] > 20
 
 
-def test_the_command_line(capsys):
+def test_command_line_runs_seeds_and_prints_the_trace(capsys):
     assert main(["--seed", "3", "--steps", "300", "--tell"]) == 0
     told = capsys.readouterr().out
     assert f"trace {simulate(3, 300).trace}" in told
@@ -254,7 +254,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("fault", "finding"), CASES)
-def test_finds(monkeypatch, fault, finding):
+def test_injected_bug_is_detected(monkeypatch, fault, finding):
     fault(monkeypatch)
     failure = first_failure(HASTE.get(fault))
     assert re.search(finding, str(failure).splitlines()[0]), failure
@@ -270,7 +270,7 @@ def first_failure(options):
     return pytest.fail("300 seeds did not find it")
 
 
-def test_the_command_line_says_what_failed(monkeypatch, capsys):
+def test_command_line_reports_the_failing_seed(monkeypatch, capsys):
     monkeypatch.setattr(disk._SimulatedFile, "sync", lambda self: None)
     assert main(["--seed", "0", "--count", "5"]) == 1
     told = capsys.readouterr().out

@@ -1,9 +1,9 @@
-"""Transcripts: etcd-io/raft's own, and ours of the same kind.
+"""Replays the test traces of etcd-io/raft, and our own in the same format.
 
-Its own are read from the folder that RAFT_TRACES names and are no part of this project. Three kinds are told
-apart by the beginning of a file's name: `testdata_` (nodes that talk), `confchange_testdata_` (memberships)
-and `quorum_testdata_` (counting). Ours stand in `transcripts/`. States and messages are compared; lines of
-etcd's log are left out.
+The etcd traces are not part of this project, and are read from the folder named by RAFT_TRACES. A file's
+prefix gives its kind: `testdata_` (node interactions), `confchange_testdata_` (memberships) or
+`quorum_testdata_` (quorums). Ours are in `transcripts/`. States and messages are compared, and etcd's log
+lines are ignored.
 """
 
 import os
@@ -65,7 +65,7 @@ def hold(path, handle):
 
 
 @pytest.mark.parametrize("path", found("interaction"))
-def test_interaction_traces(path):
+def test_etcd_interaction_traces_match(path):
     hold(path, Interaction().handle)
 
 
@@ -115,7 +115,7 @@ class Memberships:
 
 
 @pytest.mark.parametrize("path", found("confchange"))
-def test_confchange_traces(path):
+def test_etcd_confchange_traces_match(path):
     hold(path, Memberships().handle)
 
 
@@ -172,7 +172,7 @@ def quorum_command(directive):
 
 
 @pytest.mark.parametrize("path", found("quorum"))
-def test_quorum_traces(path):
+def test_etcd_quorum_traces_match(path):
     hold(path, quorum_command)
 
 
@@ -184,7 +184,7 @@ HANDLERS = {
 
 
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
-def test_our_traces(path):
+def test_own_traces_match(path):
     hold(path, HANDLERS[path.stem.partition("_")[0]]())
 
 
@@ -202,7 +202,7 @@ def test_our_traces(path):
         ("status =\n----\n", "cannot read the arguments"),
     ],
 )
-def test_what_is_no_command_fails_and_says_where(tmp_path, text, error):
+def test_invalid_command_fails_with_its_location(tmp_path, text, error):
     path = tmp_path / "wrong.txt"
     path.write_text(text)
     with pytest.raises(ValueError, match=error):
@@ -210,7 +210,7 @@ def test_what_is_no_command_fails_and_says_where(tmp_path, text, error):
 
 
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
-def test_a_transcript_that_says_something_else_fails(path, tmp_path):
+def test_altered_expected_output_fails(path, tmp_path):
     """Change the last number of each expected output in turn: none of them may go unnoticed."""
     lines = path.read_text().splitlines()
     kind = path.stem.partition("_")[0]

@@ -1,4 +1,4 @@
-"""Random expressions over arrays and tables: the sandbox computes what this machine's own packages do."""
+"""Random array and table expressions give the same results in the sandbox as with the host's packages."""
 
 import random
 
@@ -180,7 +180,7 @@ def of_arrays(chance):
     [("numpy", RUN, of_arrays, {"arrays": ARRAYS}), ("pandas", TABLES, of_tables, {})],
     ids=["numpy", "pandas"],
 )
-async def test_random_expressions(node, package, source, made, given):
+async def test_random_expressions_match_native_results(node, package, source, made, given):
     if package == "pandas" and data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     chance = random.Random(7)

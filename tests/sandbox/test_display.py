@@ -1,4 +1,4 @@
-"""Pictures and tables that snippets show, as a notebook would."""
+"""Rich display output from snippets, such as images and tables, as in a notebook."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -23,28 +23,28 @@ class Picture:
 pytestmark = PYTHON_GUESTS
 
 
-async def test_the_last_expression_shows_itself(node):
+async def test_last_expression_is_displayed(node):
     result = await node.run(f"{PICTURE}\nPicture()")
     assert result.display == ({"a/json": '{"b": 1}', "image/png": PNG},)
     assert (result.value, result.value_repr, result.stdout) == (None, "a picture", "")
     assert result.stderr == "Picture._repr_html_ has failed: ZeroDivisionError: division by zero\n"
 
 
-async def test_display_shows_in_between(node):
+async def test_display_output_survives_an_exception(node):
     """What was shown before an exception comes back, too; a class is no picture."""
     result = await node.run(f"{PICTURE}\ndisplay(Picture(), 7, Picture)\nraise SystemExit(3)")
     assert [shown["image/png"] for shown in result.display] == [PNG]
     assert (result.exit_code, result.stdout.splitlines()[:2]) == (3, ["a picture", "7"])
 
 
-async def test_each_snippet_of_a_session_has_its_own(node):
+async def test_display_output_is_per_snippet(node):
     async with node.interpreter() as python:
         assert len((await python.run(f"{PICTURE}\ndisplay(Picture())\n1 / 0")).display) == 1
         assert (await python.run("x = Picture()")).display == ()
         assert len((await python.run("x")).display) == 1
 
 
-async def test_too_much_of_it_is_the_limit_of_values(node):
+async def test_oversized_display_hits_the_value_limit(node):
     source = (
         "class Large:\n    def _repr_html_(self): return 'a' * 3_000_000\nfor _ in range(2): display(Large())"
     )
@@ -52,7 +52,7 @@ async def test_too_much_of_it_is_the_limit_of_values(node):
     assert (result.reason.kind, result.reason.which, len(result.display)) == ("limit", "value", 1)
 
 
-async def test_a_figure_of_plotly_has_no_browser_here(node, tmp_path):
+async def test_plotly_show_displays_html(node, tmp_path):
     """`show` is the function of that package that is replaced; the rest of it is made up."""
     renderers = "def show(figure, *given): raise OSError('no browser')"
     figures = "class Figure:\n    def _repr_html_(self): return '<div>'"
@@ -65,7 +65,7 @@ async def test_a_figure_of_plotly_has_no_browser_here(node, tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
-async def test_a_table_and_a_chart_of_a_csv(node):
+async def test_csv_is_displayed_as_a_table_and_a_chart(node):
     """A new user's first five minutes, with the packages themselves."""
     if data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
@@ -84,13 +84,13 @@ sold.plot.bar()
     assert result.stderr.endswith('`.plot(backend="plotly")` draws the chart\n')
 
 
-def test_what_is_no_picture_is_not_taken_for_one():
+def test_malformed_display_data_is_dropped():
     shown = [{"text/html": "a"}, {"text/html": 1}, 7, {1: "a"}]
     assert result_fields({"display": shown})["display"] == ({"text/html": "a"},)
     assert result_fields({"display": 7})["display"] == ()
 
 
-def test_a_job_keeps_what_it_has_shown():
+def test_job_result_stores_display_output():
     shown = ({"image/png": PNG},)
     kept = results.pack(Exited(0), 1, begun=1, display=shown)
     assert results.unpack(kept)["display"] == list(shown)
@@ -103,7 +103,7 @@ def test_a_job_keeps_what_it_has_shown():
         results.unpack(kept.replace(b'"form":2', b'"form":9'))
 
 
-async def test_bundles_follow_ipython(node):
+async def test_mime_bundles_follow_ipython_conventions(node):
     source = """class Film:
     def _repr_mimebundle_(self, include, exclude): return {"image/gif": b"GIF", "a/b": {1}, "text/html": "b"}
     def _repr_json_(self): return {"a": 1}

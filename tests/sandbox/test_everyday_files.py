@@ -1,4 +1,4 @@
-"""Everyday Python with files, imports, SQLite, encodings and ends."""
+"""Everyday Python with files, imports, SQLite, encodings and exits."""
 
 import everyday
 import pytest

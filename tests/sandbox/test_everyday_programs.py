@@ -1,4 +1,4 @@
-"""Everyday Python with tasks, times, printing, text and numbers; and generated programs of everyday steps."""
+"""Everyday Python with tasks, time, printing, text and numbers, and programs generated from such steps."""
 
 import random
 
@@ -294,7 +294,7 @@ def program(seed):
 
 
 @pytest.mark.parametrize("seed", range(300))
-async def test_generated_programs(seed, node, tmp_path):
+async def test_generated_programs_match_native_python(seed, node, tmp_path):
     snippet = everyday.Snippet(f"seed {seed}", program(seed))
     expected, _ = everyday.in_python(snippet, tmp_path / "python")
     # starting `ww` takes longer than all else: a third of the programs has to do

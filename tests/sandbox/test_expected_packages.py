@@ -1,4 +1,4 @@
-"""The packages that other sandboxes have installed: what docs/sandbox.md says of each."""
+"""Checks the table in docs/sandbox.md of packages that other sandboxes preinstall."""
 
 import re
 from pathlib import Path
@@ -54,7 +54,7 @@ def listed():
     return [(package, says) for packages, says in rows for package in packages.split(", ")]
 
 
-def test_the_table_has_all_of_them():
+def test_table_lists_every_package():
     assert len(listed()) == len(dict(listed())) == 32
     assert {package for package, says in listed() if says.startswith("work")} == WORK.keys()
 
@@ -62,7 +62,7 @@ def test_the_table_has_all_of_them():
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(("package", "says"), listed())
-async def test_a_package_does_as_the_table_says(node, package, says):
+async def test_package_behaves_as_documented(node, package, says):
     if "wetware-data" in says and data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     limits = Limits(memory="1GiB", deadline="1h")

@@ -1,4 +1,4 @@
-"""Functions whose source alone is run elsewhere."""
+"""Functions that are sent as source code to run elsewhere."""
 
 import asyncio
 import functools
@@ -26,7 +26,7 @@ def _result(source, **variables):
     return eval(last, variables)
 
 
-def test_functions_at_the_top_and_within_others():
+def test_top_level_and_nested_functions_run_from_source():
     def inner(number: RATE = 3) -> RATE:
         text = """a
     b"""
@@ -36,7 +36,7 @@ def test_functions_at_the_top_and_within_others():
     assert _result(call_of(inner, "item"), item=2) == (2, "a\n    b", [1, 2])
 
 
-def test_functions_that_are_awaited():
+def test_async_function_is_awaited():
     async def later(number):
         import asyncio
 
@@ -62,7 +62,7 @@ def cached(number):
     return number
 
 
-def test_what_a_function_would_miss():
+def test_function_with_unavailable_names_is_rejected():
     outer = 7
 
     def closure(number):

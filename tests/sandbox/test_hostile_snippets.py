@@ -1,4 +1,4 @@
-"""Snippets that mean harm to their host: each ends with its reason, and leaves nothing behind."""
+"""Hostile snippets end with the expected reason and leak nothing."""
 
 import asyncio
 import gc
@@ -88,18 +88,18 @@ async def wrongly_ended(node, targets, expected, sources):
 
 
 @pytest.mark.parametrize("expected", SNIPPETS)
-async def test_some_snippets(node, targets, expected):
+async def test_sample_of_hostile_snippets_ends_as_expected(node, targets, expected):
     assert await wrongly_ended(node, targets, expected, SNIPPETS[expected][::20]) == []
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("expected", SNIPPETS)
-async def test_all_snippets(node, targets, expected):
+async def test_all_hostile_snippets_end_as_expected(node, targets, expected):
     assert await wrongly_ended(node, targets, expected, SNIPPETS[expected]) == []
     assert (await node.run("1")).value == 1
 
 
-async def test_a_forged_reply(node):
+async def test_forged_reply_is_ignored(node):
     forged = """
 import gc, os
 token = next(o._token for o in gc.get_objects() if type(o).__name__ == "_SnippetRunner")
@@ -117,7 +117,7 @@ os.write(1, (token + {!r}).encode())
         assert result.files == {}
 
 
-async def test_a_flood_of_calls(node):
+async def test_flood_of_host_calls_hits_a_limit(node):
     calls = most = now = 0
 
     async def work() -> None:
@@ -138,7 +138,7 @@ async def test_a_flood_of_calls(node):
         await asyncio.sleep(0)
 
 
-async def test_nothing_leaks(node):
+async def test_hostile_snippets_leak_no_descriptors_or_tasks(node):
     async def touch() -> None: ...
 
     async def some():

@@ -1,4 +1,4 @@
-"""Modules that are imported once, for all runs."""
+"""Modules that are pre-imported once for all runs."""
 
 import asyncio
 
@@ -31,12 +31,12 @@ def reached(address):
 
 
 @pytest.mark.parametrize("names", ["json", ["a b"], ["../x"], ["a..b"], ["1"], [""], [1], ["a\nb"]])
-def test_what_is_no_module_is_not_imported(names):
+def test_invalid_module_names_are_rejected(names):
     with pytest.raises(LocalError, match=r"imports is a list|is no module"):
         imports_file(names)
 
 
-def test_an_archive_may_come_from_anyone():
+def test_import_list_of_an_untrusted_archive_is_validated():
     assert names_in(b"b\na") == b"a\nb"
     for content in (b"../x", b"\xff", "\n".join(f"m{number}" for number in range(300)).encode()):
         with pytest.raises(BundleError, match="names what cannot be imported"):
@@ -58,7 +58,7 @@ class TestInside:
         make_wheel(folder, "broken", files={"broken.py": "raise RuntimeError('not here')"})
         return folder
 
-    async def test_they_are_there_when_a_run_begins(self, node, wheels, kept):
+    async def test_modules_are_already_imported_when_a_run_starts(self, node, wheels, kept):
         needs = {"packages": ["plain", wheels], "imports": ["plain", "decimal", "sqlite3"]}
         source = """
 import sys
@@ -80,7 +80,7 @@ name = next(tempfile._get_candidate_names())
         async with node.interpreter(**needs) as python:
             assert (await python.run(source)).value[:2] == [True, *drawn]
 
-    async def test_a_granted_directory_changes_nothing(self, node, wheels, tmp_path):
+    async def test_preimports_work_with_granted_directories(self, node, wheels, tmp_path):
         needs = {"packages": ["plain", wheels], "imports": ["plain"]}
         (tmp_path / "data").mkdir()
         (tmp_path / "data" / "x").write_text("granted")
@@ -93,7 +93,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         isolated = await node.run("import plain\nplain.count", isolation="process", **needs)
         assert isolated.value == 0, isolated.stderr
 
-    async def test_modules_that_look_for_files_meanwhile(self, node, tmp_path):
+    async def test_modules_that_open_files_during_import_still_work(self, node, tmp_path):
         """What is open cannot be kept; directories are asked for anew."""
         reads = "import os\ntext = open(os.path.dirname(__file__) + '/its.txt').read()\n"
         make_wheel(tmp_path / "w", "reads", files={"reads/__init__.py": reads, "reads/its.txt": "its"})
@@ -108,7 +108,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             )
             assert result.value == [name != "holds", seen, ["a"]], result.stderr
 
-    async def test_so_many_programs_have_their_imports(self, node, kept, monkeypatch):
+    async def test_number_of_cached_import_images_is_limited(self, node, kept, monkeypatch):
         monkeypatch.setattr(preloading, "MOST", 2)
         for name in ("decimal", "sqlite3", "xml"):
             await node.prepare(imports=[name])
@@ -119,7 +119,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         ]
         assert [result.value for result in there] == [True, True, False]
 
-    async def test_a_run_has_what_it_is_given(self, node, wheels):
+    async def test_run_gets_its_own_grants_and_inputs(self, node, wheels):
         """What the first process has found closed is open for others."""
         asks = """
 import asyncio, os, socket, subprocess, sys, urllib.request
@@ -152,7 +152,7 @@ page = urllib.request.urlopen("http://site.test/").read().decode()
             )
         assert result.value == [42, "hello", "typed", "value", ["word"], "mine"], result.stderr
 
-    async def test_a_stream_that_stays_open_is_for_one_process(self, node, wheels, caplog):
+    async def test_module_that_keeps_a_stream_open_disables_the_image(self, node, wheels, caplog):
         make_wheel(wheels, "reads", files={"reads.py": "import sys\nfirst = sys.stdin.readline()"})
         result = await node.run(
             "import reads\n(reads.first, input())",
@@ -163,7 +163,7 @@ page = urllib.request.urlopen("http://site.test/").read().decode()
         assert result.value == ["1\n", "2"], result.stderr
         assert "its modules keep a stream or the network open" in caplog.text
 
-    async def test_they_have_nothing_of_this_machine(self, node, wheels, monkeypatch):
+    async def test_preimports_have_no_access_to_the_host(self, node, wheels, monkeypatch):
         monkeypatch.setenv("SECRET", "it is out")
         (wheels / "secret").write_text("it is out")
         async with await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0) as server:
@@ -178,13 +178,13 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
             with pytest.raises(LocalError, match=r"RuntimeError: \(False, \[False, False\], False\)"):
                 await node.prepare(packages=["probe", wheels], imports=["probe"])
 
-    async def test_what_cannot_be_imported_is_told(self, node, wheels):
+    async def test_import_failure_is_reported(self, node, wheels):
         with pytest.raises(LocalError, match=r"^broken cannot be imported ahead: RuntimeError: not here$"):
             await node.run("1", packages=["broken", wheels], imports=["broken"])
         with pytest.raises(LocalError, match="nothing cannot be imported ahead: ModuleNotFoundError"):
             await node.prepare(imports=["nothing"])
 
-    async def test_imports_without_end(self, node, wheels, monkeypatch):
+    async def test_endless_import_is_abandoned(self, node, wheels, monkeypatch):
         """The run begins without them, and has its own limits."""
         monkeypatch.setattr("wetware.host.module_compiler.IMPORT_SECONDS", 0.2)
         make_wheel(wheels, "endless", files={"endless.py": "while True: pass"})
@@ -193,7 +193,7 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
         result = await node.run("import endless", limits=Limits(cpu="100ms"), **needs)
         assert result.reason.which == "cpu"
 
-    async def test_a_program_with_imports(self, node):
+    async def test_bundled_program_can_declare_preimports(self, node):
         program = pack({MAIN: b"import sys\nprint('decimal' in sys.modules)", IMPORTS: b"decimal"})
         assert (await node.run(program, name="python")).stdout == "True\n"
         assert (await node.run(program, name="other")).stdout == "False\n"

@@ -1,4 +1,4 @@
-"""Interpreters that stay between snippets."""
+"""Interpreters that keep their state between snippets."""
 
 import asyncio
 
@@ -20,7 +20,7 @@ def patient(monkeypatch):
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 6.0)
 
 
-async def test_state_stays(node):
+async def test_variables_and_files_persist_between_snippets(node):
     async with node.interpreter(values={"a": 1}, files={"f": "1"}) as python:
         assert (await python.run("x = a")).value is None
         assert (await python.run("x + 1")).value == 2
@@ -31,7 +31,7 @@ async def test_state_stays(node):
 
 
 @pytest.mark.parametrize("waits", ["", "await asyncio.sleep(0)\n"])
-async def test_contexts_stay(node, waits):
+async def test_context_variables_persist_between_snippets(node, waits):
     async with node.interpreter() as python:
         await python.run("import asyncio, contextvars, decimal\nuser = contextvars.ContextVar('user')")
         await python.run(f"{waits}user.set('ada')\ndecimal.getcontext().prec = 3")
@@ -39,7 +39,7 @@ async def test_contexts_stay(node, waits):
         assert result.value == ["ada", "0.333"]
 
 
-async def test_an_error_ends_the_snippet_alone(node):
+async def test_exception_ends_only_the_snippet(node):
     async with node.interpreter() as python:
         await python.run("def f(): 1 / 0")
         result = await python.run("f()")
@@ -76,7 +76,7 @@ async def test_an_interruption_keeps_the_state(node, patient, source, isolation)
         assert (await python.run("import asyncio\nawait asyncio.sleep(0)\nx >= 1")).value is True
 
 
-async def test_too_much_output_is_an_interruption(node, patient):
+async def test_output_limit_interrupts_only_the_snippet(node, patient):
     async with node.interpreter(limits=Limits(output="100kB")) as python:
         result = await python.run("while True: print('x' * 999)")
         assert result.reason.which == "output"
@@ -84,7 +84,7 @@ async def test_too_much_output_is_an_interruption(node, patient):
         assert (await python.run("print('on')")).stdout == "on\n"
 
 
-async def test_a_cancelled_caller_interrupts(node, patient):
+async def test_cancellation_interrupts_the_snippet(node, patient):
     async with node.interpreter() as python:
         await python.run("x = 1")
         running = asyncio.create_task(python.run("while True: x += 1"))
@@ -95,7 +95,7 @@ async def test_a_cancelled_caller_interrupts(node, patient):
         assert (await python.run("x >= 1")).value is True
 
 
-async def test_a_caller_that_is_cancelled_again_and_again_interrupts(node, patient):
+async def test_repeated_cancellation_interrupts_the_snippet(node, patient):
     async with node.interpreter() as python:
         await python.run("x = 1")
         with anyio.move_on_after(0.1) as scope:  # cancels in each turn of the loop
@@ -104,14 +104,14 @@ async def test_a_caller_that_is_cancelled_again_and_again_interrupts(node, patie
         assert (await python.run("x >= 1")).value is True
 
 
-async def test_a_request_that_is_cut_off_is_sent_to_its_end(node, patient):
+async def test_request_is_sent_completely_despite_cancellation(node, patient):
     async with node.interpreter() as python:
         await python.run("x = 1")
         await python.run("1", values={"much": bytes(20 << 20)}, timeout=0.001)
         assert (await python.run("x")).value == 1
 
 
-async def test_what_cannot_be_interrupted_ends_the_interpreter(node, monkeypatch):
+async def test_uninterruptible_snippet_ends_the_interpreter(node, monkeypatch):
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 0.1)
     async with node.interpreter() as python:
         result = await python.run("sum(range(10**12))", timeout=0.1)
@@ -121,34 +121,34 @@ async def test_what_cannot_be_interrupted_ends_the_interpreter(node, monkeypatch
             await python.run("1")
 
 
-async def test_a_memory_error_leaves_it_alive(node):
+async def test_interpreter_survives_a_memory_error(node):
     async with node.interpreter(limits=Limits(memory="64MiB")) as python:
         result = await python.run("x = []\nwhile True: x.append(bytes(1 << 20))")
         assert result.reason.which == "memory"
         assert (await python.run("del x\n1")).value == 1
 
 
-async def test_leaving_python_ends_it(node):
+async def test_system_exit_ends_the_interpreter(node):
     async with node.interpreter() as python:
         assert (await python.run("print('bye')\nraise SystemExit(3)")).exit_code == 3
         with pytest.raises(ClosedError, match="exited with code 3"):
             await python.run("1")
 
 
-async def test_it_ends_when_it_idles(node):
+async def test_idle_timeout_ends_the_interpreter(node):
     async with node.interpreter(idle="50ms") as python:
         await asyncio.wait([python._tasks[2]])
         with pytest.raises(ClosedError, match="idle limit"):
             await python.run("1")
 
 
-async def test_snippets_take_turns(node):
+async def test_concurrent_snippets_run_one_at_a_time(node):
     async with node.interpreter(values={"x": 0}) as python:
         await asyncio.gather(*(python.run("x += 1") for _ in range(10)))
         assert (await python.run("x")).value == 10
 
 
-async def test_arguments_that_cannot_be(node):
+async def test_invalid_arguments_are_rejected(node):
     with pytest.raises(LocalError, match="idle: 'soon' is not a duration"):
         node.interpreter(idle="soon")
     with pytest.raises(LocalError, match="each snippet has its own stdin"):

@@ -1,4 +1,4 @@
-"""Interruptions at random moments: an interpreter keeps its state through all of them."""
+"""An interpreter keeps its state through interruptions at random moments."""
 
 import random
 
@@ -35,7 +35,7 @@ async def tool(value):
 
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_at_any_moment(node, isolation, monkeypatch):
+async def test_state_survives_an_interruption_at_any_moment(node, isolation, monkeypatch):
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 30.0)  # for a loaded machine
     chance = random.Random(5)
     async with node.interpreter(isolation=isolation, capabilities={"tool": tool}) as python:

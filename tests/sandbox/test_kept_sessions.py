@@ -1,4 +1,4 @@
-"""Sessions that are kept by name: they sleep on the disk, and outlive their node."""
+"""Named sessions, which are saved to disk when idle and outlive their node."""
 
 import asyncio
 import json
@@ -24,7 +24,7 @@ async def node(tmp_path):
         assert running.ps() == [], "something was left running"
 
 
-async def test_it_sleeps_and_wakes(node):
+async def test_idle_session_is_saved_and_resumed(node):
     async with node.interpreter(keep="ada", idle="50ms", values={"x": 1}) as python:
         for number in range(2, 5):
             assert (await python.run("x += 1; x")).value == number
@@ -34,7 +34,7 @@ async def test_it_sleeps_and_wakes(node):
     assert kept.name == "ada"
 
 
-async def test_it_outlives_its_node(tmp_path):
+async def test_session_survives_a_node_restart(tmp_path):
     for number in range(1, 4):
         async with Node(blob_dir=tmp_path) as node:
             given = {
@@ -49,7 +49,7 @@ async def test_it_outlives_its_node(tmp_path):
             assert len((await node.sessions.kept()).all()) == 2
 
 
-async def test_one_at_a_time(node):
+async def test_session_cannot_be_opened_twice(node):
     async with node.interpreter(keep="ada"):
         with pytest.raises(LocalError, match="the session 'ada' is in use"):
             async with node.interpreter(keep="ada"):
@@ -61,7 +61,7 @@ async def test_one_at_a_time(node):
             await python.run("x")
 
 
-async def test_names(node, tmp_path):
+async def test_sessions_are_found_and_removed_by_name_or_cid(node, tmp_path):
     async with node.interpreter() as python:
         await python.run("x = 1")
         saved = await python.save()
@@ -81,7 +81,7 @@ async def test_names(node, tmp_path):
     assert not list((tmp_path / "contents").iterdir())
 
 
-async def test_expired_sessions_go(node, tmp_path, monkeypatch):
+async def test_expired_sessions_are_deleted(node, tmp_path, monkeypatch):
     async with node.interpreter(keep="ada", expires="1h") as python:
         await python.run("x = 1")
         saved = await python.save(expires="1d")
@@ -111,7 +111,7 @@ asyncio.run(main())
 
 
 @pytest.mark.slow
-async def test_killed_while_it_is_saved(tmp_path):
+async def test_kill_during_save_leaves_the_old_or_new_state(tmp_path):
     """At whatever moment: the old state is there, or the new one, and whole."""
     last = 0
     for number in range(12):

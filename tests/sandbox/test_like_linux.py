@@ -50,7 +50,7 @@ def apply(root, steps):
 
 
 @pytest.mark.parametrize("place", ["tree", "granted"])
-async def test_random_file_operations_have_the_outcomes_of_linux(node, tmp_path, place):
+async def test_random_file_operations_match_linux(node, tmp_path, place):
     native = {}
     exec(APPLY, native)
     chance = random.Random(1)
@@ -82,7 +82,7 @@ async def test_copying_a_link_onto_its_target_is_refused(node, tmp_path):
     assert (tmp_path / "report").read_text() == "kept"
 
 
-async def test_strftime_has_the_directives_of_glibc(node):
+async def test_strftime_directives_match_glibc(node):
     formats = ["%l:%M %P", "%k|%-l|%_d|%0e|%5d", "%^a %#b %#p %10B", "100%", "%Q %%l", "%-j %G-%V %Ey %r"]
     moment = (2025, 6, 9, 15, 4, 5, 0, 160, 0)
     source = "import time\n[time.strftime(each, tuple(moment)) for each in formats]"

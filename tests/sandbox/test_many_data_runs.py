@@ -1,4 +1,4 @@
-"""Many runs with numpy or pandas: the node's memory does not grow, and 20 at once are all right."""
+"""Many runs with numpy or pandas, 20 at a time, give correct results without growing the node's memory."""
 
 import asyncio
 import gc
@@ -29,7 +29,7 @@ def held():
     return int(status.partition("RssAnon:")[2].split()[0]) << 10
 
 
-async def test_a_thousand_runs(node):
+async def test_thousand_runs_do_not_leak_memory(node):
     if data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     needs = {

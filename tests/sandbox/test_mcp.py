@@ -1,4 +1,4 @@
-"""`run_python` as an agent has it, with the protocol's own client."""
+"""The `run_python` MCP tool, called through the official MCP client."""
 
 import os
 import sys
@@ -22,7 +22,7 @@ async def called(client, source, **arguments):
     return (await client.call_tool("run_python", {"source": source, **arguments})).structured_content
 
 
-async def test_snippets_and_sessions(node):
+async def test_tool_runs_snippets_and_keeps_sessions_apart(node):
     async with Client(mcp_server.server(node)) as client:
         assert [tool.name for tool in (await client.list_tools()).tools] == ["run_python"]
         assert await called(client, "print(input())\n1 + 1", stdin="hi") == {
@@ -37,14 +37,14 @@ async def test_snippets_and_sessions(node):
         assert answer["files"] == {"b": "text"}
 
 
-async def test_sessions_that_are_kept(tmp_path):
+async def test_kept_sessions_survive_a_server_restart(tmp_path):
     for number in range(1, 3):
         async with Node(blob_dir=tmp_path) as node, Client(mcp_server.server(node, keep=True)) as client:
             answer = await called(client, "x = globals().get('x', 0) + 1; x", session="a")
             assert (answer["value"], "session" in answer) == (str(number), False)
 
 
-async def test_the_model_is_told_what_there_is_and_what_went_wrong(node, tmp_path):
+async def test_tool_describes_its_grants_and_reports_errors(node, tmp_path):
     given = {"dirs": [Directory(str(tmp_path), "/data")], "packages": ["not a package!"]}
     async with Client(mcp_server.server(node, ["example.org"], **given)) as client:
         (tool,) = (await client.list_tools()).tools
@@ -55,13 +55,13 @@ async def test_the_model_is_told_what_there_is_and_what_went_wrong(node, tmp_pat
         assert "not a package!" in answer.content[0].text
 
 
-async def test_files_that_are_no_text_come_whole(node):
+async def test_binary_files_are_returned_as_base64(node):
     async with Client(mcp_server.server(node)) as client:
         answer = await called(client, "open('a.png', 'wb').write(bytes([137, 255]))")
         assert (answer["files_base64"], answer.get("files")) == ({"a.png": "if8="}, None)
 
 
-async def test_pictures_are_images(node):
+async def test_display_output_is_returned_as_images(node):
     source = """class Picture:
     def _repr_png_(self): return b"a picture"
 class Drawing:
@@ -74,7 +74,7 @@ display(Drawing(), Picture())"""
 
 
 @pytest.mark.parametrize("end", ["import sys\nsys.exit()", "import os\nos._exit(0)"])
-async def test_the_end_of_a_session_is_told(node, end):
+async def test_end_of_a_session_is_reported(node, end):
     async with Client(mcp_server.server(node)) as client:
         await called(client, "x = 1", session="a")
         assert "ended with this call" in (await called(client, end, session="a"))["session"]
@@ -84,7 +84,7 @@ async def test_the_end_of_a_session_is_told(node, end):
         assert "session" not in await called(client, "1", session="a")
 
 
-async def test_sessions_have_a_limit(node, monkeypatch):
+async def test_oldest_session_is_evicted_at_the_limit(node, monkeypatch):
     monkeypatch.setattr(mcp_server, "MAX_SESSIONS", 1)
     async with Client(mcp_server.server(node)) as client:
         await called(client, "x = 1", session="a")
@@ -95,7 +95,7 @@ async def test_sessions_have_a_limit(node, monkeypatch):
         assert "1 others were used since" in answer["session"]
 
 
-async def test_the_command():
+async def test_ww_mcp_serves_over_stdio():
     start = "from wetware.cli.main import main; main()"
     server = StdioServerParameters(
         command=sys.executable, args=["-c", start, "mcp", "--output", "1kB"], env={**os.environ}

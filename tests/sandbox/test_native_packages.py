@@ -19,7 +19,7 @@ text = open(shapes.here + "/text").read()
 VALUE = [42, 1, True, "words", "1.0"]
 
 
-async def test_a_native_module_is_linked_in(node, tmp_path, python_extension):
+async def test_native_module_is_linked_and_importable(node, tmp_path, python_extension):
     library = "shapes/_area.cpython-314-wasm32-wasi.so"
     files = {
         "shapes/__init__.py": "import os\nfrom shapes._area import area\nhere = os.path.dirname(__file__)",
@@ -39,7 +39,7 @@ def native_wheel(folder, name, text):
     make_wheel(folder, name, files=files, tag="cp314-cp314-pyemscripten_2026_0_wasm32")
 
 
-async def test_an_exception_of_native_code_ends_the_snippet_alone(node, tmp_path):
+async def test_native_exception_traps_only_that_snippet(node, tmp_path):
     """It is told with the module that has thrown it; the node and other snippets go on."""
     throwing = """(import "env" "__cxa_throw" (func $throw (param i32 i32 i32)))
       (import "env" "__cxa_allocate_exception" (func $allocate (param i32) (result i32)))
@@ -61,7 +61,7 @@ async def test_an_exception_of_native_code_ends_the_snippet_alone(node, tmp_path
             await python.run("x")
 
 
-async def test_a_module_that_needs_what_nobody_has_is_refused_by_name(node, tmp_path):
+async def test_unresolved_symbol_is_named_in_the_error(node, tmp_path):
     native_wheel(tmp_path, "lacking", '(import "env" "epoll_wait" (func)) (func (export "PyInit__fast"))')
     with pytest.raises(
         LocalError, match=r"lacking/_fast\S+ needs epoll_wait, which the sandbox does not have"

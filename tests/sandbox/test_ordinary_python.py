@@ -1,4 +1,4 @@
-"""Snippets and programs that end and print as in any other Python."""
+"""Snippets and programs exit and print as in standard Python."""
 
 import asyncio
 import signal
@@ -38,20 +38,20 @@ tasks = [asyncio.create_task(double(number)) for number in range(3)]
         ("import asyncio\nprint(asyncio.run(asyncio.sleep(0, 1)))\nawait asyncio.sleep(0)", "1\n", 0, ""),
     ],
 )
-async def test_ends(node, source, stdout, code, last):
+async def test_exit_code_and_output_match_python(node, source, stdout, code, last):
     result = await node.run(source)
     assert (result.stdout, result.exit_code) == (stdout, code)
     assert (result.stderr.splitlines() or [""])[-1] == last
 
 
-async def test_a_value_without_text_is_no_error(node):
+async def test_failing_repr_is_not_an_error(node):
     result = await node.run("class Odd:\n    def __repr__(self): 1 / 0\nOdd()")
     assert result.ok
     assert "Odd" in result.value_repr
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_many_lines_come_whole(node, isolation):
+async def test_large_interleaved_output_is_complete(node, isolation):
     source = (
         "import sys\nfor number in range(20_000):\n"
         "    print(number, file=sys.stdout if number % 7 else sys.stderr)"
@@ -61,7 +61,7 @@ async def test_many_lines_come_whole(node, isolation):
     assert result.stderr == "".join(f"{number}\n" for number in range(0, 20_000, 7))
 
 
-async def test_lines_are_seen_while_the_snippet_computes(node):
+async def test_output_streams_while_the_snippet_computes(node):
     async with node.interpreter() as python:
         source = "for line in range(9): print(line)\nwhile True: pass"
         running = asyncio.create_task(python.run(source))
@@ -82,7 +82,7 @@ def ended(source, *, interrupt=False):
     return child.returncode, said, time.monotonic() - begun
 
 
-def test_a_program_that_has_run_snippets_ends_at_once():
+def test_host_program_exits_promptly_after_running_snippets():
     code, _, seconds = ended("import wetware\nfor n in range(3): wetware.run(str(n))\nprint()")
     assert code == 0
     assert seconds < 5  # that long its node has for closing
@@ -93,12 +93,12 @@ def test_ctrl_c_ends_a_program_that_waits_for_a_snippet():
     assert ended(source, interrupt=True)[0] == -signal.SIGINT
 
 
-def test_snippets_run_as_a_program_ends():
+def test_snippet_can_run_from_an_atexit_handler():
     last = "lambda: print(wetware.run('6 * 7').value)"
     source = f"import atexit, wetware\natexit.register({last})\nwetware.run('1')"
     assert ended(source)[:2] == (0, "42\n")
 
 
-async def test_a_module_for_threads_is_imported_ahead(node):
+async def test_thread_pool_module_can_be_preimported(node):
     source = "import sys\n'concurrent.futures.thread' in sys.modules"
     assert (await node.run(source, imports=["concurrent.futures.thread"])).value is True

@@ -1,4 +1,4 @@
-"""Packages that snippets import: from wheels that the tests make, so that no index is asked."""
+"""Packages that snippets import. The tests build their own wheels, so no index is contacted."""
 
 import os
 
@@ -24,19 +24,19 @@ def wheels(tmp_path, monkeypatch):
     "requirement",
     ["-r /dev/null", "--index-url=x", "first\n--pre", "./first", "first @ file:///first.whl", ""],
 )
-async def test_a_requirement_is_no_option_of_pip(wheels, requirement):
+async def test_pip_option_is_rejected_as_a_requirement(wheels, requirement):
     with pytest.raises(LocalError, match="invalid requirement"):
         await packages.program_with([requirement, wheels])
 
 
-async def test_arguments_that_cannot_be(wheels):
+async def test_invalid_packages_argument_is_rejected(wheels):
     with pytest.raises(LocalError, match="packages is a list"):
         await packages.program_with("first")
     with pytest.raises(LocalError, match="must be a requirement string"):
         await packages.program_with([1, wheels])
 
 
-async def test_made_once(wheels):
+async def test_bundle_is_cached_until_a_wheel_changes(wheels):
     program = await packages.program_with(["first", wheels])
     made = program.stat().st_mtime_ns
     assert await packages.program_with([wheels, "first"]) == program
@@ -45,7 +45,7 @@ async def test_made_once(wheels):
     assert await packages.program_with(["first", wheels]) != program
 
 
-async def test_a_directory_without_wheels_is_told(tmp_path, wheels):
+async def test_directory_without_wheels_is_an_error(tmp_path, wheels):
     with pytest.raises(LocalError, match="no wheels in"):
         await packages.program_with([tmp_path])
 
@@ -53,16 +53,16 @@ async def test_a_directory_without_wheels_is_told(tmp_path, wheels):
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_a_directory_alone_means_all_of_its_wheels(self, node, wheels):
+    async def test_directory_alone_installs_all_its_wheels(self, node, wheels):
         assert (await node.run("import first\nfirst.value", packages=[wheels])).value == 2
 
-    async def test_a_package_and_what_it_needs(self, node, wheels):
+    async def test_package_is_installed_with_its_dependencies(self, node, wheels):
         result = await node.run("import first\nfirst.value", packages=["first", wheels])
         assert (result.value, result.stderr) == (2, "")
         async with node.interpreter(packages=["first", wheels]) as python:
             assert (await python.run("import first\nfirst.value")).value == 2
 
-    async def test_a_package_finds_its_files_and_itself(self, node, wheels):
+    async def test_package_finds_its_data_files_and_metadata(self, node, wheels):
         source = """
 import importlib.metadata, os, second
 beside = os.path.dirname(second.__file__)
@@ -91,7 +91,7 @@ with open("second.txt", "w") as own:
         modules = (await node.load(await packages.program_with(["later", wheels]))).modules
         assert all(modules._find(file) for file in files)
 
-    async def test_what_has_native_code_is_refused(self, node, wheels):
+    async def test_native_wheel_is_refused(self, node, wheels):
         make_wheel(wheels, "fast", files={"fast.so": b""}, tag="cp314-cp314-linux_x86_64")
         with pytest.raises(LocalError, match="native code"):
             await node.run("import fast", packages=["fast", wheels])

@@ -1,4 +1,4 @@
-"""The tests of numpy and pandas, from their wheels, in the sandbox: all pass but those that are listed."""
+"""Runs the test suites of numpy and pandas in the sandbox. All pass except the listed failures."""
 
 import asyncio
 import json
@@ -98,7 +98,7 @@ def is_expected(package, test, text):
 
 
 @pytest.mark.parametrize("package", SUITES)
-async def test_own_tests(node, package, tmp_path):
+async def test_upstream_suite_has_only_expected_failures(node, package, tmp_path):
     """Some files at a time, in a process of their own."""
     if package == "pandas" and data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")

@@ -1,4 +1,4 @@
-"""The same on another node, over a client's connection."""
+"""Running snippets on another node, over a client connection."""
 
 import asyncio
 
@@ -20,7 +20,7 @@ async def there():
         assert cluster.nodes[0].ps() == []
 
 
-async def test_a_snippet(there):
+async def test_remote_snippet_gets_inputs_and_returns_value_and_files(there):
     def double(number: int) -> int:
         return 2 * number
 
@@ -33,13 +33,13 @@ async def test_a_snippet(there):
     assert (result.value, result.files, result.reason) == (42, {"out": b"text"}, Exited(0)), result.stderr
 
 
-async def test_limits(there):
+async def test_limits_apply_to_a_remote_snippet(there):
     assert (await there.run("while True: pass", limits=Limits(cpu="100ms"))).reason.which == "cpu"
     result = await there.run("while True: print('x' * 9999)", limits=Limits(output="100kB"))
     assert (result.reason.which, len(result.stdout_bytes)) == ("output", 100_000)
 
 
-async def test_cancelled(there):
+async def test_cancellation_kills_the_remote_process(there):
     running = asyncio.create_task(there.run("while True: pass"))
     while not await there.ps():  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.001)
@@ -50,7 +50,7 @@ async def test_cancelled(there):
         await asyncio.sleep(0.001)
 
 
-async def test_an_interpreter(there):
+async def test_remote_interpreter_keeps_state_after_a_timeout(there):
     async with there.interpreter() as python:
         await python.run("x = 1")
         assert (await python.run("while True: x += 1", timeout=0.2)).reason.kind == "limit"
@@ -58,7 +58,7 @@ async def test_an_interpreter(there):
         assert (await python.run("x > 0")).value is True
 
 
-async def test_imports(there):
+async def test_preimports_work_remotely(there):
     result = await there.run("import sys\n'decimal' in sys.modules", imports=["decimal"])
     assert result.value is True, result.stderr
     with pytest.raises(LocalError, match="nothing cannot be imported ahead"):

@@ -1,4 +1,4 @@
-"""What is taken from the output of code that is not trusted."""
+"""Extracting the reply from the output of untrusted code."""
 
 import json
 
@@ -14,13 +14,13 @@ def written(reply, after=b""):
     return bytearray(b"before" + f"{TOKEN}{len(content):08x}".encode() + content + after)
 
 
-def test_a_reply_is_taken_out():
+def test_reply_is_removed_from_the_output():
     output = written({"value": 1, "files": [["a/b", 2]]}, b"hiafter")
     assert cut_reply(output, TOKEN) == {"value": 1, "files": {"a/b": b"hi"}}
     assert output == b"beforeafter"
 
 
-def test_files_that_would_be_saved_elsewhere_are_left_out():
+def test_files_with_escaping_paths_are_dropped():
     names = ["../a", "/a", "a/../../b", "", ".", "kept"]
     output = written({"files": [[name, 1] for name in names]}, b"123456")
     assert cut_reply(output, TOKEN) == {"files": {"kept": b"6"}}
@@ -45,7 +45,7 @@ def test_files_that_would_be_saved_elsewhere_are_left_out():
     ],
     ids=range(12),
 )
-def test_what_cannot_be_read_is_output(output):
+def test_malformed_reply_stays_in_the_output(output):
     before = bytes(output)
     assert cut_reply(bytearray(output), TOKEN) is None
     assert bytes(output) == before

@@ -1,4 +1,4 @@
-"""`Node.run`: source, programs, and what comes of them."""
+"""`Node.run` with source and programs, and its results."""
 
 import asyncio
 from pathlib import Path
@@ -17,7 +17,7 @@ pytestmark = PYTHON_GUESTS
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
-async def test_source_with_stdin_and_limits_as_text(node):
+async def test_source_runs_with_stdin_and_string_limits(node):
     result = await node.run(
         "print(sum(map(int, input().split())))", stdin="1 2 3", limits=Limits(memory="64MiB", cpu="20s")
     )
@@ -27,14 +27,14 @@ async def test_source_with_stdin_and_limits_as_text(node):
     assert result.memory > 0
 
 
-async def test_text_is_source_and_never_a_path(node, tmp_path, monkeypatch):
+async def test_string_is_treated_as_source_not_a_path(node, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "x").write_text("print('the file')")
     result = await node.run("x", values={"x": "the variable"})
     assert (result.value, result.stdout) == ("the variable", "")
 
 
-async def test_programs(node):
+async def test_run_accepts_paths_bytes_and_loaded_programs(node):
     assert (await node.run(EXAMPLES / "hello.wat")).stdout == "hello, world\n"
     assert (await node.run((EXAMPLES / "hello.wat").read_bytes())).stdout == "hello, world\n"
     assert (await node.run(await node.load(EXAMPLES / "hello.wat"))).value is None
@@ -50,18 +50,18 @@ async def test_programs(node):
     ],
     ids=repr,
 )
-async def test_values_come_back_as_they_went(node, value):
+async def test_values_round_trip(node, value):
     assert (await node.run("x", values={"x": value})).value == value
 
 
-async def test_a_value_that_is_no_plain_data_is_shown(node):
+async def test_non_plain_value_is_returned_as_repr(node):
     result = await node.run("{1, 2}")
     assert (result.value, result.value_repr) == (None, "{1, 2}")
     with pytest.raises(LocalError, match="set is not plain data"):
         await node.run("x", values={"x": {1}})
 
 
-async def test_what_a_snippet_ends_with(node):
+async def test_exception_and_exit_set_the_exit_code(node):
     result = await node.run("def f():\n    1 / 0\nf()")
     assert result.exit_code == 1
     assert result.stderr.startswith('Traceback (most recent call last):\n  File "<snippet>", line 3')
@@ -70,7 +70,7 @@ async def test_what_a_snippet_ends_with(node):
     assert (await node.run("import sys; sys.exit(7)")).exit_code == 7
 
 
-async def test_awaiting_at_the_top_level_and_in_asyncio_run(node):
+async def test_top_level_await_and_asyncio_run_work(node):
     assert (await node.run("import asyncio\nawait asyncio.sleep(0, 5)")).value == 5
     result = await node.run("import asyncio\nasync def main(): return 6\nasyncio.run(main())")
     assert result.value == 6
@@ -87,7 +87,7 @@ async def test_awaiting_at_the_top_level_and_in_asyncio_run(node):
         ("eval('(' * 5000)", "MemoryError"),
     ],
 )
-async def test_recursion_through_c(node, source, value):
+async def test_recursion_through_c_does_not_crash(node, source, value):
     """As deep as in any Python, or an exception: the process does not end."""
     body = "".join(f"  {line}\n" for line in source.splitlines()[:-1])
     last = source.splitlines()[-1]
@@ -115,11 +115,11 @@ async def test_recursion_through_c(node, source, value):
         ("await f()", None),
     ],
 )
-async def test_the_value_is_that_of_the_last_expression(node, source, value):
+async def test_value_is_the_last_expression(node, source, value):
     assert (await node.run(source)).value == value
 
 
-async def test_the_last_line_is_told_by_its_number(node):
+async def test_last_expression_reports_its_line_number(node):
     said = (await node.run("x = 1\n\n\nx / 0\n")).stderr
     assert 'File "<snippet>", line 4, in <module>\n    x / 0\n' in said
     said = (await node.run("x = 1\n\n\n(x is 1)")).stderr
@@ -127,7 +127,7 @@ async def test_the_last_line_is_told_by_its_number(node):
     assert "<snippet>:4" in said
 
 
-async def test_files_in_and_out(node):
+async def test_files_are_passed_in_and_changed_files_returned(node):
     result = await node.run(
         "text = open('in.csv').read()\nopen('sub/out.bin', 'wb').write(text.encode()[::-1])",
         files={"in.csv": "1,2", "sub/kept": b"0"},
@@ -135,12 +135,12 @@ async def test_files_in_and_out(node):
     assert result.files == {"sub/out.bin": b"2,1"}
 
 
-async def test_files_come_back_from_a_snippet_that_has_failed(node):
+async def test_files_are_returned_after_a_failure(node):
     result = await node.run("open('a', 'w').write('b')\n1/0")
     assert (result.exit_code, result.files) == (1, {"a": b"b"})
 
 
-async def test_files_are_like_those_of_a_disk(node):
+async def test_files_behave_like_disk_files(node):
     result = await node.run(
         """
 import glob, os, pathlib, shutil, tempfile, zipfile
@@ -173,14 +173,14 @@ seen
     assert result.files == {"q/e/f.txt": b"hi", "q/log": b"1\n"}
 
 
-async def test_files_have_a_limit(node):
+async def test_file_size_is_limited(node):
     with pytest.raises(LimitError, match="files are too large"):
         await node.run("1", files={"a": bytes(MAX_FILE_BYTES + 1)})
     result = await node.run(f"open('a', 'wb').write(bytes({MAX_FILE_BYTES + 1}))")
     assert "No space left on device" in result.stderr
 
 
-async def test_a_granted_directory_is_beside_the_files(node, tmp_path):
+async def test_granted_directory_coexists_with_files(node, tmp_path):
     (tmp_path / "a").write_text("of the host")
     result = await node.run(
         "open('/data/a').read() + open('a').read()", files={"a": ", in memory"}, dirs=[Dir(tmp_path, "/data")]
@@ -188,7 +188,7 @@ async def test_a_granted_directory_is_beside_the_files(node, tmp_path):
     assert result.value == "of the host, in memory"
 
 
-async def test_cancelled(node):
+async def test_cancellation_kills_the_process(node):
     running = asyncio.create_task(node.run("while True: pass"))
     while not node.ps():  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.001)
@@ -198,7 +198,7 @@ async def test_cancelled(node):
     assert node.ps() == []
 
 
-async def test_time_and_output_have_an_end(node):
+async def test_deadline_and_output_limits_apply(node):
     result = await node.run("while True: pass", limits={"deadline": 0.3})
     assert (result.reason.kind, result.reason.which) == ("limit", "deadline")
     result = await node.run("while True: print('x' * 9999)", limits=Limits(output="100kB"))
@@ -206,24 +206,24 @@ async def test_time_and_output_have_an_end(node):
     assert len(result.stdout_bytes) == 100_000
 
 
-async def test_arguments_that_cannot_be(node):
+async def test_invalid_arguments_are_rejected(node):
     with pytest.raises(TypeError, match="unexpected keyword argument 'stdout'"):
         await node.run("1", stdout="null")
     with pytest.raises(LocalError, match="stdin must be text or bytes"):
         await node.run("1", stdin=None)
 
 
-def test_without_asyncio():
+def test_blocking_run_works_without_asyncio():
     result = wetware.run("x * 2", values={"x": 21})
     assert result.value == 42
     with pytest.raises(LocalError):
         wetware.run("1", stdin=3)
 
 
-async def test_where_an_event_loop_runs_already():
+async def test_blocking_run_works_inside_a_running_loop():
     assert wetware.run("print('notebook')").stdout == "notebook\n"
 
 
-async def test_many_at_once(node):
+async def test_concurrent_runs_return_their_own_results(node):
     results = await asyncio.gather(*(node.run("x + 1", values={"x": i}) for i in range(20)))
     assert [result.value for result in results] == list(range(1, 21))

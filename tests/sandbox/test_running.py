@@ -1,4 +1,4 @@
-"""The output of runs as it comes, and what is left of runs that are stopped."""
+"""Streaming the output of runs, and the results of runs that are stopped."""
 
 import asyncio
 
@@ -26,7 +26,7 @@ async def place(request, node):
         yield (await cluster.client()).node
 
 
-async def test_output_as_it_comes(place):
+async def test_on_output_streams_output(place):
     told = []
 
     def answers(text):
@@ -44,7 +44,7 @@ async def test_output_as_it_comes(place):
     assert told[0].startswith("question")
 
 
-async def test_output_of_a_run_that_is_stopped(place):
+async def test_stopped_run_delivers_its_partial_output(place):
     told, printed = [], asyncio.Event()
 
     def tell(text):
@@ -62,7 +62,7 @@ async def test_output_of_a_run_that_is_stopped(place):
     assert ("".join(told), result.reason.which) == (result.stdout, "deadline")
 
 
-async def test_a_function_that_fails_ends_the_run(place):
+async def test_exception_in_on_output_ends_the_run(place):
     def fail(text):
         raise ValueError(text)
 
@@ -98,14 +98,14 @@ class Ended:
         raise BrokenError("the connection was lost")
 
 
-async def test_a_result_without_its_end_is_lost():
+async def test_broken_output_stream_is_reported_as_node_lost():
     assert await Running(Ended(b"a", breaks=True)).finish() == (NodeLost("anna"), None)
     whole = Running(Ended(b"a", b"b"))
     assert await whole.finish() == (Exited(0), None)
     assert whole.output == b"ab"
 
 
-async def test_no_part_of_a_reply_is_told():
+async def test_on_output_never_sees_reply_bytes():
     token, told = new_token(), []
     content = b"\xc3" + b"\xa4 " + token[:9].encode() + b"|" + token.encode() + framed(b"reply")
     running = Running(Ended(*[bytes([byte]) for byte in content]), token, 1 << 20, told.append)

@@ -1,4 +1,4 @@
-"""Sessions that are saved and forked: all of their state goes along, and what cannot fails by its name."""
+"""Saved and forked sessions keep all their state. State that cannot be saved is named in an error."""
 
 import asyncio
 import contextlib
@@ -68,7 +68,7 @@ EXPECTED = [["first", "next"], 2, 8, "later", "one two", b"nameless", 1]
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_everything_goes_along(node, isolation):
+async def test_all_state_survives_save_and_fork(node, isolation):
     async with node.interpreter(isolation=isolation) as python:
         assert (await python.run(BEGIN)).ok
         saved = await python.save()
@@ -84,7 +84,7 @@ async def test_everything_goes_along(node, isolation):
             assert (await python.run("next(numbers)")).value == 3
 
 
-async def test_random_numbers_differ_unless_asked_otherwise(node):
+async def test_forks_reseed_random_unless_disabled(node):
     async with node.interpreter() as python:
         await python.run("import random")
         forks = [*await python.fork(2), *await python.fork(2, same_random=True), python]
@@ -95,7 +95,7 @@ async def test_random_numbers_differ_unless_asked_otherwise(node):
             await fork.close()
 
 
-async def test_the_clock_and_the_used_time_go_on(node):
+async def test_clock_and_cpu_time_continue(node):
     async with node.interpreter(limits=Limits(cpu="60s")) as python:
         await python.run("import time\nfor _ in range(10**6): pass\nbegan = time.monotonic()")
         saved = await python.save()
@@ -106,7 +106,7 @@ async def test_the_clock_and_the_used_time_go_on(node):
         assert python._process.info().cpu > used / 2 > 0
 
 
-async def test_capabilities_are_handed_over_anew(node):
+async def test_capabilities_are_granted_again_on_resume(node):
     def price():
         return 1
 
@@ -120,7 +120,7 @@ async def test_capabilities_are_handed_over_anew(node):
         assert "no capability 'stock' was granted; granted by name: price" in result.stderr
 
 
-async def test_what_cannot_go_along_is_named(node, tmp_path):
+async def test_unsavable_open_file_is_named_in_the_error(node, tmp_path):
     (tmp_path / "a.csv").write_text("a,b\n" * 10_000)
     granted = [Dir(tmp_path, "/data")]
     async with node.interpreter(dirs=granted) as python:
@@ -155,7 +155,7 @@ both = asyncio.gather(*tasks)
 """
 
 
-async def test_tasks_that_wait_go_on(node):
+async def test_waiting_tasks_resume(node):
     """Begun without an `await`, and saved between the snippets that drive them on."""
     start = None
     for snippet, log in (
@@ -200,7 +200,7 @@ await asyncio.sleep(0)
 """
 
 
-async def test_tasks_that_wait_for_a_connection(node):
+async def test_tasks_waiting_on_a_connection_get_an_error(node):
     """They are told that it did not go along; and the session can connect again."""
 
     writers = []
@@ -237,7 +237,7 @@ async def test_tasks_that_wait_for_a_connection(node):
             await writer.wait_closed()
 
 
-async def test_limits_go_along(node):
+async def test_limits_are_saved_and_can_only_be_lowered(node):
     async with node.interpreter(limits=Limits(memory="128MiB")) as python:
         await python.run("x = bytearray(20 << 20)")
         saved = await python.save()
@@ -258,7 +258,7 @@ async def test_limits_go_along(node):
         assert (await python.run("len(x)")).value == 20 << 20
 
 
-async def test_it_goes_on_at_another_node(node, tmp_path):
+async def test_session_resumes_on_another_node(node, tmp_path):
     """By the object, which is sent along; and by its name, as after a restart, or from another program."""
     async with node.interpreter(imports=["decimal"]) as python:
         assert (await python.run(BEGIN)).ok
@@ -275,7 +275,7 @@ async def test_it_goes_on_at_another_node(node, tmp_path):
         ]
 
 
-async def test_a_chain_costs_what_has_changed(node, tmp_path, monkeypatch):
+async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch):
     """Each state shares the pages of those before it, however long the chain is."""
     monkeypatch.setattr(memory_image, "FILES", 8)
     async with node.interpreter() as python:
@@ -296,7 +296,7 @@ async def used(folder):
     return sum(path.stat().st_blocks * 512 for path in (folder / "blobs" / "contents").iterdir())
 
 
-async def test_nobody_else_reads_it(node):
+async def test_other_accounts_cannot_read_a_session(node):
     async with node.interpreter() as python:
         saved = await python.save()
     others = Blobs(node.guests.blobs.handle("ada"))
@@ -306,7 +306,7 @@ async def test_nobody_else_reads_it(node):
     assert await node.blobs.read(saved.cid, "session.json")
 
 
-async def test_damaged_and_forged_sessions(node, tmp_path):
+async def test_damaged_and_forged_sessions_are_contained(node, tmp_path):
     async with node.interpreter() as python:
         await python.run("x = 1")
         saved = await python.save()
@@ -343,7 +343,7 @@ async def test_damaged_and_forged_sessions(node, tmp_path):
     assert (await node.run("1")).value == 1
 
 
-async def test_a_worker_that_was_taken_over(node):
+async def test_compromised_worker_cannot_forge_saved_state(node):
     """What it says of its guest's state is refused, or stays within the file that it was given."""
     async with node.interpreter(isolation="process") as python:
         program, file = python._process.fiber.program, new_file(Limits(memory="64MiB"))
@@ -358,7 +358,7 @@ async def test_a_worker_that_was_taken_over(node):
             os.ftruncate(file.descriptor, 0)
 
 
-def test_any_description_is_refused_or_leads_nowhere_else():
+def test_mutated_description_is_refused_or_stays_in_bounds():
     """Descriptions with changed values: what passes stays within the memory and the files beside it."""
     rng = random.Random(7)
     files = [Saved("a", 2, 5, b"12"), Saved("b", 3, 5, None), Saved("b/c", 4, 5, "a")]
@@ -402,7 +402,7 @@ def change(tree, rng, strange):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
-async def test_interpreters_that_were_built_apart(tmp_path):
+async def test_session_resumes_in_its_own_interpreter_build(tmp_path):
     """Two nodes whose interpreters have different memories: a session goes on in its own one."""
     script = tmp_path / "begin.py"
     script.write_text(
@@ -432,7 +432,7 @@ def content_of(python):
     return os.pread(image.fileno(), image.size, 0)
 
 
-async def test_no_files_wait_for_the_garbage_collector(tmp_path):
+async def test_page_files_are_closed_without_gc(tmp_path):
     """Sessions hold files of pages: a program that seldom collects would run out of descriptors."""
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter() as python:

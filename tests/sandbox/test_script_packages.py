@@ -1,4 +1,4 @@
-"""The packages that a Python file names in its head: `ww run` brings them, and runs nothing of them."""
+"""`ww run` fetches the packages in a script's inline metadata, without running their code."""
 
 import threading
 from functools import partial
@@ -53,7 +53,7 @@ def build(*requirements):
     return script_with_packages(head.encode(), lambda _line: None)
 
 
-def test_what_it_names_and_what_that_needs(index):
+def test_declared_packages_and_dependencies_are_bundled(index):
     index("first", files={"first.py": "import second"}, requires=["second>=1"])
     index("second", files={"second.py": "value = 2"})
     files = unbundle(build("first"))
@@ -64,12 +64,12 @@ def test_what_it_names_and_what_that_needs(index):
     assert len(Quiet.asked) == asked  # they were kept
 
 
-def test_a_file_without_a_head_is_left_alone():
+def test_script_without_dependencies_is_unchanged():
     assert script_with_packages(b"print(1)", print) is None
     assert script_with_packages(b"# /// script\n# ///\n", print) is None
 
 
-def test_the_command_brings_them_for_a_python_file_alone(index, tmp_path):
+def test_only_single_python_files_get_packages(index, tmp_path):
     index("first", files={"first.py": ""})
     script, source = tmp_path / "app.py", HEAD.format('"first"')
     script.write_bytes(source.encode("utf-16"))  # as some shells save it
@@ -87,7 +87,7 @@ def test_the_command_brings_them_for_a_python_file_alone(index, tmp_path):
 
 
 @pytest.mark.parametrize("needed", ["second.tar.gz", "second-1.0-py3-none-any.whl"])
-def test_nothing_of_a_package_is_run(index, needed):
+def test_direct_url_dependency_is_refused_without_a_request(index, needed):
     """Not even asked for is what a package needs by an address."""
     index("first", files={"first.py": ""}, requires=[f"second @ {index.url}/{needed}"])
     with pytest.raises(BundleError, match="second"):
@@ -116,5 +116,5 @@ def test_nothing_of_a_package_is_run(index, needed):
         ("", False),
     ],
 )
-def test_packages_of_an_index(requirement, is_one):
+def test_index_requirements_are_recognized(requirement, is_one):
     assert is_of_index(requirement) == is_one

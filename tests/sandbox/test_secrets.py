@@ -1,4 +1,4 @@
-"""A granted request carries a secret that the snippet never sees."""
+"""The host adds a secret to granted requests, and the snippet never sees it."""
 
 import logging
 
@@ -21,7 +21,7 @@ async def servers():
             yield site, other
 
 
-async def test_the_host_adds_it(node, servers, caplog):
+async def test_host_adds_the_secret_only_for_its_host(node, servers, caplog):
     site, other = servers
     http = Http(
         *(f"site.test={site.at}", f"other.test={other.at}"),

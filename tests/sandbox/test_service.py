@@ -1,4 +1,4 @@
-"""The HTTP service of the examples."""
+"""The example HTTP service."""
 
 import asyncio
 import http.client
@@ -54,7 +54,7 @@ async def service(node, module):
     thread.join()
 
 
-async def test_many_users_at_once(service):
+async def test_concurrent_users_get_their_own_results(service):
     answers = await asyncio.gather(
         *(service(f"key {i % 2 + 1}", {"source": "print(input())", "stdin": str(i)}) for i in range(8))
     )
@@ -63,20 +63,20 @@ async def test_many_users_at_once(service):
     ]
 
 
-async def test_a_snippet_that_fails_is_an_answer(service):
+async def test_failing_snippet_returns_200_with_its_exit_code(service):
     status, answer = await service("key 1", {"source": "1/0"})
     assert (status, answer["exit_code"], answer["reason"]) == (200, 1, {"kind": "exited", "code": 1})
     assert "ZeroDivisionError" in answer["stderr"]
 
 
-async def test_requests_that_cannot_be(service):
+async def test_bad_key_or_body_is_rejected(service):
     assert (await service("wrong", {"source": "1"}))[0] == 401
     for body in (b"{", b"[]", {"source": 1}, {"source": "1", "stdin": 1}):
         assert (await service("key 1", body))[0] == 400
     assert (await service("key 1", {"source": "1"}))[0] == 200
 
 
-async def test_quotas(service, module, monkeypatch):
+async def test_exceeded_quotas_return_429_and_503(service, module, monkeypatch):
     service.server.service.used["ada"] = int(module.CPU * 1e6)
     status, answer = await service("key 1", {"source": "1"})
     assert status == 429

@@ -1,4 +1,4 @@
-"""Random sessions, run straight, and with saves, forks and moves at random places: both end alike."""
+"""Random sessions give the same result with and without saves, forks and moves at random points."""
 
 import random
 

@@ -1,4 +1,4 @@
-"""Sessions that are saved and gone on with again and again: nothing grows with that."""
+"""Repeatedly saving and resuming a session leaks nothing."""
 
 import os
 from pathlib import Path
@@ -34,7 +34,7 @@ def held(folder):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
-async def test_many_turns_of_save_and_start(tmp_path):
+async def test_repeated_save_and_resume_does_not_leak(tmp_path):
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter() as python:
             await python.run(BEGIN)

@@ -1,4 +1,4 @@
-"""Sessions of several nodes: kept by as many as asked, gone on with at others, and each its account's."""
+"""Saved sessions across nodes: replication, resuming elsewhere, and isolation between accounts."""
 
 import asyncio
 
@@ -26,7 +26,7 @@ async def keeping(world):
     return [n for n, node in enumerate(world.nodes) if (await node.sessions.kept()).all()]
 
 
-async def test_as_many_nodes_as_asked_keep_it(tmp_path):
+async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
     async with blob_nodes(tmp_path, 3) as world:
         async with world.nodes[0].interpreter() as python:
             await python.run(BEGIN)
@@ -44,7 +44,7 @@ async def test_as_many_nodes_as_asked_keep_it(tmp_path):
             assert str(saved) not in [found.name for found in (await node.sessions.kept()).all()]
 
 
-async def test_sessions_of_a_remote_node(tmp_path):
+async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
     """Saved, forked and gone on with as on a node of this program's own; and nobody else's."""
     ada = ephemeral_key()
     async with blob_nodes(tmp_path, 2) as world:
@@ -77,7 +77,7 @@ async def test_sessions_of_a_remote_node(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
-async def test_the_best_of_eight_outlives_its_node(tmp_path):
+async def test_forked_session_resumes_after_its_node_is_killed(tmp_path):
     """An agent's session with a table of numpy's: its node is killed, and it goes on at another one."""
     fleet, key = Fleet(tmp_path), ephemeral_key()
     runtime = RuntimeDirectory(tmp_path / "run")

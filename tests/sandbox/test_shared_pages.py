@@ -1,4 +1,4 @@
-"""The pages that sessions have in common, and what a session is kept with."""
+"""Memory pages that saved sessions share."""
 
 import os
 import random
@@ -28,7 +28,7 @@ def pages():
     return random.Random(1).randbytes(PAGES * PAGE)
 
 
-def test_a_later_session_has_its_common_pages_from_the_first(pages):
+def test_later_session_reuses_unchanged_pages(pages):
     shared = SharedPages()
     first = shared.shared(memory(pages), "ada")
     changed = pages[: 2 * PAGE] + bytes(PAGE) + pages[3 * PAGE :]

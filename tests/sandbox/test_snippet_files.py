@@ -1,4 +1,4 @@
-"""The files of snippets: one and the same for `open`, modules, SQLite and other native code, at every end."""
+"""A snippet's files are the same for `open`, imports, SQLite and other native code, however it exits."""
 
 import gzip
 
@@ -28,7 +28,7 @@ def run(node, request):
     return run
 
 
-async def test_native_code_finds_them(run):
+async def test_native_code_sees_snippet_files(run):
     source = """
 import dbm, runpy, shelve, sqlite3
 import helper, package.inner
@@ -50,7 +50,7 @@ again = runpy.run_path("helper.py")["x"]
     assert sorted(result.files) == ["kept", "notes.db"]
 
 
-async def test_open_files_that_functions_know_are_written(run):
+async def test_open_files_referenced_by_functions_are_flushed(run):
     source = """
 import gzip
 class Log:
@@ -66,18 +66,18 @@ write()
 
 
 @pytest.mark.parametrize(("end", "code"), [("None", 0), ("import sys; sys.exit(3)", 3), ("1 / 0", 1)])
-async def test_open_files_are_written_at_the_end(run, end, code):
+async def test_open_files_are_flushed_at_exit(run, end, code):
     result = await run(WRITES + end)
     assert (result.exit_code, result.files["rows"]) == (code, b"one")
     assert gzip.decompress(result.files["packed"]) == b"two"
 
 
-async def test_leaving_at_once_keeps_what_was_written(run):
+async def test_os_exit_keeps_flushed_files(run):
     result = await run("import os\nopen('a', 'w').write('1')\nopen('b', 'w', 1).write('2\\n3')\nos._exit(7)")
     assert (result.exit_code, result.files["a"]) == (7, b"1")
 
 
-async def test_objects_and_exit_functions_end_as_in_every_python(node):
+async def test_finalizers_and_atexit_handlers_run(node):
     source = """
 import atexit, helper
 class Last:
@@ -91,7 +91,7 @@ None
     assert (result.stdout, result.files, result.stderr) == ("last one\n", {"late": b"4", "its": b"5"}, "")
 
 
-async def test_a_session_writes_with_each_snippet(node):
+async def test_session_flushes_files_after_each_snippet(node):
     async with node.interpreter(files={"a.py": "x = 1"}) as python:
         assert (await python.run("import a; a.x")).value == 1
         assert (await python.run("log = open('log', 'a+'); log.write('1\\n')")).files == {"log": b"1\n"}
@@ -101,7 +101,7 @@ async def test_a_session_writes_with_each_snippet(node):
         assert (result.reason, result.files) == (Exited(4), {"log": b"1\n2\n2"})
 
 
-async def test_places(node, tmp_path):
+async def test_working_directory_and_special_paths_are_consistent(node, tmp_path):
     (tmp_path / "a.txt").write_text("x")
     source = """
 import os, pathlib, tempfile
@@ -115,7 +115,7 @@ os.chdir("/data")
     assert (result.value, result.files) == ([[], "/", "/", 1, "x", "/data", "/"], {}), result.stderr
 
 
-async def test_time_zones(run):
+async def test_zoneinfo_data_is_available(run):
     source = """
 from datetime import datetime
 from zoneinfo import ZoneInfo, available_timezones
@@ -125,7 +125,7 @@ found = datetime(2024, 7, 1, 12, tzinfo=ZoneInfo("Europe/Berlin")).isoformat()
     assert (await run(source)).value == ["2024-07-01T12:00:00+02:00", True]
 
 
-async def test_they_count_as_memory(run):
+async def test_files_count_toward_the_memory_limit(run):
     source = """
 def fill(path):
     with open(path, "wb", 0) as file:
@@ -144,7 +144,7 @@ open("/tmp/a", "w").close()
     assert 16 < held < 100
 
 
-async def test_appending_while_others_do(node, tmp_path):
+async def test_concurrent_appends_lose_no_data(node, tmp_path):
     source = """
 with open("/data/log", "ab", buffering=0) as log:
     for _ in range(300): log.write(b"line\\n")
@@ -167,7 +167,7 @@ with open("/data/own", "a+") as own:
     assert [result.stderr for result in results] == [""] * 3
 
 
-async def test_what_is_too_large_is_told(node):
+async def test_oversized_value_or_output_hits_a_limit(node):
     number = 10**5000
     result = await node.run("[-(10 ** 5000), {1: 10 ** 5000}]")
     assert (result.value, result.ok) == ([-number, {1: number}], True)

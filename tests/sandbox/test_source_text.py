@@ -1,4 +1,4 @@
-"""A file name in the place of Python source is rejected with advice."""
+"""A file name passed as Python source is rejected with advice."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Interpreters that wait ready, as many as were asked for: as fresh as any other."""
+"""Standby interpreters: the requested number wait ready, each as fresh as a new one."""
 
 import asyncio
 
@@ -28,7 +28,7 @@ async def waiting(node):
     return list(ahead._begun)
 
 
-async def test_they_wait_from_the_first_run_on(ready):
+async def test_standby_pool_fills_after_the_first_run(ready):
     assert ready._parts[2]._ahead.ready == 0
     await ready.run("x = 1")
     before = await waiting(ready)
@@ -38,7 +38,7 @@ async def test_they_wait_from_the_first_run_on(ready):
     assert "NameError" in (await ready.run("x")).stderr
 
 
-async def test_another_limit_on_memory(ready):
+async def test_different_memory_limit_replaces_the_pool(ready):
     await ready.run("1")
     before = await waiting(ready)
     assert (await ready.run("1", limits=Limits(memory="64MiB"))).value == 1
@@ -47,6 +47,6 @@ async def test_another_limit_on_memory(ready):
     assert (await ready.run("while True: pass", limits=Limits(memory="64MiB", cpu=0.1))).reason.which == "cpu"
 
 
-def test_a_number():
+def test_negative_standby_is_rejected():
     with pytest.raises(LocalError, match="standby must be 0 or more"):
         Node(standby=-1)

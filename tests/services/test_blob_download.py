@@ -1,4 +1,4 @@
-"""Which piece is asked of whom, in the worst of orders."""
+"""Scheduling of chunk requests across holders, in adverse orders."""
 
 import random
 
@@ -7,7 +7,7 @@ from wetware.services.blobs.core.download import AT_ONCE, SLOW, TRIES, Download
 SIZE = AT_ONCE
 
 
-def test_from_one_holder():
+def test_single_holder_gets_batched_requests():
     download = Download([SIZE] * 3 + [1] * 5, bytes(8))
     download.offer("a", None)
     asks = [download.next("a", 0.0) for _ in range(4)]
@@ -18,7 +18,7 @@ def test_from_one_holder():
     assert (download.left, download.received) == (0, 3 * SIZE + 5)
 
 
-def test_each_piece_of_one():
+def test_each_chunk_is_requested_once():
     download = Download([SIZE] * 10, bytes(10))
     for name in "ab":
         download.offer(name, None)
@@ -26,7 +26,7 @@ def test_each_piece_of_one():
     assert sorted(asked) == list(range(8))
 
 
-def test_they_begin_at_different_places():
+def test_downloads_start_at_different_chunks():
     assert {self.next("a", 0.0).first for self in map(a_download, (0, 3, 7))} == {0, 3, 7}
 
 
@@ -36,7 +36,7 @@ def a_download(start):
     return download
 
 
-def test_who_has_a_part():
+def test_partial_holder_is_asked_only_for_its_chunks():
     download = Download([SIZE] * 10, bytes([1] + [0] * 9))
     download.offer("a", bytes([0b0000_0101, 0b10]))
     assert [download.next("a", 0.0).first for _ in range(2)] == [2, 9]
@@ -46,7 +46,7 @@ def test_who_has_a_part():
     assert download.partial() == ["a"]
 
 
-def test_a_liar_costs_its_pieces():
+def test_lying_holder_is_dropped_and_its_chunks_reassigned():
     download = Download([SIZE] * 4, bytes(4))
     download.offer("liar", None)
     download.offer("honest", None)
@@ -59,7 +59,7 @@ def test_a_liar_costs_its_pieces():
     assert sorted(left) == [1, 2, 3]  # what it had sent before stays
 
 
-def test_one_that_fails_again_and_again():
+def test_repeatedly_failing_holder_is_given_up():
     download = Download([SIZE] * 2, bytes(2))
     download.offer("a", None)
     for _ in range(TRIES):
@@ -69,7 +69,7 @@ def test_one_that_fails_again_and_again():
     assert download.story() == {"a": "broke"}
 
 
-def test_one_that_dawdles():
+def test_slow_request_is_hedged_once():
     download = Download([SIZE] * 2, bytes(2))
     download.offer("slow", None)
     download.offer("quick", None)
@@ -86,7 +86,7 @@ def test_one_that_dawdles():
     assert (download.left, download.received) == (0, 2 * SIZE)
 
 
-def test_one_of_two_fails():
+def test_failed_hedge_is_not_reissued_while_another_is_pending():
     """What another one is asked for, too, is not wanted anew."""
     download = Download([SIZE], bytes(1))
     download.offer("slow", None)
@@ -98,7 +98,7 @@ def test_one_of_two_fails():
     assert download.next("slow", SLOW) is not None
 
 
-def test_every_history_ends():
+def test_download_completes_with_one_honest_holder():
     """Whoever lies, fails and dawdles: what one honest holder has comes, each byte counted once."""
     for seed in range(300):
         draw = random.Random(seed)

@@ -1,4 +1,4 @@
-"""Blobs between nodes: from several at once, with some that lie, fail or know nothing."""
+"""Fetching blobs from several nodes, some of which lie, fail or lack the blob."""
 
 import asyncio
 import random
@@ -109,7 +109,7 @@ def content(fetcher, blob):
     return {path: fetcher.store.read(blob.cid, path, 0, 1 << 30) for path in FILES}
 
 
-async def test_from_several_at_once(blob, fetcher):
+async def test_blob_is_fetched_from_several_holders(blob, fetcher):
     holders, told = [Kept(blob) for _ in range(3)], []
     fetcher.peers = Others(*holders, None, Nothing(blob))
     await fetcher.fetch(blob.cid, told=lambda *how: told.append(how), pin=fetcher.store.pin)
@@ -121,7 +121,7 @@ async def test_from_several_at_once(blob, fetcher):
     assert fetcher.store.stored(blob.cid).pinned
 
 
-async def test_fetched_once_for_all(blob, fetcher):
+async def test_concurrent_fetches_share_one_transfer(blob, fetcher):
     gate = asyncio.Event()
     holder = Kept(blob, gate=gate)
     source = client(holder)
@@ -138,7 +138,7 @@ async def test_fetched_once_for_all(blob, fetcher):
     "change",
     [lambda piece: piece[:-1], lambda piece: b"", lambda piece: b"x" + piece[1:], lambda piece: piece + b"x"],
 )
-async def test_a_liar_costs_its_pieces(blob, fetcher, change):
+async def test_lying_holder_is_dropped(blob, fetcher, change):
     liar, honest = Kept(blob, change), Kept(blob)
     fetcher.peers = Others(liar, honest)
     await fetcher.fetch(blob.cid)
@@ -147,7 +147,7 @@ async def test_a_liar_costs_its_pieces(blob, fetcher, change):
     assert honest.bytes <= blob.manifest.size
 
 
-async def test_liars_alone(blob, fetcher, tmp_path):
+async def test_fetch_fails_when_all_holders_lie(blob, fetcher, tmp_path):
     fetcher.peers = Others(Kept(blob, lambda piece: piece[:-1]), None, Nothing(blob))
     with pytest.raises(NoBlobError, match="sent other bytes") as raised:
         await fetcher.fetch(blob.cid)
@@ -159,7 +159,7 @@ async def test_liars_alone(blob, fetcher, tmp_path):
     assert not fetcher.store.cids()
 
 
-async def test_gone_on_with(blob, fetcher):
+async def test_failed_fetch_resumes_without_refetching(blob, fetcher):
     """What has come before an end is not sent again."""
     seen = []
 
@@ -177,7 +177,7 @@ async def test_gone_on_with(blob, fetcher):
     assert holder.bytes == blob.manifest.size - sum(map(len, seen[:10]))
 
 
-async def test_a_cancelled_fetch_stays_to_be_gone_on_with(blob, fetcher):
+async def test_cancelled_fetch_can_be_resumed(blob, fetcher):
     gate = asyncio.Event()
     waiting = asyncio.ensure_future(fetcher.fetch(blob.cid, client(Kept(blob, gate=gate))))
     await until(lambda: fetcher.store.incoming)
@@ -188,7 +188,7 @@ async def test_a_cancelled_fetch_stays_to_be_gone_on_with(blob, fetcher):
     assert content(fetcher, blob) == FILES
 
 
-async def test_from_those_who_have_a_part(blob, fetcher):
+async def test_partial_holders_together_complete_a_blob(blob, fetcher):
     count = blob.manifest.count
     parts = [set(range(0, count, 2)), set(range(1, count, 2))]
     fetcher.peers = Others(*(Kept(blob, part=part) for part in parts))
@@ -196,14 +196,14 @@ async def test_from_those_who_have_a_part(blob, fetcher):
     assert content(fetcher, blob) == FILES
 
 
-async def test_parts_that_never_become_a_whole(blob, fetcher, monkeypatch):
+async def test_fetch_fails_when_chunks_are_missing_everywhere(blob, fetcher, monkeypatch):
     monkeypatch.setattr("wetware.services.blobs.transfer.GRACE", 0.0)
     fetcher.peers = Others(Kept(blob, part={1, 2, 3}))
     with pytest.raises(NoBlobError):
         await fetcher.fetch(blob.cid)
 
 
-async def test_another_process_fetches_it(blob, fetcher, monkeypatch):
+async def test_two_processes_with_one_store_fetch_once(blob, fetcher, monkeypatch):
     """Two processes with one store: one of them fetches."""
     monkeypatch.setattr("wetware.services.blobs.fetch.LOOK_AGAIN", 0.01)
     gate = asyncio.Event()
@@ -217,7 +217,7 @@ async def test_another_process_fetches_it(blob, fetcher, monkeypatch):
     assert (one.bytes, two.bytes) == (blob.manifest.size, 0)
 
 
-async def test_closed(blob, fetcher):
+async def test_close_cancels_fetches_and_refuses_new_ones(blob, fetcher):
     waiting = asyncio.ensure_future(fetcher.fetch(blob.cid, client(Kept(blob, gate=asyncio.Event()))))
     await asyncio.sleep(0.01)
     await fetcher.close()
@@ -227,7 +227,7 @@ async def test_closed(blob, fetcher):
         await fetcher.fetch(blob.cid)
 
 
-async def test_an_empty_file(fetcher, tmp_path):
+async def test_empty_file_is_fetched(fetcher, tmp_path):
     (tmp_path / "empty").touch()
     empty = scan(tmp_path / "empty")
     await fetcher.fetch(empty.cid, client(Kept(empty)))

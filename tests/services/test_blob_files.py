@@ -1,4 +1,4 @@
-"""Files of this machine as blobs, and blobs as files of this machine."""
+"""Converting local files to blobs and back."""
 
 import asyncio
 import os
@@ -31,7 +31,7 @@ def copy(blob, target):
     made.finish()
 
 
-def test_links_inside(tmp_path, data):
+def test_internal_symlinks_are_copied_as_files(tmp_path, data):
     (data / "link").symlink_to("b/c")
     (data / "b/up").symlink_to(data / "nothing")
     copy(scan(data), tmp_path / "copy")
@@ -43,7 +43,7 @@ def test_links_inside(tmp_path, data):
     ("target", "where"),
     [("/etc/hostname", "out of"), ("..", "out of"), ("gone", "nowhere"), (".", "in a circle"), ("b", None)],
 )
-def test_links_that_lead_out(data, target, where):
+def test_escaping_or_circular_symlinks_are_rejected(data, target, where):
     (data / "b/link").symlink_to(target if where != "out of" or target == "/etc/hostname" else "../..")
     if target == "b":
         (data / "b/link").unlink()
@@ -53,7 +53,7 @@ def test_links_that_lead_out(data, target, where):
         scan(data)
 
 
-def test_what_is_no_file(data, monkeypatch):
+def test_fifos_and_sockets_are_rejected(data, monkeypatch):
     os.mkfifo(data / "pipe")
     with pytest.raises(LocalError, match="pipe is neither"):
         scan(data)
@@ -65,7 +65,7 @@ def test_what_is_no_file(data, monkeypatch):
             scan(data)
 
 
-def test_names_that_are_no_text(data):
+def test_non_unicode_file_name_is_rejected(data):
     try:
         (data / os.fsdecode(b"\xff")).write_bytes(b"")
     except OSError:
@@ -74,7 +74,7 @@ def test_names_that_are_no_text(data):
         scan(data)
 
 
-def test_a_file_that_changes(data):
+def test_file_changed_after_scan_is_detected(data):
     blob = scan(data)
     assert blob.name == "data"
     with (data / "a").open("ab") as file:
@@ -86,7 +86,7 @@ def test_a_file_that_changes(data):
         blob.read_pieces(0, 1)
 
 
-async def test_hashing_ends_with_whoever_waits(tmp_path):
+async def test_cancellation_stops_hashing(tmp_path):
     with (tmp_path / "large").open("wb") as file:
         file.truncate(1 << 36)  # minutes of zeros
     hashed = []
@@ -99,20 +99,20 @@ async def test_hashing_ends_with_whoever_waits(tmp_path):
     assert sum(hashed) < 1 << 36
 
 
-def test_a_file_that_is_too_large_is_not_read(tmp_path):
+def test_oversized_file_is_not_read(tmp_path):
     with (tmp_path / "large").open("wb") as file:
         file.truncate(1 << 40)
     with pytest.raises(LimitError, match="larger than a blob"):
         scan(tmp_path / "large", pytest.fail)
 
 
-def test_what_is_not_there(tmp_path):
+def test_missing_path_is_an_error(tmp_path):
     with pytest.raises(LocalError, match="nix cannot be read"):
         scan(tmp_path / "nix")
 
 
 # --- copies ---
-def test_a_copy_replaces_nothing(tmp_path, data):
+def test_copy_never_overwrites(tmp_path, data):
     blob, target = scan(data), tmp_path / "copy"
     copy(blob, target)
     assert read_files(target) == FILES
@@ -131,7 +131,7 @@ def test_a_copy_replaces_nothing(tmp_path, data):
     assert (tmp_path / "late").read_bytes() == b"mine"
 
 
-def test_a_copy_is_resumed(tmp_path, data):
+def test_interrupted_copy_resumes(tmp_path, data):
     blob = scan(data)
     first = BlobCopy(blob.cid, blob.manifest, tmp_path / "copy")
     first.write(1, 1, blob.read_pieces(1, 1))
@@ -139,12 +139,12 @@ def test_a_copy_is_resumed(tmp_path, data):
     assert list(again.here) == [0, 1, 0, 0, 0]
 
 
-def test_a_backslash_is_a_letter(tmp_path):
+def test_backslash_in_a_name_is_preserved(tmp_path):
     units = {"dev\\x2da.mount": b"[Mount]", "a\\b/c": b"", "..\\d": b"d"}
     copy(scan(write_files(tmp_path / "units", units)), tmp_path / "copy")
     assert read_files(tmp_path / "copy") == units
 
 
-def test_a_single_file(tmp_path, data):
+def test_single_file_is_copied(tmp_path, data):
     copy(scan(data / "a"), tmp_path / "copy")
     assert (tmp_path / "copy").read_bytes() == FILES["a"]

@@ -1,4 +1,4 @@
-"""Manifests of blobs: one content has one name, and none leads out of its directory."""
+"""Blob manifests: equal content has the same CID, and no path escapes its directory."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def a_file(path, content=b"one"):
     return Entry(path, len(content), digest_of(content) if content else b"")
 
 
-def test_one_content_one_name():
+def test_equal_content_has_the_same_cid():
     files = [a_file("b/c"), a_file("a"), Entry("empty", directory=True), Entry("b/run", 3, ONE, True)]
     one, two = Manifest(files, directory=True), Manifest(reversed(files), directory=True)
     assert one.encode() == two.encode()
@@ -24,13 +24,13 @@ def test_one_content_one_name():
     assert one.cid != Manifest(files[:2], directory=True).cid
 
 
-def test_what_is_not_in_canonical_form_keeps_its_name():
+def test_noncanonical_manifest_keeps_its_cid():
     """Somebody's manifest with bytes that nobody reads: stored otherwise, it would not be found again."""
     content = Manifest([a_file("a")], directory=True).encode() + bytes(8)
     assert Manifest.parse(content).cid == BlobCid.of(content)
 
 
-def test_the_name_of_a_known_blob():
+def test_known_blobs_have_stable_cids():
     """A promise: what was stored under a name is found under it by later versions."""
     blob = Manifest([Entry("", 6, digest_of(b"hello\n"))], directory=False)
     assert str(blob.cid) == "z22FzFvWZQ5e1YzyswAwRwEyNYGWsvXDbm9mdpGcmNsYGGS25Fasbc"
@@ -45,16 +45,16 @@ def test_the_name_of_a_known_blob():
         *(["a", "a"], ["a", "a/b"], ["a/b", "a/b/c"], ["\udcff"]),
     ],
 )
-def test_paths_that_lead_elsewhere(paths):
+def test_escaping_or_conflicting_paths_are_rejected(paths):
     with pytest.raises(InvalidManifestError):
         Manifest([a_file(path) for path in paths], directory=True)
 
 
-def test_names_that_only_look_alike():
+def test_similar_names_are_accepted():
     Manifest([a_file("a"), a_file("a-b"), a_file("a.b/c"), a_file("ab"), a_file("..a/b")], directory=True)
 
 
-def test_limits(monkeypatch):
+def test_name_depth_and_file_count_are_limited(monkeypatch):
     for path in ("x" * 256, "/".join("x" * 101)):
         with pytest.raises(LimitError):
             Manifest([a_file(path)], directory=True)
@@ -66,12 +66,12 @@ def test_limits(monkeypatch):
 
 
 @pytest.mark.parametrize("content", [b"", b"x", bytes(8), bytes(80), b"\xff" * 64])
-def test_what_is_no_manifest(content):
+def test_malformed_manifest_is_rejected(content):
     with pytest.raises(LocalError):
         Manifest.parse(content)
 
 
-def test_sizes_that_do_not_fit():
+def test_inconsistent_sizes_are_rejected():
     a_folder = Entry("a", 3, ONE, directory=True)
     for entry in (
         Entry("a", 4),
@@ -85,7 +85,7 @@ def test_sizes_that_do_not_fit():
         Manifest([a_file("a")], directory=False)
 
 
-def test_where_pieces_belong():
+def test_chunk_numbers_map_to_files_and_offsets():
     files = [Entry("a", 2 * PIECE + 5, ONE * 3), Entry("b"), Entry("c", 3, ONE), Entry("d", PIECE, ONE)]
     blob = Manifest(files, directory=True)
     assert blob.count == 5
@@ -96,12 +96,12 @@ def test_where_pieces_belong():
     assert list(blob.run(5, 0)) == []
 
 
-def test_equal_files_are_one_content():
+def test_equal_files_are_deduplicated():
     blob = Manifest([a_file("a"), a_file("b"), a_file("c", b"other"), a_file("d", b"")], directory=True)
     assert sorted(blob.contents().values()) == [0, 2]
 
 
 @pytest.mark.parametrize("text", ["", "hello", "z", "z22", "bafy", "z" * 500])
-def test_what_is_no_cid(text):
+def test_invalid_cid_is_rejected(text):
     with pytest.raises(LocalError):
         BlobCid.parse(text)

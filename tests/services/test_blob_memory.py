@@ -1,4 +1,4 @@
-"""Large files move with flat memory, and a node that is killed goes on where it was."""
+"""Large files transfer in constant memory, and a killed node resumes its transfer."""
 
 import random
 from pathlib import Path
@@ -43,7 +43,7 @@ def start(fleet, name):
     "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.nightly)], ids=["128M", "5G"]
 )
 @pytest.mark.slow
-def test_memory_is_flat(fleet, tmp_path, size):
+def test_transfer_uses_constant_memory(fleet, tmp_path, size):
     nodes = [start(fleet, name) for name in "ab"]
     fleet.meet(nodes)
     large = write_large(tmp_path / "large", size)
@@ -58,7 +58,7 @@ def test_memory_is_flat(fleet, tmp_path, size):
 
 
 @pytest.mark.slow
-def test_a_killed_node_goes_on(fleet, tmp_path):
+def test_killed_node_resumes_its_transfer(fleet, tmp_path):
     """kill -9 in the middle of a transfer: the node starts again, and fetches the rest."""
     large = write_large(tmp_path / "large", 64 << 20)
     one, two = start(fleet, "a"), start(fleet, "b")

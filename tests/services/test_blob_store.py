@@ -1,4 +1,4 @@
-"""The store of blobs on disk: what is there is whole, bounded, and outlives whoever writes it."""
+"""The on-disk blob store is consistent, bounded and crash-safe."""
 
 import os
 import random
@@ -37,7 +37,7 @@ def a_file(folder, content):
     return path
 
 
-def test_a_directory_comes_back(store, tmp_path):
+def test_directory_is_readable_after_reopen(store, tmp_path):
     cid = put(store, write_files(tmp_path / "data", FILES), name="data")
     again = BlobStore(store.root)
     with open_tree(again, cid) as tree:
@@ -52,7 +52,7 @@ def test_a_directory_comes_back(store, tmp_path):
             again.read(cid, path, 0, 1)
 
 
-def test_nobody_else_reads_it(store, tmp_path):
+def test_store_is_private_to_its_user(store, tmp_path):
     put(store, write_files(tmp_path / "data", FILES))
     assert store.root.stat().st_mode & 0o777 == 0o700
     store.root.chmod(0o755)
@@ -60,13 +60,13 @@ def test_nobody_else_reads_it(store, tmp_path):
         BlobStore(store.root)
 
 
-def test_a_later_version(store):
+def test_newer_store_format_is_refused(store):
     (store.root / "format").write_bytes(b"wetware blobs 2\n")
     with pytest.raises(LocalError, match="later version"):
         BlobStore(store.root)
 
 
-def test_killed_at_any_moment(tmp_path):
+def test_store_is_consistent_after_a_kill_at_any_syscall(tmp_path):
     """A process that dies at whichever call to the system leaves a store that opens, and is whole."""
     source = write_files(tmp_path / "data", {"a": MANY, "b": b"x", "c": b"y"})
     cid = scan(source).cid
@@ -104,7 +104,7 @@ def _die_at(number):
     sys.addaudithook(hook)
 
 
-def test_a_transfer_is_resumed(store, tmp_path):
+def test_interrupted_transfer_resumes(store, tmp_path):
     blob = scan(write_files(tmp_path / "data", FILES))
     first = Incoming(store, blob.cid, blob.manifest)
     wanted = [number for number, here in enumerate(first.here) if not here]
@@ -117,7 +117,7 @@ def test_a_transfer_is_resumed(store, tmp_path):
     second.close()
 
 
-def test_a_wrong_piece_is_not_written(store, tmp_path):
+def test_corrupt_chunk_is_not_written(store, tmp_path):
     blob = scan(a_file(tmp_path, MANY))
     incoming = Incoming(store, blob.cid, blob.manifest)
     piece = blob.read_pieces(0, 1)
@@ -131,7 +131,7 @@ def test_a_wrong_piece_is_not_written(store, tmp_path):
     again.close()
 
 
-def test_only_what_is_missing(store, tmp_path):
+def test_only_missing_chunks_are_requested(store, tmp_path):
     put(store, a_file(tmp_path, MANY))
     zeros, new = bytes(2 * PIECE), b"new" * 1000
     files = {"same": MANY, "grown": MANY[: 3 * PIECE] + new, "new": new, "new too": new, "zeros": zeros}
@@ -148,7 +148,7 @@ def test_only_what_is_missing(store, tmp_path):
         assert (tree.path / "zeros").stat().st_blocks == 0
 
 
-def test_what_an_earlier_version_has_stored(tmp_path):
+def test_version_1_store_is_readable(tmp_path):
     """A promise: `blob_store_v1` was written by the first version that had blobs, and is never made anew."""
     for path in (Path(__file__).parent / "blob_store_v1").rglob("*"):
         if path.is_file():
@@ -174,7 +174,7 @@ def bounded(tmp_path, count):
     return store, [a_file(tmp_path / "files", random.Random(n).randbytes(PIECE)) for n in range(count + 2)]
 
 
-def test_what_was_used_longest_ago_goes_first(tmp_path):
+def test_least_recently_used_blob_is_evicted(tmp_path):
     store, files = bounded(tmp_path, 3)
     cids = [put(store, file) for file in files[:3]]
     for age, cid in zip((30, 10, 20), cids, strict=True):
@@ -187,7 +187,7 @@ def test_what_was_used_longest_ago_goes_first(tmp_path):
     assert store.space.used() <= store.space.max_bytes
 
 
-def test_nothing_pinned_is_lost(tmp_path):
+def test_pinned_blobs_are_never_evicted(tmp_path):
     store, files = bounded(tmp_path, 2)
     pinned, loose = put(store, files[0], name="mine"), put(store, files[1])
     big = a_file(tmp_path, b"x" * (2 * PIECE))
@@ -204,7 +204,7 @@ def test_nothing_pinned_is_lost(tmp_path):
     assert pinned not in store.cids()
 
 
-def test_what_a_program_uses_stays(tmp_path):
+def test_blob_in_use_is_not_evicted_or_removed(tmp_path):
     store, files = bounded(tmp_path, 2)
     used = put(store, write_files(tmp_path / "data", {"a": files[0].read_bytes()}))
     tree = open_tree(store, used)
@@ -219,7 +219,7 @@ def test_what_a_program_uses_stays(tmp_path):
     assert not tree.path.exists()
 
 
-def test_what_blobs_share_stays(store, tmp_path):
+def test_shared_content_stays_until_its_last_blob_is_removed(store, tmp_path):
     one = put(store, write_files(tmp_path / "one", {"a": MANY, "b": b"b"}))
     two = put(store, write_files(tmp_path / "two", {"a": MANY, "c": b"c"}))
     assert store.remove(one)
@@ -228,7 +228,7 @@ def test_what_blobs_share_stays(store, tmp_path):
     assert not names(store.root / "contents")
 
 
-def test_a_full_disk(store, tmp_path, monkeypatch):
+def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatch):
     pinned = put(store, a_file(tmp_path, b"kept"), name="kept")
     big = a_file(tmp_path, MANY)
 
@@ -252,7 +252,7 @@ def test_a_full_disk(store, tmp_path, monkeypatch):
     assert store.read(pinned, "", 0, 9) == b"kept"
 
 
-def test_beside_many_others(store, tmp_path, monkeypatch):
+def test_put_and_remove_do_not_scan_other_blobs(store, tmp_path, monkeypatch):
     """To put and to remove a blob reads no other one, and looks at no other file."""
     others = [put(store, a_file(tmp_path, b"%d" % number)) for number in range(20)]
     looks, scandir, read = [], os.scandir, BlobStore.read_manifest
@@ -264,7 +264,7 @@ def test_beside_many_others(store, tmp_path, monkeypatch):
     assert not {*others, str(store.root / "contents"), str(store.root / "manifests")} & {*looks}
 
 
-def test_guesses_at_sessions(store, tmp_path):
+def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
     """Nobody learns what is in a saved session by sending what may be in it."""
     saved = {"session.json": b"{}", "interpreter.image": MANY, "files": b"pin=1234"}
     put(store, write_files(tmp_path / "saved", saved))
@@ -281,7 +281,7 @@ def test_guesses_at_sessions(store, tmp_path):
     assert store.space.used() == used
 
 
-def test_what_another_version_has_changed_is_counted(store, tmp_path):
+def test_changes_by_another_version_are_counted(store, tmp_path):
     """It knows nothing of the count that is kept."""
     cid = put(store, a_file(tmp_path, MANY))
     used = store.space.used()
@@ -292,7 +292,7 @@ def test_what_another_version_has_changed_is_counted(store, tmp_path):
     assert store.space.used() == space.room_for(len(MANY))
 
 
-def test_a_damaged_manifest_is_no_blob(store, tmp_path):
+def test_damaged_manifest_counts_as_missing(store, tmp_path):
     cid = put(store, a_file(tmp_path, b"x"))
     path = store.root / "manifests" / cid.hex
     path.write_bytes(path.read_bytes()[:-8])
@@ -303,7 +303,7 @@ def test_a_damaged_manifest_is_no_blob(store, tmp_path):
 
 
 # --- what is written without knowing what it will be ---
-def test_uploads(store, tmp_path):
+def test_upload_has_the_same_cid_as_scan(store, tmp_path):
     files = {name: content for name, content in FILES.items() if content is not None}
     upload = Upload(store)
     for name, content in files.items():
@@ -323,7 +323,7 @@ def test_uploads(store, tmp_path):
     check(store)
 
 
-def test_an_upload_that_leads_out(store):
+def test_upload_with_an_escaping_path_is_rejected(store):
     upload = Upload(store)
     upload.file("../x")
     upload.write(b"x")
@@ -333,7 +333,7 @@ def test_an_upload_that_leads_out(store):
     assert not store.cids()
 
 
-def test_an_upload_without_end(tmp_path, monkeypatch):
+def test_unbounded_upload_hits_the_limit_and_is_cleaned_up(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.services.blobs.upload._STEP", PIECE)
     store = BlobStore(tmp_path / "store", 4 * PIECE)
     upload = Upload(store)

@@ -1,4 +1,4 @@
-"""The blobs of a node as capabilities: who may do what."""
+"""A node's blobs as capabilities, and their access control."""
 
 import asyncio
 import os
@@ -23,7 +23,7 @@ def data(tmp_path):
     return write_files(tmp_path / "data", FILES)
 
 
-async def test_from_here_to_there_and_back(tmp_path, data):
+async def test_blob_round_trips_between_nodes(tmp_path, data):
     async with blob_nodes(tmp_path, 2) as world:
         one, two = [blobs_of((await world.client(number)).session) for number in range(2)]
         told = []
@@ -76,7 +76,7 @@ async def test_a_handle_can_only_be_narrowed(tmp_path, data):
             await reading.directory(missing)
 
 
-async def test_what_a_policy_grants(tmp_path):
+async def test_policy_controls_blob_access(tmp_path):
     anna, bert = ephemeral_key(), ephemeral_key()
     accounts = {anna.peer: Grant(frozenset({"blobs"})), bert.peer: Grant(frozenset({"blobs:read"}))}
     async with blob_nodes(tmp_path, 1, policy=Policy("allow", Grant(), accounts)) as world:
@@ -95,7 +95,7 @@ async def test_what_a_policy_grants(tmp_path):
         assert await berts.read(cid) == b"for all"
 
 
-async def test_sessions_of_others(tmp_path):
+async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
     """Whoever knows the CID of a saved session can have nodes keep it, and reads nothing of it at any."""
     saved = {"session.json": b"{}", "interpreter.image": b"image", "pages/0": b"password"}
     async with blob_nodes(tmp_path, 2) as world:
@@ -122,7 +122,7 @@ async def test_sessions_of_others(tmp_path):
             assert await world.nodes[number].blobs.read(cid, "pages/0") == b"password"
 
 
-async def test_what_an_account_may_hold(tmp_path, data, monkeypatch):
+async def test_open_handles_are_limited_per_account(tmp_path, data, monkeypatch):
     monkeypatch.setitem(server._OF_ACCOUNT, server._UPLOADS, 2)
     monkeypatch.setitem(server._OF_ACCOUNT, server._DIRECTORIES, 2)
     async with blob_nodes(tmp_path, 1) as world:
@@ -145,7 +145,7 @@ async def test_what_an_account_may_hold(tmp_path, data, monkeypatch):
             waiting.cancel()
 
 
-async def test_what_an_account_may_have_pinned(tmp_path, data):
+async def test_pinned_bytes_are_limited_per_account(tmp_path, data):
     policy = Policy("allow", Grant(everything=True, limits=AccountLimits(blobs=3_500_000)))
     async with blob_nodes(tmp_path, 1, policy=policy) as world:
         key = ephemeral_key()
@@ -183,7 +183,7 @@ class Hanging(BlobSource_Server):
 OTHERS = [BlobCid.of(bytes([number])).binary for number in range(8)]
 
 
-async def test_a_store_that_cannot_be_used(tmp_path):
+async def test_unusable_store_fails_until_repaired(tmp_path):
     async with blob_nodes(tmp_path, 1) as world:
         (tmp_path / "blobs0").write_bytes(b"")
         with pytest.raises(WetwareError):

@@ -1,4 +1,4 @@
-"""The capability store of a node: its handles, its limits, and the death of whoever has to do with it."""
+"""A node's capability store: handles, limits, and the failure of providers, clients and the store."""
 
 import asyncio
 import gc
@@ -70,7 +70,7 @@ async def place(monkeypatch):
     await place.close()
 
 
-async def test_set_and_get(place):
+async def test_get_returns_the_capability_that_was_set(place):
     one, other = place.client("one"), place.client("other")
     mine = Thing()
     assert await one.set("thing", mine) == 1
@@ -81,23 +81,23 @@ async def test_set_and_get(place):
     assert (await (await one.get("thing", BytecodeCache)).has(cid=b"another")).has
 
 
-async def test_an_unknown_name_is_an_exception(place):
+async def test_unknown_name_raises(place):
     with pytest.raises(RemoteError, match="capability with id 'nothing' not found"):
         await place.client().get("nothing")
 
 
 @pytest.mark.parametrize("name", ["", "x" * 256])
-async def test_what_is_no_name(place, name):
+async def test_invalid_name_is_rejected(place, name):
     with pytest.raises(RemoteError, match="name"):
         await place.client().set(name, Thing())
 
 
-async def test_null_is_not_stored(place):
+async def test_null_capability_is_rejected(place):
     with pytest.raises(RemoteError, match="and not nothing"):
         await place.client().capability.set(id="x", cap=None)
 
 
-async def test_comparing_and_setting(place):
+async def test_compare_and_set_checks_the_version(place):
     one, other = place.client("one"), place.client("other")
     version = await one.compare_and_set("leader", Thing(b"one"))
     assert await other.compare_and_set("leader", Thing(b"other")) is None
@@ -109,7 +109,7 @@ async def test_comparing_and_setting(place):
     assert not await one.delete("leader")
 
 
-async def test_the_dead_leave_their_place(place):
+async def test_name_of_a_dead_provider_can_be_claimed(place):
     """Of many that want a name, one gets it; when that one is gone, another."""
     claimants = [place.client(f"claimant {number}") for number in range(5)]
     while claimants:
@@ -119,7 +119,7 @@ async def test_the_dead_leave_their_place(place):
         winner.connection.kill("it dies")
 
 
-async def test_listing_is_in_pages(place, monkeypatch):
+async def test_listing_is_paginated(place, monkeypatch):
     monkeypatch.setattr("wetware.services.capstore.server.PAGE", 3)
     store = place.client()
     for name in ("b/2", "a", "b/1", "b/4", "b/3", "c"):
@@ -151,7 +151,7 @@ async def test_a_handle_can_only_be_narrowed(place):
             await refused
 
 
-async def test_a_namespace_reaches_nothing_else(place):
+async def test_namespace_cannot_access_other_entries(place):
     store = place.client()
     await store.set("theirs", Thing())
     inner = store.namespace("mine")
@@ -165,7 +165,7 @@ async def test_a_namespace_reaches_nothing_else(place):
     assert [entry.name for entry in await store.namespace("mine").list("x")] == ["x"]
 
 
-async def test_what_a_policy_grants(place):
+async def test_policy_controls_store_access(place):
     await place.client("all", Grant(everything=True)).set("a", Thing())
     await place.client("read", Grant(frozenset({"capStore:read"}))).get("a")
     with pytest.raises(RemoteError, match="does not permit"):
@@ -175,7 +175,7 @@ async def test_what_a_policy_grants(place):
     assert place.node.granted("nobody", Grant(frozenset({"view"}))) is None
 
 
-async def test_what_a_program_is_handed(place):
+async def test_program_gets_the_store_it_was_granted(place):
     mine, other = place.client("mine").capability, place.client("other").capability
 
     def handed(cap_store, own):
@@ -192,7 +192,7 @@ async def test_what_a_program_is_handed(place):
         handed(True, Session.new())
 
 
-async def test_a_membrane_around_it(place):
+async def test_membrane_attenuates_and_revokes_the_store(place):
     """Anybody who holds the store can hand on less of it, for as long as he likes."""
     store = place.client()
     await store.set("a", Thing())
@@ -218,7 +218,7 @@ async def test_a_membrane_around_it(place):
         (["capStore:node", "capStore:cluster"], True, True),
     ],
 )
-async def test_who_may_set_the_names_of_the_cluster(place, grant, own, shared):
+async def test_reserved_names_require_their_grant(place, grant, own, shared):
     store = place.client("somebody", Grant(frozenset(grant)))
     for name, allowed in (("stamp", own), ("cluster/stamp", shared)):
         calls = (
@@ -238,7 +238,7 @@ async def test_who_may_set_the_names_of_the_cluster(place, grant, own, shared):
 
 
 # --- limits ---
-async def test_an_account_is_bounded(place):
+async def test_entries_are_limited_per_account(place):
     place.node.quotas._of_account = {**place.node.quotas._of_account, ENTRIES: 2}
     first, second = place.client("greedy"), place.client("greedy")
     await first.set("a", Thing())
@@ -250,7 +250,7 @@ async def test_an_account_is_bounded(place):
     await second.set("d", Thing())
 
 
-async def test_a_revoked_account(place):
+async def test_revoked_account_loses_access(place):
     bad, good = place.client("bad"), place.client("good")
     await bad.set("a", Thing())
     await good.set("b", Thing())
@@ -263,7 +263,7 @@ async def test_a_revoked_account(place):
     assert await good.list() == [Entry("b", 2, "live")]
 
 
-async def test_watchers_are_counted(place):
+async def test_watchers_are_limited(place):
     place.node.quotas._of_account = dict.fromkeys(place.node.quotas._of_account, 2)
     store = place.client("curious")
     waiting = [asyncio.ensure_future(anext(store.watch())) for _ in range(2)]
@@ -280,7 +280,7 @@ async def test_watchers_are_counted(place):
 
 
 # --- deaths ---
-async def test_the_provider_dies(place):
+async def test_provider_death_marks_its_entry_lost(place):
     provider, user = place.client("provider"), place.client("user")
     await provider.set("a", Thing())
     held = await user.get("a", BytecodeCache)
@@ -297,7 +297,7 @@ async def test_the_provider_dies(place):
     assert await anext(watching) == Entry("a", 3, "live")
 
 
-async def test_whoever_watches_hears_of_a_loss_that_nobody_looked_for(place):
+async def test_watcher_is_notified_of_a_loss_without_a_lookup(place):
     provider, user = place.client("provider"), place.client("user")
     await provider.set("a", Thing())
     watching = user.watch()
@@ -306,7 +306,7 @@ async def test_whoever_watches_hears_of_a_loss_that_nobody_looked_for(place):
     assert await anext(watching) == Entry("a", 1, "lost")
 
 
-async def test_a_provider_behind_another_node(place):
+async def test_provider_behind_another_node_is_reachable(place):
     """The store's node is connected with the provider's node only, and that lives on."""
     behind, between = place.client("behind"), NodeStore()
     vats = Vat(between.handle()), Vat()
@@ -327,7 +327,7 @@ async def test_a_provider_behind_another_node(place):
         await vat.close()
 
 
-async def test_the_store_dies(place):
+async def test_lost_store_fails_calls_and_watches(place):
     user = place.client()
     watching = user.watch()
     await user.set("a", Thing())
@@ -341,7 +341,7 @@ async def test_the_store_dies(place):
         await user.get("a")
 
 
-async def test_a_user_dies_and_leaves_nothing(place):
+async def test_dead_client_leaves_no_watchers(place):
     user = place.client("user")
     watching = user.watch()
     await user.set("a", Thing())
@@ -356,7 +356,7 @@ async def test_a_user_dies_and_leaves_nothing(place):
         await asyncio.sleep(0)
 
 
-async def test_what_is_deleted_is_let_go_of(place):
+async def test_deleted_capability_is_released(place):
     released = asyncio.Event()
 
     class Watched(Thing):
@@ -373,7 +373,7 @@ async def test_what_is_deleted_is_let_go_of(place):
 
 
 # --- watching ---
-async def test_watching_a_part(place):
+async def test_watch_is_filtered_by_prefix(place):
     store = place.client()
     await store.set("jobs/1", Thing())
     watching = store.namespace("jobs").watch("1")

@@ -1,4 +1,4 @@
-"""The entries of a capability store, by themselves and against a naive model."""
+"""The capability store's table, tested directly and against a naive model."""
 
 import random
 
@@ -23,7 +23,7 @@ def quota(entries=1 << 20, names=1 << 30, within=None):
     return Quota({ENTRIES: entries, NAMES: names}, within)
 
 
-def test_versions_count_up():
+def test_versions_increase():
     table, mine = Table(), quota()
     assert table.set("a", "first", mine) == 1
     assert table.set("b", "other", mine) == 2
@@ -39,7 +39,7 @@ def test_an_unknown_name_is_an_error():
         Table().get("nobody")
 
 
-def test_a_lost_entry_says_so_until_it_is_set_again():
+def test_lost_entry_raises_until_it_is_set_again():
     table, mine = Table(), quota()
     table.set("a", "old", mine)
     assert table.lose("a", "old")
@@ -53,7 +53,7 @@ def test_a_lost_entry_says_so_until_it_is_set_again():
     assert table.get("a") == ("new", 3)
 
 
-def test_deleting():
+def test_delete_checks_the_version_and_frees_quota():
     table, mine = Table(), quota()
     table.set("a", "x", mine)
     assert not table.delete("a", 7)
@@ -63,7 +63,7 @@ def test_deleting():
 
 
 @pytest.mark.parametrize("name", ["", "x" * (MAX_NAME + 1), "ü" * 128])
-def test_what_is_no_name(name):
+def test_invalid_name_is_rejected(name):
     with pytest.raises(LocalError, match="has 1 to 255 bytes"):
         Table().set(name, "x", quota())
 
@@ -88,7 +88,7 @@ def test_entries_and_names_are_counted_by_account():
     assert table.get("a")[0] == "x"
 
 
-def test_lost_entries_make_room():
+def test_lost_entries_are_evicted_at_the_quota():
     table, node = Table(), quota()
     mine, theirs = quota(entries=3, within=node), quota(within=node)
     table.set("theirs", "x", theirs)
@@ -105,7 +105,7 @@ def test_lost_entries_make_room():
     assert [change.name for change in table.page("")[0]] == ["b", "d", "e", "theirs"]
 
 
-def test_listing_in_pages():
+def test_listing_is_paginated():
     table, mine = Table(), quota()
     for name in ("b/2", "a", "b/1", "c", "b", "b/3"):
         table.set(name, name, mine)
@@ -147,7 +147,7 @@ class Watcher:
 
 @pytest.mark.interpreted  # replaces constants
 @pytest.mark.parametrize("seed", range(30))
-def test_a_watcher_knows_what_the_table_holds(seed, monkeypatch):
+def test_watcher_state_matches_the_table(seed, monkeypatch):
     monkeypatch.setattr("wetware.services.capstore.core.table.PAGE", 5)
     monkeypatch.setattr("wetware.services.capstore.core.table.REMEMBERED", 4)
     rng = random.Random(seed)
@@ -185,7 +185,7 @@ def test_a_watcher_knows_what_the_table_holds(seed, monkeypatch):
         assert watcher.known == {c.name: c for c in table.page(watcher.prefix)[0]}
 
 
-def test_the_deletions_that_are_remembered_are_bounded():
+def test_deletion_history_is_bounded():
     table, mine = Table(), quota()
     for number in range(3 * REMEMBERED):
         table.set(str(number), "x", mine)
@@ -195,7 +195,7 @@ def test_the_deletions_that_are_remembered_are_bounded():
     assert table.changes("", table.revision) == ([], table.revision)
 
 
-def test_forgetting_an_account():
+def test_forget_removes_the_entries_of_an_account():
     table, mine, theirs = Table(), quota(), quota()
     table.set("a", "x", mine)
     table.set("b", "x", theirs)

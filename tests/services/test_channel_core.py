@@ -1,4 +1,4 @@
-"""Channels without I/O: what a person can read, then generated histories."""
+"""The I/O-free channel core, checked with readable transcripts and generated histories."""
 
 import random
 
@@ -57,7 +57,7 @@ def tell(bench, text):
         assert bench.do(what) == outcome, line
 
 
-def test_a_rendezvous():
+def test_unbuffered_channel_pairs_senders_and_receivers_in_order():
     tell(
         Bench(c=0),
         """
@@ -73,7 +73,7 @@ def test_a_rendezvous():
     )
 
 
-def test_a_buffer():
+def test_buffered_channel_blocks_when_full_and_drains_after_close():
     tell(
         Bench(c=2),
         """
@@ -90,14 +90,14 @@ def test_a_buffer():
     )
 
 
-def test_a_close_ends_what_waits():
+def test_close_fails_waiting_operations():
     bench = Bench(c=0, d=0)
     tell(bench, "s: c!1\nr: d?\nclose c -> s closed\nclose d -> r closed")
     with pytest.raises(LocalError, match="closed already"):
         bench.do("close c")
 
 
-def test_exactly_one_case_happens():
+def test_select_completes_exactly_one_case():
     tell(
         Bench(a=0, b=0, c=1),
         """
@@ -114,11 +114,11 @@ def test_exactly_one_case_happens():
     )
 
 
-def test_two_selects_meet():
+def test_two_selects_pair_with_each_other():
     tell(Bench(a=0, b=0), "x: a!1 | b?\ny: a? | b!2 -> y got 1, x sent\nr: a?\ns: b!3")
 
 
-def test_no_select_receives_what_it_sends():
+def test_select_never_pairs_with_itself():
     tell(Bench(a=0), "x: a!1 | a?\ny: a!2 | a? -> x got 2, y sent")
 
 
@@ -139,7 +139,7 @@ def test_a_returned_value_keeps_its_place():
     )
 
 
-def test_a_sender_waits_for_the_approval():
+def test_unbuffered_send_waits_for_acknowledgement():
     tell(
         Bench(a=0, b=0),
         """
@@ -154,7 +154,7 @@ def test_a_sender_waits_for_the_approval():
     )
 
 
-def test_the_end_is_told_after_the_last_value():
+def test_close_is_reported_after_unacknowledged_values():
     tell(
         Bench(c=1),
         """
@@ -168,7 +168,7 @@ def test_the_end_is_told_after_the_last_value():
     )
 
 
-def test_withdrawing():
+def test_withdrawn_operations_are_skipped():
     tell(
         Bench(c=0),
         """
@@ -187,14 +187,14 @@ def test_withdrawing():
     )
 
 
-def test_nobody_at_the_other_end():
+def test_operation_fails_when_the_other_side_is_gone():
     tell(Bench(c=1), "s1: c!1 -> s1 sent\nno_senders c\nr1: c? -> r1 got 1\nr2: c? -> r2 abandoned")
     bench = Bench(c=1)
     tell(bench, "s1: c!1 -> s1 sent\ns2: c!2\nno_receivers c -> s2 abandoned\ns3: c!3 -> s3 abandoned")
     assert set(bench.quota.used.values()) == {0}
 
 
-def test_what_waits_is_bounded():
+def test_pending_operations_and_bytes_are_limited():
     channel = Channel(5, quota(size=3, calls=2))
     start(Operation([Case(channel, "x", 2)]))
     with pytest.raises(LimitError, match="bytes in channels"):
@@ -310,7 +310,7 @@ class History:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_generated_histories(seed):
+def test_generated_histories_keep_channel_invariants(seed):
     history = History(seed)
     for _ in range(600):
         history.step()
@@ -319,7 +319,7 @@ def test_generated_histories(seed):
 
 
 @pytest.mark.parametrize("capacity", [0, 1, 7])
-def test_order(capacity):
+def test_values_arrive_in_order_despite_returns(capacity):
     """One receiver gets what one sender sends, in order, whatever happens between."""
     rng = random.Random(capacity)
     channel = Channel(capacity, quota())

@@ -1,4 +1,4 @@
-"""Channels as capabilities: over connections, and when their ends die."""
+"""Channels as capabilities, over connections and when their ends fail."""
 
 import asyncio
 import gc
@@ -74,7 +74,7 @@ async def all_of(channel):
 
 
 # --- values ---
-async def test_what_can_be_sent(place):
+async def test_every_value_type_round_trips(place):
     thing = Thing()
     entry = VersionedStore_Entry.new(id="x", version=3)
     for kind, value in ((str, "text ü\n"), (bytes, b"\0data\xff"), (str, ""), (bytes, b"")):
@@ -94,7 +94,7 @@ async def test_what_can_be_sent(place):
     assert (await there.receive()).as_struct(VersionedStore_Entry).version == 3
 
 
-async def test_a_channel_has_one_kind_of_values():
+async def test_value_of_the_wrong_type_is_rejected():
     channel = Channel.make(str, 1)
     with pytest.raises(LocalError, match="one of str, and not of bytes"):
         await channel.send(b"x")
@@ -110,7 +110,7 @@ async def test_a_sender_waits_for_a_receiver(place):
     await sending
 
 
-async def test_close_and_drain(place):
+async def test_closed_channel_drains_and_then_raises(place):
     _, there = place.over(here := Channel.make(str, 3))
     for word in "abc":
         await there.send(word)
@@ -126,7 +126,7 @@ async def test_close_and_drain(place):
 
 @pytest.mark.parametrize("capacity", [0, 1, 64])
 @pytest.mark.slow
-async def test_nobody_is_stranded(place, capacity):
+async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place, capacity):
     """Two senders and two receivers: each value comes once, and all of them end."""
     channel = Channel.make(str, capacity)
     senders = [place.over(channel)[1], channel]
@@ -181,7 +181,7 @@ async def test_cancelled_receives_keep_the_order(place):
     assert got == list(map(str, range(100)))
 
 
-async def test_a_cancelled_send(place):
+async def test_cancelled_send_is_not_delivered(place):
     _, there = place.over(here := Channel.make(str))
     sending = asyncio.ensure_future(there.send("never"))
     await turns()
@@ -193,7 +193,7 @@ async def test_a_cancelled_send(place):
     assert await receiving == "this"
 
 
-async def test_a_receiver_dies_with_a_value(place):
+async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place):
     """Between the answer and its word that it has it."""
     channel = Channel.make(str, 2)
     connection, there = place.over(channel)
@@ -214,7 +214,7 @@ async def test_a_receiver_dies_with_a_value(place):
     assert await all_of(channel) == []
 
 
-async def test_values_that_a_dead_receiver_had_by_number(place):
+async def test_numbered_deliveries_of_a_dead_receiver_are_redelivered(place):
     channel = Channel.make(str, 4)
     connection, there = place.over(channel)
     for value in "abcd":
@@ -231,7 +231,7 @@ async def test_values_that_a_dead_receiver_had_by_number(place):
     assert await channel.receive() == "d"
 
 
-async def test_what_was_received_is_told_once_a_turn(place, monkeypatch):
+async def test_acknowledgements_are_batched_per_loop_iteration(place, monkeypatch):
     _, there = place.over(here := Channel.make(str, 100))
     for number in range(100):
         await here.send(str(number))
@@ -249,7 +249,7 @@ async def test_what_was_received_is_told_once_a_turn(place, monkeypatch):
     assert not len(local(here.capability).host.channel)
 
 
-async def test_who_receives_on_tells_with_the_next_question(monkeypatch):
+async def test_acknowledgement_piggybacks_on_the_next_receive(monkeypatch):
     mine, theirs = socket.socketpair()
 
     async def host():  # with a loop of its own, as a node
@@ -271,7 +271,7 @@ async def test_who_receives_on_tells_with_the_next_question(monkeypatch):
     assert len(told) < 5
 
 
-async def test_who_may_take_and_nothing_else(place):
+async def test_receive_works_with_only_the_take_method(place):
     """A membrane from before there were receivers by number."""
     channel = Channel.make(str, 1)
     await channel.send("a")
@@ -279,7 +279,7 @@ async def test_who_may_take_and_nothing_else(place):
     assert await Channel(lesser, str).receive() == "a"
 
 
-async def test_a_rendezvous_with_a_receiver_that_dies(place):
+async def test_unbuffered_send_survives_a_dying_receiver(place):
     channel = Channel.make(str)
     connection, there = place.over(channel)
     sending = asyncio.ensure_future(channel.send("a"))
@@ -292,7 +292,7 @@ async def test_a_rendezvous_with_a_receiver_that_dies(place):
     await sending
 
 
-async def test_receivers_wait_as_long_as_a_value_may_come_back(place):
+async def test_close_waits_for_unacknowledged_values(place):
     channel = Channel.make(str, 1)
     connection, there = place.over(channel)
     await channel.send("a")
@@ -307,7 +307,7 @@ async def test_receivers_wait_as_long_as_a_value_may_come_back(place):
 
 
 # --- handles ---
-async def test_handles_do_what_they_are_for(place):
+async def test_sender_and_receiver_handles_are_restricted(place):
     _, there = place.over(here := Channel.make(str, 5))
     sender, receiver, closer = there.sender(), there.receiver(), there.closer()
     await sender.send("a")
@@ -328,7 +328,7 @@ async def test_handles_do_what_they_are_for(place):
     assert here
 
 
-async def test_a_membrane_around_one(place):
+async def test_membrane_attenuates_and_revokes_a_channel(place):
     _, there = place.over(here := Channel.make(str, 5))
     membrane = Membrane(only(methods(Chan, "send")))
     lesser = Channel(membrane.wrap(there.capability), str)
@@ -341,7 +341,7 @@ async def test_a_membrane_around_one(place):
     assert await here.receive() == "a"
 
 
-async def test_the_last_sender_dies(place):
+async def test_receive_fails_when_the_last_sender_dies(place):
     channel = Channel.make(str, 5)
     connection, there = place.over(Channel(channel.sender().capability, str))
     place.vats[-1].offer = None
@@ -356,7 +356,7 @@ async def test_the_last_sender_dies(place):
         await receiver.receive()
 
 
-async def test_the_last_receiver_dies(place):
+async def test_send_fails_when_the_last_receiver_dies(place):
     channel = Channel.make(str)
     sender = channel.sender()
     sending = asyncio.ensure_future(sender.send("a"))
@@ -367,7 +367,7 @@ async def test_the_last_receiver_dies(place):
         await sending
 
 
-async def test_the_channels_node_dies(place):
+async def test_operations_fail_when_the_channel_node_dies(place):
     connection, there = place.over(Channel.make(str))
     receiving = asyncio.ensure_future(there.receive())
     await turns()
@@ -379,7 +379,7 @@ async def test_the_channels_node_dies(place):
 
 
 # --- select ---
-async def test_select(place):
+async def test_select_handles_ready_closed_and_empty_cases(place):
     a, b = Channel.make(str), Channel.make(str, 1)
     assert await select(a, (a, "x"), wait=False) is None
     assert await select(a, (b, "x")) == (1, None, True)
@@ -401,7 +401,7 @@ async def test_select_is_fair():
     assert 50 < sum(chosen) < 150
 
 
-async def test_select_over_the_network(place):
+async def test_remote_selects_deliver_each_value_once(place):
     """Selects of sends and receives at both ends of connections: each value goes one way, once."""
     left, right = Channel.make(str), Channel.make(str)
     got = []
@@ -433,7 +433,7 @@ async def test_select_over_the_network(place):
     assert sorted(value for sends, value in got if not sends) == sent
 
 
-async def test_select_among_several_nodes(place):
+async def test_select_across_nodes_can_only_receive(place):
     """It receives; what it does not choose keeps its place."""
     hosts = [Channel.make(str, 50), Channel.make(str, 50)]
     ends = [place.over(channel)[1] for channel in hosts]
@@ -454,7 +454,7 @@ async def test_select_among_several_nodes(place):
 
 
 # --- limits ---
-async def test_an_account_is_bounded():
+async def test_channels_bytes_and_waits_are_limited_per_account():
     channels = NodeChannels()
     channels.quotas._of_account = {"channels": 2, CALLS: 3, BYTES: 1000}
     vat, theirs = Vat(), Vat(channels.maker("somebody"))
@@ -483,7 +483,7 @@ async def test_an_account_is_bounded():
     await theirs.close()
 
 
-async def test_a_revoked_account():
+async def test_revoked_account_loses_its_channels():
     channels = NodeChannels()
     maker = Channels(hook_of(channels.maker("bad")))
     mine = Channel((await maker.make(capacity=1)).channel, str)
@@ -501,7 +501,7 @@ async def test_a_revoked_account():
     assert await other.receive() == "x"
 
 
-def test_a_buffer_has_a_size():
+def test_capacity_is_limited():
     with pytest.raises(LimitError, match="holds 0 to"):
         new_channel(1 << 30)
 
@@ -521,6 +521,6 @@ class Original(Recver_Server):
         raise NotImplementedError
 
 
-async def test_a_channel_of_the_original():
+async def test_channel_of_the_go_implementation_is_readable():
     assert Recver
     assert await all_of(Channel(Original(), str)) == ["a", "b"]

@@ -1,4 +1,4 @@
-"""Requests through the capability: the grant's guard, and what goes each way. The server is on loopback."""
+"""Requests through the HTTP capability: grant checks, requests and responses. The server is on loopback."""
 
 import asyncio
 import gc
@@ -70,7 +70,7 @@ async def http(web):
 
 
 # --- what the original has
-async def test_get_and_post(web, http):
+async def test_get_and_post_share_one_connection(web, http):
     web.answers["/missing"] = 404, {}, b"nothing here"
     response = (await http.get(url="http://site.test/")).response
     assert (response.status, bytes(response.body), response.error) == (200, b"hello", "")
@@ -87,7 +87,7 @@ async def test_get_and_post(web, http):
     assert web.connections == 1  # it is used again
 
 
-async def test_as_many_connections_rest_as_there_may_be(web):
+async def test_idle_connections_are_pooled_up_to_the_limit(web):
     http = client(Http(f"*.site.test={web.at}", connections=12))
     for _ in range(2):
         for number in range(12):
@@ -95,13 +95,13 @@ async def test_as_many_connections_rest_as_there_may_be(web):
     assert web.connections == 12
 
 
-async def test_a_failed_request_is_an_exception(http):
+async def test_invalid_url_raises(http):
     with pytest.raises(WetwareError, match="invalid URL"):
         await http.get(url="site.test")
 
 
 # --- the guard
-async def test_only_what_was_granted():
+async def test_ungranted_host_or_method_is_refused():
     made = Http("example.org", methods=["GET"], dialer=NOBODY)
     for url in ("http://other.org/", "http://127.0.0.1/", "http://example.org:8080/", "http://localhost/"):
         with pytest.raises(NotPermittedError, match="was not granted"):
@@ -110,7 +110,7 @@ async def test_only_what_was_granted():
         await made.post(url="http://example.org/", headers=[], body=b"", context=None)
 
 
-async def test_names_are_checked_after_they_are_resolved():
+async def test_addresses_are_checked_after_resolution():
     async def resolve(host, port):
         return ["10.0.0.1"]
 
@@ -119,7 +119,7 @@ async def test_names_are_checked_after_they_are_resolved():
         await made.get(url="https://example.org/", context=None)
 
 
-async def test_redirects_are_checked(web, http):
+async def test_redirect_targets_are_checked(web, http):
     web.answers |= {
         "/near": (302, {"Location": "/"}, b""),
         "/far": (302, {"Location": "http://169.254.169.254/latest/"}, b""),
@@ -148,7 +148,7 @@ async def test_secrets_are_added_by_the_host(web):
 
 
 # --- bodies
-async def test_a_large_body_comes_as_it_is_taken(web, http):
+async def test_large_response_body_is_streamed(web, http):
     sent = 0
 
     async def large(asked):
@@ -169,7 +169,7 @@ async def test_a_large_body_comes_as_it_is_taken(web, http):
     assert await read(response) == b"".join(bytes([at]) * 65_536 for at in range(256))
 
 
-async def test_a_body_from_elsewhere(web, http):
+async def test_request_body_is_streamed_from_a_capability(web, http):
     body = Body(b"one ", b"two ", b"three")
     asked = {"method": "PUT", "url": "http://site.test/", "source": body}
     assert (await http.request(request=asked)).response.status == 200
@@ -179,7 +179,7 @@ async def test_a_body_from_elsewhere(web, http):
         await http.request(request=asked | {"body": b"x"})
 
 
-async def test_a_bomb_is_stopped(web):
+async def test_decompression_bomb_hits_the_limit(web):
     bomb = gzip.compress(bytes(50 << 20))
     assert len(bomb) < 100_000
     web.answers["/bomb"] = 200, {"Content-Encoding": "gzip"}, bomb
@@ -196,7 +196,7 @@ async def test_a_bomb_is_stopped(web):
     made.released()
 
 
-async def test_sizes_that_are_sent(web):
+async def test_request_size_is_limited(web):
     made = Http(f"site.test={web.at}", request_bytes=10)
     with pytest.raises(LimitError, match="10 bytes"):
         await made.post(url="http://site.test/", headers=[], body=b"x" * 11, context=None)
@@ -208,7 +208,7 @@ async def test_sizes_that_are_sent(web):
 
 
 # --- times and numbers
-async def test_a_deadline(web):
+async def test_request_times_out(web):
     async def never(asked):
         await asyncio.Event().wait()
 
@@ -219,7 +219,7 @@ async def test_a_deadline(web):
     made.released()
 
 
-async def test_the_requests_of_a_grant_are_counted(web):
+async def test_request_count_is_limited_per_grant(web):
     web.answers["/moved"] = 302, {"Location": "/"}, b""
     made = Http(f"site.test={web.at}", requests=3)
     lesser = (await client(made).narrowed(hosts=["site.test"], methods=[])).requester
@@ -233,7 +233,7 @@ async def test_the_requests_of_a_grant_are_counted(web):
     made.released()
 
 
-async def test_requests_are_bounded(web, monkeypatch):
+async def test_concurrent_requests_are_limited(web, monkeypatch):
     monkeypatch.setattr(sender, "MAX_PENDING_REQUESTS", 2)
     gate = asyncio.Event()
 
@@ -254,7 +254,7 @@ async def test_requests_are_bounded(web, monkeypatch):
     made.released()
 
 
-async def test_who_lets_go_gives_up(web, http):
+async def test_releasing_the_body_closes_the_connection(web, http):
     async def endless(asked):
         async def pieces():
             while True:
@@ -270,7 +270,7 @@ async def test_who_lets_go_gives_up(web, http):
     await until(lambda: not web.open)
 
 
-async def test_what_ended_early_is_freed_at_once(web, http):
+async def test_aborted_response_buffers_are_freed_without_gc(web, http):
     """Buffers of many bytes are few objects: the collector would come when there are hundreds of them."""
 
     async def endless(asked):
@@ -312,7 +312,7 @@ async def test_what_ended_early_is_freed_at_once(web, http):
 
 
 # --- attenuated and revoked
-async def test_narrowed(web):
+async def test_narrowed_capability_refuses_other_hosts_and_methods(web):
     web.answers["/away"] = 302, {"Location": "http://b.site.test/"}, b""
     made = Http(f"*.site.test={web.at}")
     lesser = await client(made).narrowed(hosts=["a.site.test", "other.org"], methods=["GET"])
@@ -327,7 +327,7 @@ async def test_narrowed(web):
     made.released()
 
 
-async def test_revoked(web, http):
+async def test_revocation_cancels_and_refuses_requests(web, http):
     async def never(asked):
         await asyncio.Event().wait()
 
@@ -346,7 +346,7 @@ async def test_revoked(web, http):
 
 
 # --- TLS
-async def test_tls(tmp_path):
+async def test_tls_verifies_host_name_and_certificate(tmp_path):
     serves, trusts = certificate(tmp_path, "site.test")
     async with WebServer({"/": "secure"}, tls=serves) as web:
         made = Http(f"site.test={web.at}", f"other.test={web.at}", tls=trusts)
@@ -360,7 +360,7 @@ async def test_tls(tmp_path):
             await distrusts.get(url="https://site.test/", context=None)
 
 
-async def test_certificates_are_read_for_tls_alone(tmp_path, monkeypatch):
+async def test_certificates_load_lazily_off_the_loop_thread(tmp_path, monkeypatch):
     serves, trusts = certificate(tmp_path, "site.test")
     readers = []
 
@@ -381,7 +381,7 @@ async def test_certificates_are_read_for_tls_alone(tmp_path, monkeypatch):
 
 
 # --- between nodes
-async def test_over_a_connection(web):
+async def test_capability_works_over_rpc(web):
     made = Http(f"site.test={web.at}")
     async with Vat(lambda _: made) as near, Vat() as far:
         connection, _ = far.connect_memory(near)
@@ -395,12 +395,12 @@ async def test_over_a_connection(web):
 @pytest.mark.parametrize(
     "options", [{"seconds": 0}, {"connections": 0}, {"request_bytes": -1}, {"methods": ["TRACE"]}]
 )
-def test_grants_that_cannot_be(options):
+def test_invalid_grant_options_are_rejected(options):
     with pytest.raises(LocalError):
         Http("example.org", **options)
 
 
-async def test_a_server_that_does_not_speak_http():
+async def test_non_http_response_raises():
     async def talk(reader, writer):
         await reader.readline()
         writer.write(b"220 mail.test ESMTP\r\n")
@@ -410,6 +410,6 @@ async def test_a_server_that_does_not_speak_http():
             await Http(f"localhost:{port}").get(url=f"http://localhost:{port}/", context=None)
 
 
-def test_the_capability_is_the_originals():
+def test_interface_ids_match_the_go_implementation():
     assert {(0xCA2CF5B44093C972, number) for number in (0, 1)} <= set(Requester.METHODS)
     assert issubclass(Requester, Client)

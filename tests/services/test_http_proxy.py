@@ -1,4 +1,4 @@
-"""The proxy behind a guest's socket: what its client is told, and what the server gets."""
+"""The HTTP proxy behind a guest's socket: what its client and the server receive."""
 
 import asyncio
 
@@ -85,7 +85,7 @@ class Site:
         (ANSWER, {}, GET + b"X: " + b"a" * 70_000 + b"\r\n\r\n", 431, "maximum 128 headers"),
     ],
 )
-async def test_403_is_for_what_was_not_granted_alone(answer, granted, request_, status, reason):
+async def test_only_ungranted_requests_get_403(answer, granted, request_, status, reason):
     async with Site(answer) as site:
         http = Http(site.at, **granted)
         told = await ask(http, request_)
@@ -94,14 +94,14 @@ async def test_403_is_for_what_was_not_granted_alone(answer, granted, request_, 
         http.released()
 
 
-async def test_a_name_that_is_not_found():
+async def test_unresolvable_host_gets_502():
     async def resolve(_host, _port):
         raise RemoteError("site.test was not found")
 
     assert (await ask(Http("site.test", dialer=Dialer(resolve)), GET + b"\r\n"))[0] == 502
 
 
-async def test_bytes_of_headers_arrive_as_they_were_sent():
+async def test_header_bytes_are_preserved():
     async with Site(ANSWER.replace(b"\r\n", b"\r\nX-Back: \xff\xc3\xa9\r\n", 1)) as site:
         http = Http(site.at)
         _, _, headers = await ask(http, GET + b"X-Name: caf\xe9\r\nX-Text: \xc3\xa9\r\n\r\n")
@@ -110,7 +110,7 @@ async def test_bytes_of_headers_arrive_as_they_were_sent():
         http.released()
 
 
-async def test_headers_of_one_connection_go_no_further():
+async def test_hop_by_hop_headers_are_removed():
     async with Site(ANSWER.replace(b"\r\n", b"\r\nConnection: x-hop\r\nX-Hop: 1\r\n", 1)) as site:
         http = Http(site.at)
         _, _, headers = await ask(http, GET + b"Connection: x-mine, close\r\nX-Mine: 1\r\n\r\n")
@@ -119,7 +119,7 @@ async def test_headers_of_one_connection_go_no_further():
         http.released()
 
 
-async def test_a_target_is_not_rewritten():
+async def test_request_target_is_not_rewritten():
     target = b'/a|b{c}^`"<>\\%7e%zz//?q=[1]|&x'
     async with Site(ANSWER) as site:
         http = Http(site.at)

@@ -1,4 +1,4 @@
-"""What servers answer, taken apart: without a connection, and over one where it is about the connection."""
+"""Parsing of HTTP responses, and connection reuse."""
 
 import asyncio
 import collections
@@ -34,7 +34,7 @@ def read(*pieces, has_body=True, ended=False):
 
 
 @pytest.mark.parametrize("answer", [LENGTH, CHUNKED, LENGTH.replace(b"\r\n", b"\n")])
-def test_it_does_not_matter_how_the_bytes_come(answer):
+def test_parsing_is_independent_of_chunking(answer):
     whole, body = read(answer)
     assert body == b"hello"
     for cut in range(1, len(answer)):
@@ -45,7 +45,7 @@ def test_it_does_not_matter_how_the_bytes_come(answer):
         assert not read(answer[:cut])[0].complete
 
 
-def test_the_head():
+def test_informational_responses_are_skipped_and_headers_parsed():
     parser, _ = read(b"HTTP/1.1 103 Early\r\nLink: x\r\n\r\nHTTP/1.1 100 Go on\r\n\r\n", LENGTH)
     assert parser.status == 200
     assert parser.headers == [(b"X-Empty", b""), (b"X-One", b"a b"), (b"Content-Length", b"5")]
@@ -61,12 +61,12 @@ def test_the_head():
         (b"caf\xe9", b"caf\xe9"),
     ],
 )
-def test_headers_as_old_servers_write_them(lines, value):
+def test_legacy_header_syntax_is_accepted(lines, value):
     parser, body = read(LENGTH.replace(b" a b ", lines))
     assert (parser.headers[1], body) == ((b"X-One", value), b"hello")
 
 
-def test_sizes_of_chunks_with_spaces():
+def test_chunk_size_may_have_trailing_spaces():
     assert read(CHUNKED.replace(b"2\r\nlo", b"2  \r\nlo"))[1] == b"hello"
 
 
@@ -81,21 +81,21 @@ def test_sizes_of_chunks_with_spaces():
         (LENGTH.replace(b"HTTP/1.1", b"HTTP/1.0"), False),
     ],
 )
-def test_when_a_connection_can_be_used_again(answer, persistent):
+def test_keep_alive_is_detected(answer, persistent):
     for pieces in ((answer,), (answer[:-4], answer[-4:])):
         parser, _ = read(*pieces)
         assert parser.complete
         assert parser.persistent == persistent
 
 
-def test_an_answer_to_head_has_no_body():
+def test_head_response_has_no_body():
     parser, body = read(LENGTH[:-5], has_body=False)
     assert (parser.complete, parser.persistent, body) == (True, True, b"")
     parser, body = read(LENGTH, has_body=False)
     assert (parser.complete, parser.persistent, body) == (True, False, b"")
 
 
-def test_answers_that_end_with_the_connection():
+def test_eof_ends_only_a_response_without_framing():
     parser, body = read(b"HTTP/1.1 200 OK\r\n\r\nhel", b"lo", ended=True)
     assert (parser.complete, parser.persistent, body) == (True, False, b"hello")
     for cut in range(len(LENGTH)):
@@ -113,7 +113,7 @@ def test_answers_that_end_with_the_connection():
         CHUNKED.replace(b"3;", b"zz;"),
     ],
 )
-def test_what_is_no_answer(answer):
+def test_malformed_response_is_rejected(answer):
     with pytest.raises(ResponseSyntaxError):
         read(answer)
 
@@ -127,7 +127,7 @@ def test_what_is_no_answer(answer):
         (CHUNKED[:-4], b"x" * 100),
     ],
 )
-def test_heads_are_bounded(monkeypatch, begin, more):
+def test_header_size_is_limited(monkeypatch, begin, more):
     monkeypatch.setattr(response_parser, "HEAD_BYTES", 2000)
     parser = ResponseParser()
     parser.feed(begin)
@@ -168,7 +168,7 @@ class Talk:
         return (await getattr(self.http, method)(url="http://site.test/", context=None, **words))["response"]
 
 
-async def test_a_connection_that_the_server_has_closed_meanwhile():
+async def test_stale_connection_is_retried_only_when_safe():
     async with Talk(LENGTH, (), LENGTH, (), ()) as server:
         for _ in range(2):
             assert (await server.get())["body"] == b"hello"
@@ -181,7 +181,7 @@ async def test_a_connection_that_the_server_has_closed_meanwhile():
         assert len(server.asked) == 5, "nor what a new connection was lost with"
 
 
-async def test_an_answer_without_its_end_is_none():
+async def test_truncated_response_raises():
     async with Talk((LENGTH[:-1],), (b"HTTP/1.1 200 OK\r\n\r\nhello",)) as server:
         with pytest.raises(BrokenError, match="before the response was complete"):
             await server.get()
@@ -189,7 +189,7 @@ async def test_an_answer_without_its_end_is_none():
 
 
 @pytest.mark.parametrize("how", ["reset", "tls"])
-async def test_a_cut_answer_is_not_taken_for_a_whole_one(how, tmp_path):
+async def test_connection_reset_does_not_complete_an_unframed_response(how, tmp_path):
     """It has no length: it ends with the connection, if that is ended by the server and not lost."""
     serves, trusts = certificate(tmp_path, "site.test") if how == "tls" else (None, None)
 
@@ -213,7 +213,7 @@ async def test_a_cut_answer_is_not_taken_for_a_whole_one(how, tmp_path):
         http.released()
 
 
-async def test_what_follows_an_answer_is_not_taken_for_the_next():
+async def test_trailing_bytes_are_not_parsed_as_the_next_response():
     async with Talk(LENGTH + LENGTH.replace(b"hello", b"wrong"), LENGTH) as server:
         for _ in range(2):
             assert (await server.get())["body"] == b"hello"
@@ -231,7 +231,7 @@ class Body(ByteSource_Server):
 
 
 @pytest.mark.parametrize("promised", ["3", "6", "-5", "5, 5", "0x5"])
-async def test_a_body_is_as_long_as_it_says(promised):
+async def test_request_body_must_match_content_length(promised):
     """Else its end would be read as the next request."""
     async with WebServer({"/": "hello"}) as web:
         http = Requester(hook_of(Http(f"site.test={web.at}")))
@@ -251,7 +251,7 @@ async def test_a_body_is_as_long_as_it_says(promised):
         assert web.asked[-1].body == b"12345"
 
 
-async def test_a_server_that_answers_before_it_has_read_all():
+async def test_early_response_stops_the_upload():
     async with Talk(LENGTH, LENGTH) as server:
         http = Requester(hook_of(server.http))
         body = Body(*[bytes(65_536)] * 100)

@@ -1,4 +1,4 @@
-"""What is sent for a request, and what follows a redirect."""
+"""Building outgoing HTTP requests, and following redirects."""
 
 import gzip
 
@@ -28,7 +28,7 @@ def request(method="GET", url="http://example.org/a", **others):
         ("http://example.org/@user:x", ("http", "example.org", 80, "/@user:x")),
     ],
 )
-def test_urls(text, parts):
+def test_url_is_parsed(text, parts):
     url = parse_url(text)
     assert (url.scheme, url.host, url.port, url.target) == parts
 
@@ -49,12 +49,12 @@ def test_urls(text, parts):
         *("http://exa\nmple.org/", "http://example.org/a\r\nHost: b", "http://example.org%2f@other.org/"),
     ],
 )
-def test_what_is_no_url(text):
+def test_invalid_url_is_rejected(text):
     with pytest.raises(LocalError):
         parse_url(text)
 
 
-def test_relative_locations():
+def test_relative_location_is_resolved():
     base = parse_url("https://example.org/a/b?c")
     assert str(joined(base, "d")) == "https://example.org/a/d"
     assert str(joined(base, "/d?e#f")) == "https://example.org/d?e"
@@ -64,7 +64,7 @@ def test_relative_locations():
 
 
 # --- headers ---
-def test_headers_of_the_connection():
+def test_connection_headers_are_replaced():
     given = (("Host", "other.org"), ("Connection", "close"), ("Transfer-Encoding", "x"), ("X-One", "1"))
     headers, unpacks = sent_headers(request(headers=given), ())
     assert headers == (
@@ -76,7 +76,7 @@ def test_headers_of_the_connection():
     assert unpacks
 
 
-def test_lengths_of_bodies():
+def test_content_length_follows_the_body():
     def length(asked):
         headers = dict(sent_headers(asked, ())[0])
         return headers.get("Content-Length"), headers.get("Transfer-Encoding")
@@ -89,7 +89,7 @@ def test_lengths_of_bodies():
     assert length(request("PUT", streamed=True, headers=wrong)) == ("9", None)
 
 
-def test_who_names_an_encoding_gets_it():
+def test_explicit_accept_encoding_disables_decompression():
     headers, unpacks = sent_headers(request(headers=(("accept-encoding", "br"),)), ())
     assert ("accept-encoding", "br") in headers
     assert not unpacks
@@ -100,18 +100,18 @@ def test_who_names_an_encoding_gets_it():
     "pair",
     [("A b", "c"), ("", "c"), ("A:", "c"), ("A", "b\r\nC: d"), ("A", "b\nc"), ("A\n", "b"), ("A", "\0")],
 )
-def test_headers_that_cannot_be_sent(pair):
+def test_invalid_headers_are_rejected(pair):
     with pytest.raises(LocalError):
         sent_headers(request(headers=(pair,)), ())
 
 
-def test_too_many_headers():
+def test_header_count_and_size_are_limited():
     for headers in ((("A", "b"),) * 129, (("A", "b" * 70_000),)):
         with pytest.raises(LimitError):
             sent_headers(request(headers=headers), ())
 
 
-def test_methods():
+def test_methods_are_normalized_and_unsafe_ones_refused():
     assert checked_methods(["get", "POST"]) == {"GET", "POST"}
     for method in ("CONNECT", "TRACE", "", "GET /"):
         with pytest.raises(LocalError, match="cannot grant the HTTP method"):
@@ -119,7 +119,7 @@ def test_methods():
 
 
 # --- secrets ---
-def test_secrets():
+def test_secrets_are_sent_only_to_their_origin():
     secrets = Secrets({"api.example.org": {"Authorization": "Bearer s"}, "site.test:*": {"X-Key": "k"}})
     named = Destination.parse("site.test=127.0.0.1:80", (80,)).route("site.test", 80)
     public = Destination.parse("*", (80, 443)).route("site.test", 80)
@@ -151,7 +151,7 @@ def test_secrets():
         ("a.test", "b.test", False),
     ],
 )
-def test_a_secret_that_nobody_would_get(granted, secret, meets):
+def test_secret_for_an_ungranted_host_is_rejected(granted, secret, meets):
     if meets:
         Http(granted, secrets={secret: {"X-Key": "k"}})
     else:
@@ -168,7 +168,7 @@ def test_a_secret_that_nobody_would_get(granted, secret, meets):
         *(("POST", 307, "POST", True), ("POST", 308, "POST", True), ("DELETE", 302, "DELETE", True)),
     ],
 )
-def test_redirects(method, status, becomes, keeps):
+def test_redirect_status_determines_method_and_body(method, status, becomes, keeps):
     asked = request(method, headers=(("Content-Type", "text/plain"), ("X", "y")), body=b"body")
     following = redirected(asked, status, "/b")
     assert (following.method, str(following.url)) == (becomes, "http://example.org/b")
@@ -177,7 +177,7 @@ def test_redirects(method, status, becomes, keeps):
     assert ("X", "y") in following.headers
 
 
-def test_answers_that_are_no_redirects():
+def test_unfollowable_responses_are_not_redirected():
     asked = request("POST", streamed=True)
     assert redirected(asked, 200, "/b") is None
     assert redirected(asked, 304, "/b") is None
@@ -186,7 +186,7 @@ def test_answers_that_are_no_redirects():
     assert redirected(asked, 302, "/b").streamed is False
 
 
-def test_another_origin_is_told_nothing():
+def test_cross_origin_redirect_drops_credentials():
     told = (("Authorization", "a"), ("Cookie", "b"), ("X", "y"))
     asked = request(url="https://example.org/", headers=told)
     assert redirected(asked, 302, "/b").headers == told
@@ -205,7 +205,7 @@ def unpacked(packed, size):
 
 
 @pytest.mark.parametrize("size", [1, 7, 100_000])
-def test_unpacking(size):
+def test_gzip_body_is_decompressed(size):
     content = bytes(range(256)) * 1000
     assert unpacked(gzip.compress(content), size) == content
     assert unpacked(gzip.compress(content) + gzip.compress(b"more"), size) == content + b"more"
@@ -213,7 +213,7 @@ def test_unpacking(size):
     assert unpacked(b"", 1) == b""
 
 
-def test_what_is_no_gzip():
+def test_invalid_gzip_raises():
     for packed in (b"plain text", gzip.compress(b"a" * 100)[:-9]):
         with pytest.raises(RemoteError, match="gzip"):
             unpacked(packed, 100)

@@ -1,7 +1,7 @@
-"""Every service across three nodes, real processes, of which one is killed: whoever is left goes on.
+"""Every service across three real node processes, one of which is killed while the others continue.
 
-One node is that of whoever uses a service, one keeps the entry or the channel, one provides what is used.
-Each service has a story: up to its `yield` all three live, and behind it one is dead.
+One node has the service's client, one stores the entry or channel, and one has the provider. Each service has
+a scenario generator: all three nodes run before its `yield`, and one is dead after it.
 """
 
 import asyncio
@@ -155,7 +155,7 @@ async def echo(reader, writer):
 
 @pytest.mark.timeout(4 * CAP)
 @pytest.mark.parametrize("dead", ROLES)
-async def test_killed(tmp_path, dead):
+async def test_services_handle_a_killed_node(tmp_path, dead):
     async with (
         asyncio.timeout(3 * CAP),
         WebServer({"/": "hello"}) as web,

@@ -1,4 +1,4 @@
-"""What a node of a cluster grants of the network, and to whom."""
+"""The network access that a cluster node grants to accounts."""
 
 import asyncio
 import contextlib
@@ -26,7 +26,7 @@ def held(session):
 
 
 @pytest.mark.parametrize("names", [{"view"}, {"http"}, {"tcp"}])
-async def test_a_policy_grants_it_by_name(tmp_path, names):
+async def test_policy_grants_network_access_by_name(tmp_path, names):
     policy = Policy("allow", Grant(frozenset(names)))
     assert names <= grant_names()
     async with asyncio.timeout(CAP), WebServer({"/": "hello"}) as web, Place(tmp_path) as place:
@@ -40,7 +40,7 @@ async def test_a_policy_grants_it_by_name(tmp_path, names):
                 assert bytes((await http.get(url="http://site.test/")).response.body) == b"hello"
 
 
-async def test_a_policy_puts_it_on_a_leash(tmp_path):
+async def test_policy_leash_counts_across_logins(tmp_path):
     """An account has one count, however often it logs in."""
     policy = Policy.parse(
         '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmost = { GET = 1 }'
@@ -61,7 +61,7 @@ async def test_a_policy_puts_it_on_a_leash(tmp_path):
                     await http.get(url="http://site.test/")
 
 
-async def test_a_revoked_account(tmp_path):
+async def test_revocation_closes_only_the_connections_of_that_account(tmp_path):
     """What it has open ends, and it opens nothing more; another account goes on."""
     async with (
         asyncio.timeout(CAP),
@@ -93,7 +93,7 @@ async def test_a_revoked_account(tmp_path):
 
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.timeout(400)
-async def test_a_program_of_another_node(tmp_path):
+async def test_network_grant_can_be_passed_to_a_remote_program(tmp_path):
     """A client hands what a node grants to a program that it runs there: its sockets reach the same."""
     async with (
         asyncio.timeout(400),

@@ -1,6 +1,6 @@
-"""The guard of connections to the outside: what it permits, and what it connects to.
+"""The guard for outbound connections: which destinations it permits and connects to.
 
-Resolvers and connectors are functions of the tests: nothing here opens a socket.
+Resolvers and connectors are fakes, so no test opens a socket.
 """
 
 import asyncio
@@ -34,17 +34,17 @@ def allow(*entries, ports=(80, 443)):
         *("2001:db8::1", "2001::1", "2001:10::1", "2002:7f00:1::", "3fff::1", "64:ff9b:1::1", "4000::1"),
     ],
 )
-def test_special_addresses(address):
+def test_special_addresses_are_recognized(address):
     assert why_special(ip_address(address))
 
 
 @pytest.mark.parametrize("address", [PUBLIC, PUBLIC6, "1.1.1.1", "172.32.0.1", "100.128.0.1", "2001:4860::8"])
-def test_public_addresses(address):
+def test_public_addresses_are_not_special(address):
     assert why_special(ip_address(address)) == ""
 
 
 @pytest.mark.parametrize("prefix", ["::ffff:", "64:ff9b::"])
-def test_ipv4_in_ipv6(prefix):
+def test_embedded_ipv4_address_is_checked(prefix):
     assert why_special(ip_address(f"{prefix}127.0.0.1")) == "loopback"
     assert why_special(ip_address(f"{prefix}169.254.169.254")) == "link-local"
     assert why_special(ip_address(f"{prefix}{PUBLIC}")) == ""
@@ -71,7 +71,7 @@ def test_ipv4_in_ipv6(prefix):
         ("127\u30020\u30020\u30021", "127.0.0.1"),
     ],
 )
-def test_names_have_one_form(text, form):
+def test_host_names_are_normalized(text, form):
     assert normal_host(text) == form
 
 
@@ -79,7 +79,7 @@ def test_names_have_one_form(text, form):
     "text",
     ["127.1", "2130706433", "0x7f.0.0.1", "0x7f000001", "0177.0.0.1", "127.0.0.01", "1.2.3.4.5", "a.0x"],
 )
-def test_odd_spellings_of_addresses(text):
+def test_nonstandard_address_notation_is_rejected(text):
     with pytest.raises(LocalError, match="non-standard notation"):
         normal_host(text)
 
@@ -91,13 +91,13 @@ def test_odd_spellings_of_addresses(text):
         *("fe80::1%eth0", "[::1", "a\n.b", "a\0b", "a:80", "☃\u200d.example.."),
     ],
 )
-def test_what_is_no_host(text):
+def test_invalid_host_name_is_rejected(text):
     with pytest.raises(LocalError, match="invalid host name"):
         normal_host(text)
 
 
 # --- allow-lists ---
-def test_only_what_is_named():
+def test_only_granted_destinations_are_allowed():
     allowed = allow("example.org", "*.site.test", "other.org:8080", "any.org:*")
     for host, port in [
         ("example.org", 80),
@@ -122,7 +122,7 @@ def test_only_what_is_named():
             allowed.find(host, port)
 
 
-def test_everything_is_every_public_host():
+def test_wildcard_allows_only_public_hosts():
     allowed = allow("*")
     assert allowed.find("example.org", 80).addresses == ()
     assert allowed.find(PUBLIC, 80).addresses == (ip_address(PUBLIC),)
@@ -131,7 +131,7 @@ def test_everything_is_every_public_host():
             allowed.find(host, 80)
 
 
-def test_special_addresses_are_named():
+def test_special_address_is_allowed_when_granted_explicitly():
     allowed = allow("127.0.0.1:8080", "localhost:8081", "*.site.test=10.1.2.3:9000", "[fd00::1]")
     assert allowed.find("127.0.0.1", 8080).addresses == (ip_address("127.0.0.1"),)
     assert allowed.find("[::ffff:127.0.0.1]", 8080).addresses == (ip_address("127.0.0.1"),)
@@ -141,7 +141,7 @@ def test_special_addresses_are_named():
     assert allowed.find("fd00::1", 80).addresses == (ip_address("fd00::1"),)
 
 
-def test_the_most_exact_entry_counts():
+def test_most_specific_entry_wins():
     allowed = allow("*=127.0.0.1", "*.site.test=127.0.0.2", "*.b.site.test=127.0.0.3", "site.test")
     for host, address in [
         ("x.org", "127.0.0.1"),
@@ -169,12 +169,12 @@ def test_the_most_exact_entry_counts():
         ("a:1:2", "HOST or HOST:PORT"),
     ],
 )
-def test_entries_that_cannot_be_read(text, problem):
+def test_invalid_entry_is_rejected(text, problem):
     with pytest.raises(LocalError, match=problem):
         Destination.parse(text, (80,))
 
 
-def test_an_entry_without_a_port():
+def test_entry_without_a_port_is_rejected():
     with pytest.raises(LocalError, match="has no port"):
         Destination.parse("example.org")
 
@@ -201,7 +201,7 @@ class Outside:
         return f"socket to {address}"
 
 
-async def test_a_name_that_changes_its_address():
+async def test_dns_rebinding_is_refused():
     """What was checked is connected to; the next connection asks and checks anew."""
     outside = Outside([PUBLIC], ["127.0.0.1"])
     route = allow("example.org").find("example.org", 80)
@@ -223,7 +223,7 @@ async def test_a_name_that_changes_its_address():
         "203.1.1.1",
     ],
 )
-async def test_names_of_special_addresses(address):
+async def test_special_addresses_from_dns_are_skipped(address):
     outside = Outside([address], [address, PUBLIC])
     route = allow("*").find("example.org", 80)
     with pytest.raises(NotPermittedError, match=r"example.org=ADDRESS"):
@@ -232,7 +232,7 @@ async def test_names_of_special_addresses(address):
     assert outside.connected == [(PUBLIC, 80)]
 
 
-async def test_a_named_address_asks_no_resolver():
+async def test_pinned_address_skips_the_resolver():
     outside = Outside()
     route = allow("*.site.test=127.0.0.1:8080").find("a.site.test", 80)
     assert await outside.dialer.open(route) == "socket to 127.0.0.1"
@@ -251,7 +251,7 @@ async def test_the_next_address_is_tried():
 
 
 @pytest.mark.parametrize(("many", "one"), [("2600:9000::{}", PUBLIC), ("8.8.4.{}", PUBLIC6)])
-async def test_both_kinds_of_addresses_are_tried(many, one):
+async def test_both_address_families_are_tried(many, one):
     """Of a name with many addresses of a kind that leads nowhere here."""
     first = [many.format(number) for number in range(1, 12)]
     outside = Outside([*first, one], refuse=first)
@@ -260,7 +260,7 @@ async def test_both_kinds_of_addresses_are_tried(many, one):
     assert [address for address, _ in outside.connected] == [first[0], one]
 
 
-async def test_one_that_never_answers():
+async def test_unresponsive_address_times_out():
     async def never(address, port):
         await asyncio.Event().wait()
 
@@ -269,6 +269,6 @@ async def test_one_that_never_answers():
         await dialer.open(allow("example.org").find("example.org", 80), seconds=0.01)
 
 
-def test_literals_in_brackets():
+def test_brackets_are_accepted_only_for_ipv6():
     assert parse_literal("[::1]") == ip_address("::1")
     assert parse_literal("[127.0.0.1]") is None

@@ -1,4 +1,4 @@
-"""Rows of messages: what is joined is cut again, and what does not add up is refused."""
+"""Packing several messages into one buffer, and rejecting inconsistent sizes."""
 
 import pytest
 from hypothesis import given
@@ -8,7 +8,7 @@ from wetware.services.pubsub.packed_messages import RowError, cut, joined
 
 
 @given(st.lists(st.binary(max_size=40), max_size=30))
-def test_what_is_joined_is_cut_again(messages):
+def test_joined_messages_split_back(messages):
     sizes, contents = joined(messages)
     assert cut(sizes, contents, 30) == tuple(messages)
 
@@ -17,6 +17,6 @@ def test_what_is_joined_is_cut_again(messages):
     ("sizes", "contents"),
     [([1], b""), ([], b"a"), ([2, 2], b"abc"), ([1, 1, 1, 0], b"abc"), ([2**32 - 1], b"a")],
 )
-def test_what_does_not_add_up_is_refused(sizes, contents):
+def test_inconsistent_sizes_are_rejected(sizes, contents):
     with pytest.raises(RowError, match="have come"):
         cut(sizes, contents, 3)

@@ -1,4 +1,4 @@
-"""How published messages reach the node: those of a turn together, in order, and none is left behind."""
+"""Published messages reach the node in order, batched per loop iteration, and are always flushed."""
 
 import asyncio
 
@@ -16,7 +16,7 @@ async def contents(messages, count):
         return [(await anext(messages)).content for _ in range(count)]
 
 
-async def test_the_order_of_topics():
+async def test_order_is_kept_across_handles_of_a_topic():
     """Two handles of a topic, used in turns: it is one row of messages."""
     async with Net(1) as (node,):
         router = node.router()
@@ -27,7 +27,7 @@ async def test_the_order_of_topics():
             assert await contents(messages, 50) == [b"%d" % number for number in range(50)]
 
 
-async def test_one_call_for_a_turn(monkeypatch):
+async def test_publishes_are_batched_per_loop_iteration(monkeypatch):
     calls = []
     publish = TopicServer.publish_here
     monkeypatch.setattr(
@@ -43,7 +43,7 @@ async def test_one_call_for_a_turn(monkeypatch):
         assert calls == [BATCH_MESSAGES, 100]
 
 
-async def test_what_was_published_before_the_client_leaves():
+async def test_messages_are_flushed_before_the_client_closes():
     async with Net(1) as (node,):
         topic = await join(node.router(), "news")
         async with (await node.topic()).subscribe() as messages:
@@ -54,7 +54,7 @@ async def test_what_was_published_before_the_client_leaves():
             assert await contents(messages, 10) == [b"%d" % number for number in range(10)]
 
 
-async def test_others_have_their_turn():
+async def test_endless_publisher_does_not_starve_other_tasks():
     """A program that publishes without end to a node of its own process."""
     async with Net(1) as (node,):
         topic = await node.topic()
@@ -74,7 +74,7 @@ async def test_others_have_their_turn():
         assert turns == sorted(set(turns))
 
 
-async def test_a_revoked_account_is_told_where_it_publishes():
+async def test_publish_by_a_revoked_account_reports_the_reason():
     async with Net(1) as (node,):
         topic = await node.topic()
         await topic.publish(b"one")
@@ -88,7 +88,7 @@ async def test_a_revoked_account_is_told_where_it_publishes():
         assert told == ["the account is locked"]
 
 
-async def test_small_batches_are_answered_by_threes(monkeypatch):
+async def test_small_batches_are_acknowledged_in_threes(monkeypatch):
     """And before the publisher is answered, what it has sent is read."""
     monkeypatch.setattr(receiver, "ANSWER_WITHIN", CAP)
     async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
@@ -101,7 +101,7 @@ async def test_small_batches_are_answered_by_threes(monkeypatch):
         await until(lambda: not outbox._under_way)
 
 
-async def test_one_batch_is_answered_after_a_moment():
+async def test_single_batch_is_acknowledged_after_a_delay():
     async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
         await (await there.topic()).publish(b"one")
         assert await contents(messages, 1) == [b"one"]

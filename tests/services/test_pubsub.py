@@ -1,4 +1,4 @@
-"""Topics as capabilities: the original's interface, what it got wrong, and the batches of ours."""
+"""Topics as capabilities: the Go implementation's interface, its defects, and our batching."""
 
 import asyncio
 import contextlib
@@ -39,7 +39,7 @@ async def ended(call):
 
 
 # --- the original's interface ---
-def test_the_identities_of_the_interfaces():
+def test_interface_ids_match_the_go_implementation():
     """As the compiler derives them from the original's file id and names: its clients' calls arrive."""
     assert Topic._id == 0x986EA9282F106BB0
     assert Router._id == 0xDE50B3E61B766F3A
@@ -49,7 +49,7 @@ def test_the_identities_of_the_interfaces():
     assert Topic.METHODS[Topic._id, 0].streaming
 
 
-async def test_publish_and_consume(node):
+async def test_consumer_receives_published_messages(node):
     topic = (await node.router().join(name="news")).topic
     assert (await topic.name()).name == "news"
     consumer = Keeper()
@@ -82,7 +82,7 @@ async def test_handles_are_independent(node):
     assert (await again.name()).name == "news"
 
 
-async def test_one_bad_publish(node):
+async def test_refused_publish_does_not_affect_later_ones(node):
     """A message that is refused concerns no other one: no later publish is told of it."""
     topic = await join(node.router(), "news")
     raw = topic.capability
@@ -98,7 +98,7 @@ async def test_one_bad_publish(node):
         assert [(await anext(messages)).content for _ in range(2)] == [b"1", b"2"]
 
 
-async def test_a_consumer_that_fails_ends_its_own_subscription(node):
+async def test_failing_consumer_ends_only_its_subscription(node):
     topic = (await node.router().join(name="news")).topic
     bad, good = Keeper(fails=True), Keeper()
     first = await subscribed(node, topic, bad)
@@ -113,7 +113,7 @@ async def test_a_consumer_that_fails_ends_its_own_subscription(node):
     await ended(second)
 
 
-async def test_a_hanging_subscriber_hurts_nobody(node):
+async def test_stalled_subscriber_loses_messages_without_blocking_others(node):
     """It loses what does not fit, and is told where it wants to know; nobody waits for it."""
     topic = (await node.router().join(name="news")).topic
     stuck, counting, good = Keeper(), Counting(), Keeper()
@@ -153,7 +153,7 @@ async def test_a_lost_client_leaves_nothing(node):
 
 
 # --- batches ---
-async def test_batches(node):
+async def test_batched_messages_arrive_in_order(node):
     topic = await join(node.router(), "news")
     async with topic.subscribe(buffer=5000) as messages:
         await topic.publish(*[b"%d" % number for number in range(3000)])
@@ -166,7 +166,7 @@ async def test_batches(node):
     await ready(node, 0)
 
 
-async def test_a_slow_reader_is_told(node):
+async def test_slow_reader_is_told_the_number_lost(node):
     topic = await join(node.router(), "news")
     async with topic.subscribe(buffer=10) as messages:
         await topic.publish(b"0")
@@ -180,7 +180,7 @@ async def test_a_slow_reader_is_told(node):
         assert sum(message.lost for message in got) == messages.lost > 0
 
 
-async def test_a_subscription_whose_node_is_lost(node):
+async def test_subscription_fails_when_its_node_is_lost(node):
     topic = await join(node.router(), "news")
     async with topic.subscribe() as messages:
         waiting = asyncio.ensure_future(anext(messages))
@@ -193,7 +193,7 @@ async def test_a_subscription_whose_node_is_lost(node):
 
 
 # --- limits ---
-async def test_an_account_is_bounded(node):
+async def test_topics_and_subscriptions_are_limited_per_account(node):
     """Over all its routers; another account is not concerned."""
     most = {"topics": 3, "subscriptions": 1, "waiting bytes": 999}
     node.pubsub.quotas = quota_module.AccountQuotas(dict.fromkeys(most, 9999), most)
@@ -212,7 +212,7 @@ async def test_an_account_is_bounded(node):
         pass
 
 
-async def test_a_subscription_is_no_further_topic(node):
+async def test_subscription_does_not_count_as_another_topic(node):
     most = {"topics": 3, "subscriptions": 3, "waiting bytes": 999}
     node.pubsub.quotas = quota_module.AccountQuotas(dict.fromkeys(most, 9999), most)
     async with contextlib.AsyncExitStack() as stack:
@@ -226,7 +226,7 @@ async def test_a_subscription_is_no_further_topic(node):
         }
 
 
-async def test_a_revoked_account(node):
+async def test_revoked_account_loses_topics_and_subscriptions(node):
     router = node.router()
     topic = (await router.join(name="news")).topic
     theirs = await subscribed(node, topic, Keeper())
@@ -240,7 +240,7 @@ async def test_a_revoked_account(node):
 
 
 @pytest.mark.interpreted  # replaces a constant
-async def test_accounts_come_and_go(node, monkeypatch):
+async def test_quotas_of_idle_accounts_are_dropped(node, monkeypatch):
     monkeypatch.setattr(quota_module, "MAX_ACCOUNTS", 4)
     kept = await join(node.router(0), "kept")
     for number in range(1, 20):
@@ -253,7 +253,7 @@ async def test_accounts_come_and_go(node, monkeypatch):
 
 
 @pytest.mark.parametrize("name", ["", "x" * 256, "a\0b"])
-async def test_what_is_no_topic(node, name):
+async def test_invalid_topic_name_is_rejected(node, name):
     with pytest.raises(RemoteError, match="name of a topic"):
         await node.router().join(name=name)
 
@@ -272,7 +272,7 @@ class Plain(Topic_Reader_Server):
         raise UnimplementedError("this reader was written before there were rows")
 
 
-async def test_a_reader_that_knows_no_rows(node):
+async def test_reader_without_packed_message_support_still_works(node):
     topic = (await node.router().join(name="news")).topic
     reader = Plain()
     call = asyncio.ensure_future(topic.follow(reader=reader, buffer=100))
@@ -285,7 +285,7 @@ async def test_a_reader_that_knows_no_rows(node):
     await ended(call)
 
 
-async def test_rows_that_do_not_add_up(node):
+async def test_inconsistent_packed_sizes_fail_only_that_handle(node):
     """They fail, and whoever has sent them sends no more with that handle; others do."""
     topic, bad = await join(node.router(), "news"), await join(node.router(), "news")
     async with topic.subscribe() as messages:

@@ -1,4 +1,4 @@
-"""Pub/sub between nodes: over connections in memory, then over the cluster's own."""
+"""Pub/sub between nodes, over in-memory connections and over a real cluster."""
 
 import asyncio
 import contextlib
@@ -42,7 +42,7 @@ async def take(messages, count):
     return [(message.node, message.content, message.lost) for message in got]
 
 
-async def test_everybody_hears_everybody_once():
+async def test_every_node_receives_every_message_once():
     async with Net(4) as posts, listening(*posts) as subscriptions:
         topics = [await post.topic() for post in posts]
         for number in range(5):
@@ -61,7 +61,7 @@ async def test_everybody_hears_everybody_once():
             assert await take(messages, 1) == last
 
 
-async def test_a_node_that_wants_nothing_is_sent_nothing():
+async def test_unsubscribed_node_receives_nothing():
     async with Net(3) as posts:
         async with listening(posts[0]) as (messages,):
             assert posts[1].connections == posts[2].connections == {}
@@ -75,7 +75,7 @@ async def test_a_node_that_wants_nothing_is_sent_nothing():
         await until(lambda: not posts[1].pubsub.topics.interested("news"))
 
 
-async def test_a_batch_is_written_once(monkeypatch):
+async def test_batch_is_encoded_once_for_all_nodes(monkeypatch):
     written = []
     monkeypatch.setattr(outbox, "joined", lambda messages: written.append(messages) or joined(messages))
     async with Net(5) as posts, listening(*posts[1:]) as subscriptions:
@@ -86,7 +86,7 @@ async def test_a_batch_is_written_once(monkeypatch):
     assert len(written) == 1
 
 
-async def test_a_cut_connection_is_made_anew():
+async def test_cut_connection_is_reopened():
     async with Net(2) as posts, listening(posts[0]) as (messages,):
         topic = await posts[1].topic()
         await topic.publish(b"1")
@@ -98,7 +98,7 @@ async def test_a_cut_connection_is_made_anew():
         assert (await take(messages, 1)) == [(posts[1].me, b"2", 0)]
 
 
-async def test_what_is_published_meanwhile_is_counted():
+async def test_messages_missed_while_disconnected_are_counted():
     async with Net(2) as posts, listening(posts[0]) as (messages,):
         topic = await posts[1].topic()
         await topic.publish(b"1")
@@ -115,7 +115,7 @@ async def test_what_is_published_meanwhile_is_counted():
         assert (await take(messages, 1)) == [(posts[1].me, b"5", 3)]
 
 
-async def test_a_slow_node_hurts_nobody(monkeypatch):
+async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
     """What waits for it is bounded; it learns how much it missed, also where nothing follows."""
     monkeypatch.setattr(outbox, "WAITING_BATCHES", 5)
     async with Net(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):
@@ -146,7 +146,7 @@ async def test_a_slow_node_hurts_nobody(monkeypatch):
         assert good.lost == 0
 
 
-async def test_a_batch_of_another_node():
+async def test_batch_with_a_bad_signature_is_refused():
     """What a node did not sign is not taken from it, and harms nobody."""
     async with Net(3) as posts, listening(posts[0]) as (messages,):
         receiver = Relay_Receiver(posts[1].relays._outboxes[posts[0].me]._receiver)
@@ -162,7 +162,7 @@ async def test_a_batch_of_another_node():
         assert await take(messages, 1) == [(posts[1].me, b"true", 0)]
 
 
-async def test_outsiders_are_not_heard():
+async def test_non_members_are_refused():
     async with Net(2) as posts:
         relay = await posts[0].relay(posts[1].me)
         posts[1].net.posts = [posts[1]]  # the membership does not know the other one (yet)
@@ -176,7 +176,7 @@ async def test_outsiders_are_not_heard():
             await relay.wants(topics=["news"], receiver=None)
 
 
-async def test_a_node_that_is_gone_is_forgotten():
+async def test_departed_node_is_forgotten():
     async with Net(2) as posts, listening(posts[0]):
         assert posts[1].pubsub.topics.interested("news") == [posts[0].me]
         posts[1].relays.gone(posts[0].me)
@@ -185,7 +185,7 @@ async def test_a_node_that_is_gone_is_forgotten():
 
 
 # --- over the cluster's own connections ---
-async def test_nodes_of_a_cluster(tmp_path):
+async def test_pubsub_works_across_a_cluster_and_a_restart(tmp_path):
     """Nodes and a client; then one of the nodes is started anew."""
     async with Place(tmp_path) as place:
         nodes = await place.several(3)
@@ -202,7 +202,7 @@ async def test_nodes_of_a_cluster(tmp_path):
                     assert {(node, c) for node, c, _ in await take(messages, 4)} == wanted
 
 
-async def test_a_node_that_joins_later(tmp_path):
+async def test_late_joining_node_can_publish_to_subscribers(tmp_path):
     async with Place(tmp_path) as place:
         one = await place.start()
         topic = await one.topic("news")
@@ -214,7 +214,7 @@ async def test_a_node_that_joins_later(tmp_path):
             assert await take(messages, 1) == [(late.me, b"hello", 0)]
 
 
-async def test_a_policy_that_grants_no_router(tmp_path):
+async def test_topic_requires_the_pubsub_grant(tmp_path):
     from wetware.cluster.core.policy import Policy
 
     policy = Policy.parse('[login]\npolicy = "allow"\ngrant = ["view"]\n')

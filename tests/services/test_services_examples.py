@@ -1,4 +1,4 @@
-"""The examples of the capability store and of channels do what they say."""
+"""The capability store and channel examples produce their documented output."""
 
 import os
 import subprocess
@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[2]
         ("pipeline", "20 of 20 jobs are done; job 0 was taken twice, and done once"),
     ],
 )
-def test_an_example(name, said, tmp_path):
+def test_example_prints_the_expected_output(name, said, tmp_path):
     done = subprocess.run(
         [sys.executable, "-W", "error", "-P", f"examples/services/{name}.py"],
         cwd=ROOT,

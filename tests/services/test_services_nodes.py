@@ -64,7 +64,7 @@ async def test_a_program_does_not_keep_itself_alive(tmp_path):
         assert await process.monitor() == Killed()
 
 
-async def test_the_other_node_goes(three):
+async def test_loss_of_the_other_node_fails_operations(three):
     here, there, leave = three
     jobs = await Channel.make_at(there.session, str)
     await here.cap_store.set("jobs", jobs.capability)

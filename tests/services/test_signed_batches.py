@@ -1,4 +1,4 @@
-"""Batches on the wire: signed once, for this use alone, and read whole or not at all."""
+"""Batches on the wire are signed for one purpose, and decoded completely or not at all."""
 
 import pytest
 
@@ -18,20 +18,20 @@ def signed(domain=DOMAIN, **fields):
     return payload, KEY.sign(domain, payload)
 
 
-def test_round_trip():
+def test_batch_round_trips():
     assert decode_batch(KEY.peer, *encode_batch(KEY, BATCH)) == BATCH
     empty = Batch("news", 7, 3, ())
     assert decode_batch(KEY.peer, *encode_batch(KEY, empty)) == empty
 
 
-def test_the_largest_fit():
+def test_largest_batches_fit_the_size_limit():
     for messages in ((bytes(MAX_MESSAGE),), (b"x" * 512,) * BATCH_MESSAGES):
         payload, signature = encode_batch(KEY, Batch("n" * 255, 1, 1, messages))
         assert len(payload) <= MAX_BATCH
         assert decode_batch(KEY.peer, payload, signature).messages == messages
 
 
-def test_signed_by_its_node_for_this_use():
+def test_wrong_signer_or_domain_is_rejected():
     payload, signature = encode_batch(KEY, BATCH)
     for peer, said in ((OTHER.peer, payload), (KEY.peer, payload[:-1] + bytes([payload[-1] ^ 1]))):
         with pytest.raises(SignatureError):
@@ -52,12 +52,12 @@ def test_signed_by_its_node_for_this_use():
         {"first": 2**64 - 1, "sizes": [1], "contents": b"a"},
     ],
 )
-def test_what_a_node_may_sign_and_is_no_batch(fields):
+def test_signed_invalid_batch_is_rejected(fields):
     with pytest.raises(BatchError):
         decode_batch(KEY.peer, *signed(**fields))
 
 
-def test_bytes_that_are_none():
+def test_signed_garbage_is_rejected():
     for payload in (b"", bytes(8), b"\xff" * 64, bytes(MAX_BATCH + 8)):
         with pytest.raises(RemoteError):
             decode_batch(KEY.peer, payload, KEY.sign(DOMAIN, payload))

@@ -1,4 +1,4 @@
-"""Mailboxes: bounded, honest about what is missing, and each alone with its slowness."""
+"""Subscriber queues are bounded, count lost messages, and isolate slow subscribers."""
 
 import pytest
 from heartbeats import peer
@@ -31,7 +31,7 @@ def read(box, count=100):
     return lost, [message.content for message in messages]
 
 
-def test_messages_come_out_as_they_went_in():
+def test_messages_are_read_in_order():
     box, woken = mailbox()
     put(box, b"1", b"2", b"3")
     assert woken == [True]
@@ -42,7 +42,7 @@ def test_messages_come_out_as_they_went_in():
     assert woken == [True, True]
 
 
-def test_the_gap_stands_where_it_is():
+def test_loss_is_reported_at_its_position():
     box, _ = mailbox(2)
     put(box, b"1", b"2", b"3", b"4")
     assert read(box, 1) == (2, [b"3"])
@@ -56,7 +56,7 @@ def test_the_gap_stands_where_it_is():
     assert read(box) == (7, [b"7"])
 
 
-def test_many_at_once_are_as_one_after_the_other():
+def test_batch_put_equals_individual_puts():
     box, woken = mailbox(4)
     box.put_all([], 0)
     assert not woken
@@ -68,7 +68,7 @@ def test_many_at_once_are_as_one_after_the_other():
     assert box.dropped == 3
 
 
-def test_a_gap_at_the_end_is_told():
+def test_trailing_loss_is_reported():
     box, woken = mailbox()
     box.miss(3)
     assert woken
@@ -76,7 +76,7 @@ def test_a_gap_at_the_end_is_told():
     assert box.is_empty
 
 
-def test_a_mailbox_is_bounded():
+def test_queue_is_bounded_in_bytes():
     box, _ = mailbox(1000, most=1000)
     put(box, *[b"x" * 100] * 50)
     assert len(box) == 6  # each takes its overhead, too
@@ -85,7 +85,7 @@ def test_a_mailbox_is_bounded():
     assert read(box) == (51, [])
 
 
-def test_an_account_is_bounded():
+def test_account_quota_drops_only_from_the_overflowing_queue():
     """What one mailbox holds another one of the account cannot; nothing but its own is pushed out."""
     shared = quota(1000)
     one, _ = mailbox(1000, quota=shared)
@@ -100,7 +100,7 @@ def test_an_account_is_bounded():
     assert len(other) == 5
 
 
-def test_quotas_within_quotas():
+def test_nested_quota_counts_against_its_parent():
     node = quota()
     one, other = quota(within=node), quota(within=node)
     one.take("topics", 2)
@@ -123,7 +123,7 @@ def test_quotas_within_quotas():
     ),
     st.integers(1, 6),
 )
-def test_nothing_is_lost_uncounted(steps, capacity):
+def test_every_message_is_delivered_or_counted_as_lost(steps, capacity):
     """In any order of messages, gaps and reads: what came out and what was counted is all that went in."""
     account = quota()
     box, _ = mailbox(capacity, quota=account, most=300)

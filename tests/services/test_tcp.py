@@ -1,4 +1,4 @@
-"""Connections through the capability. The servers are on loopback."""
+"""Connections through the TCP capability. The servers are on loopback."""
 
 import asyncio
 
@@ -54,7 +54,7 @@ async def peer():
         yield made
 
 
-async def test_both_ways(peer):
+async def test_data_flows_both_ways(peer):
     connection = (await client(Tcp(peer.at)).connect()).connection
     reader, writer = await peer.accepted.get()
     await connection.write(content=b"question")
@@ -68,7 +68,7 @@ async def test_both_ways(peer):
     assert await reader.read() == b""  # nobody holds it
 
 
-async def test_half_close(peer):
+async def test_half_close_still_allows_reading(peer):
     connection = (await client(Tcp(peer.at)).connect()).connection
     reader, writer = await peer.accepted.get()
     await connection.write(content=b"all")
@@ -83,7 +83,7 @@ async def test_half_close(peer):
         await drained(connection)
 
 
-async def test_back_pressure(peer):
+async def test_slow_server_applies_backpressure(peer):
     """A server that does not read holds the writer back, and loses nothing."""
     connection = (await client(Tcp(peer.at)).connect()).connection
     reader, _ = await peer.accepted.get()
@@ -105,7 +105,7 @@ async def test_back_pressure(peer):
     assert received == b"".join(bytes([at]) * (1 << 20) for at in range(total))
 
 
-async def test_what_cannot_be_written_to_can_be_read(peer):
+async def test_read_works_after_write_fails(peer):
     connection = (await client(Tcp(peer.at)).connect()).connection
     _, writer = await peer.accepted.get()
     writes = [connection.write(content=bytes(1 << 20)) for _ in range(20)]  # more than sockets hold
@@ -123,7 +123,7 @@ async def test_pulls_are_answered_in_order(peer):
     assert b"".join([bytes((await pull).content) for pull in pulls]) == b"12345"
 
 
-async def test_only_what_was_granted():
+async def test_ungranted_destination_is_refused():
     dialer = Dialer(None, None, None)
     made = Tcp("redis.test:6379", "*.db.test:5432", dialer=dialer)
     for host, port in [("redis.test", 22), ("other.test", 6379), ("127.0.0.1", 6379), ("db.test", 5432)]:
@@ -144,7 +144,7 @@ async def test_connections_are_bounded(peer):
     assert (await client(made).connect()).connection
 
 
-async def test_narrowed_and_revoked(peer):
+async def test_capability_can_be_narrowed_and_revoked(peer):
     made = client(Tcp(f"*.db.test:*={peer.at}"))
     lesser = await made.narrowed(hosts=["a.db.test:5432"])
     connection = (await lesser.dialer.connect()).connection
@@ -161,7 +161,7 @@ async def test_narrowed_and_revoked(peer):
     await kept.write(content=b"on")
 
 
-async def test_over_a_connection(peer):
+async def test_capability_works_over_rpc(peer):
     made = Tcp(peer.at)
     async with Vat(lambda _: made) as near, Vat() as far:
         link, _ = far.connect_memory(near)

@@ -1,4 +1,4 @@
-"""Topics: holds, wants, numbers; a cluster of cores against a naive account of who is to hear what."""
+"""The topic core: holds, remote interest and sequence numbers, also checked against a naive cluster model."""
 
 import random
 
@@ -60,7 +60,7 @@ def contents(box):
 
 
 # --- here ---
-def test_holds_are_counted():
+def test_topic_lives_until_its_last_hold_is_released():
     """Letting go of the first handle, and twice, harms no other one; the last one ends the topic."""
     core = Core()
     first, *others = [core.join() for _ in range(32)]
@@ -79,7 +79,7 @@ def test_holds_are_counted():
     assert core.join().topic is not first.topic
 
 
-def test_a_subscriber_hears_what_follows():
+def test_subscriber_receives_only_later_messages():
     core = Core()
     hold = core.join()
     core.topics.publish(hold.topic, [b"before"])
@@ -92,7 +92,7 @@ def test_a_subscriber_hears_what_follows():
     assert core.changes == 1  # the second subscriber wants nothing new
 
 
-def test_a_message_too_large_publishes_nothing():
+def test_oversized_message_fails_the_whole_publish():
     core = Core()
     hold = core.join()
     box = core.listen(hold)
@@ -104,7 +104,7 @@ def test_a_message_too_large_publishes_nothing():
 
 
 @pytest.mark.parametrize("name", ["", "x" * 256, "ü" * 128, "a\nb", "\ud800"])
-def test_what_is_no_name(name):
+def test_invalid_topic_name_is_rejected(name):
     core = Core()
     with pytest.raises(LocalError):
         core.join(name)
@@ -123,7 +123,7 @@ def test_topics_are_bounded():
 
 
 # --- other nodes ---
-def test_only_those_who_want_are_sent():
+def test_batches_go_only_to_interested_nodes():
     core = Core()
     hold = core.join()
     assert not core.topics.publish(hold.topic, [b"1"])
@@ -140,7 +140,7 @@ def test_only_those_who_want_are_sent():
     assert core.sent() == []
 
 
-def test_wants_expire():
+def test_remote_interest_expires():
     core = Core()
     core.topics.wants(OTHER, ["news"], 0.0)
     core.topics.wants(THIRD, ["news"], 1.0)
@@ -152,7 +152,7 @@ def test_wants_expire():
     assert core.topics.expire(1000.0) == []
 
 
-def test_wants_are_bounded():
+def test_remote_interest_is_bounded():
     core = Core()
     core.topics.wants(OTHER, ["news"], 0.0)
     with pytest.raises(LimitError):
@@ -172,7 +172,7 @@ def test_batches_are_bounded():
     assert sizes == [(0, 512), (512, 1), (513, 1), (514, 2)]
 
 
-def test_gaps_and_duplicates():
+def test_gaps_are_counted_and_duplicates_dropped():
     core = Core()
     box = core.listen(core.join())
 
@@ -192,7 +192,7 @@ def test_gaps_and_duplicates():
     assert core.topics.ignored == 4
 
 
-def test_the_position_tells_the_end_of_a_gap():
+def test_position_excludes_unsent_messages():
     core = Core()
     hold = core.join()
     core.topics.wants(OTHER, ["news"], 0.0)
@@ -204,7 +204,7 @@ def test_the_position_tells_the_end_of_a_gap():
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_every_message_is_heard_once_or_counted(seed):
+def test_every_message_is_delivered_once_or_counted_as_lost(seed):
     """Nodes that publish, subscribe, lose batches and get them twice: each subscriber's account is right."""
     random_ = random.Random(seed)
     peers = [key(number).peer for number in range(1, 5)]
@@ -261,7 +261,7 @@ def test_every_message_is_heard_once_or_counted(seed):
 
 
 # --- on the wire ---
-def test_batches_are_signed_for_their_use():
+def test_batch_signature_is_bound_to_signer_and_domain():
     batch = Batch("news", 2**64 - 1, 7, (b"", b"x" * 1000))
     payload, signature = encode_batch(key(1), batch)
     assert decode_batch(ME, payload, signature) == batch
@@ -273,7 +273,7 @@ def test_batches_are_signed_for_their_use():
         decode_batch(ME, payload, key(1).sign("ww.other", payload))
 
 
-def test_the_largest_batches_fit():
+def test_largest_batches_round_trip():
     for messages in ((b"x" * MAX_MESSAGE,), (b"x" * (BATCH_BYTES // BATCH_MESSAGES),) * BATCH_MESSAGES):
         batch = Batch("n" * 255, 0, 0, messages)
         payload, signature = encode_batch(key(1), batch)
@@ -293,6 +293,6 @@ def test_the_largest_batches_fit():
     ],
     ids=["empty", "noise", "null", "huge", "nameless", "numbers", "many"],
 )
-def test_what_is_no_batch(payload):
+def test_malformed_batch_is_rejected(payload):
     with pytest.raises(BatchError):
         decode_batch(ME, payload, key(1).sign("ww.pubsub.batch", payload))

@@ -1,4 +1,4 @@
-"""Directories of a node that programs are given through its cluster."""
+"""Volumes: node directories that programs are granted through the cluster."""
 
 import asyncio
 import contextlib
@@ -68,7 +68,7 @@ async def inner(volume, *names):
     return volume
 
 
-async def test_a_program_keeps_files(world, files):
+async def test_files_persist_between_programs(world, files):
     there = await world.client()
     volume = there.volume("kept")
     assert await files(there, "write", "/data/a", "some", data=volume) == (0, "wrote 4")
@@ -80,7 +80,7 @@ async def test_a_program_keeps_files(world, files):
     assert (await files(there, "read", "/data/a"))[0] == 1  # who is given nothing has nothing
 
 
-async def test_a_directory_in_it(world, files):
+async def test_subdirectory_is_created_on_use_and_confines_access(world, files):
     there = await world.client()
     deep = await inner(there.volume("kept"), "one", "two")
     assert not list(world.kept.iterdir())
@@ -90,7 +90,7 @@ async def test_a_directory_in_it(world, files):
     assert (await files(there, "read", "/data/../a", data=deep))[0] == 1
 
 
-async def test_one_that_is_read_only(world, files):
+async def test_read_only_volume_refuses_writes(world, files):
     there = await world.client()
     volume = there.volume("kept")
     assert (await volume.writable()).writable
@@ -106,7 +106,7 @@ async def test_one_that_is_read_only(world, files):
     assert (world.kept / "one" / "a").read_text() == "some"
 
 
-async def test_one_writer_or_many_readers(world):
+async def test_volume_allows_one_writer_or_many_readers(world):
     there = await world.client()
     volume = there.volume("kept")
     one, other = await inner(volume, "one"), await inner(volume, "other")
@@ -130,7 +130,7 @@ async def test_one_writer_or_many_readers(world):
     await there.spawn(SLEEP, dirs={"/data": volume})  # what was refused left nothing in use
 
 
-async def test_links_lead_nowhere(world, files):
+async def test_symlinks_are_not_followed(world, files):
     there = await world.client()
     volume = there.volume("kept")
     (world.path / "secret").mkdir()
@@ -144,7 +144,7 @@ async def test_links_lead_nowhere(world, files):
     assert (await files(there, "list", "/data/out", data=volume))[0] == 1
 
 
-async def test_names_that_are_none(world):
+async def test_invalid_directory_names_are_rejected(world):
     volume = (await world.client()).volume("kept")
     for name in ("", ".", "..", "a/b", "/", "a\0b"):
         with pytest.raises(RemoteError, match="invalid directory name"):
@@ -155,7 +155,7 @@ async def test_names_that_are_none(world):
         await inner(volume, *["x"] * 17)
 
 
-async def test_what_is_no_volume_of_this_node(world):
+async def test_foreign_or_unknown_volume_is_rejected(world):
     there = await world.client()
     with pytest.raises(RemoteError, match="volumes of the node that it runs on"):
         await there.spawn(SLEEP, dirs={"/data": Volume(None)})
@@ -181,7 +181,7 @@ async def test_what_is_no_volume_of_this_node(world):
     assert await there.ps() == []
 
 
-async def test_by_its_name_and_through_another_node(world, files):
+async def test_volume_works_by_name_and_through_another_node(world, files):
     """A volume that has come by way of another node is its own node's all the same."""
     entry = await world.place.start(await world.stack.enter_async_context(Node(runners=1)))
     await all_see_all([entry, world.cluster])
@@ -200,7 +200,7 @@ async def test_by_its_name_and_through_another_node(world, files):
         await here.spawn(SLEEP, dirs={"/data": "kept"})
 
 
-async def test_a_policy_grants_it_by_name(tmp_path):
+async def test_policy_grants_volumes_by_name(tmp_path):
     policy = Policy("allow", Grant(frozenset({"exec"})))
     async with asyncio.timeout(CAP), World(tmp_path, policy=policy) as world:
         with pytest.raises(LocalError, match="has granted none"):
@@ -220,13 +220,13 @@ async def test_a_volume_belongs_to_one_node(world):
 
 
 @pytest.mark.parametrize("name", ["", "a/b", "a b", "x" * 65])
-async def test_names_that_are_none_of_a_volume(name, tmp_path):
+async def test_invalid_volume_name_is_rejected(name, tmp_path):
     async with asyncio.timeout(CAP), Node(runners=1) as node, Place(tmp_path) as place:
         with pytest.raises(LocalError, match="invalid volume name"):
             await place.start(node, volumes={name: tmp_path})
 
 
-async def test_what_can_be_no_volume(tmp_path, monkeypatch):
+async def test_unsafe_or_non_directory_path_is_rejected(tmp_path, monkeypatch):
     monkeypatch.setenv("WW_DATA", str(tmp_path / "data"))
     (tmp_path / "data").mkdir()
     cache_root().mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""The bytes of answers, and what a program cannot make of them."""
+"""Serialization of HTTP responses, and rejection of invalid ones from a program."""
 
 import pytest
 
@@ -12,13 +12,13 @@ def answer(*, head=False, old=False, keep=True):
     return Answer(head=head, old=old, keep=keep)
 
 
-def test_a_small_answer():
+def test_small_response_has_a_content_length():
     assert answer().begin(200, TEXT, b"hello", DATE, whole=True) == (
         b"HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\n" + DATE + b"content-length: 5\r\n\r\nhello"
     )
 
 
-def test_a_streamed_answer():
+def test_streamed_response_is_chunked():
     streamed = answer()
     head = streamed.begin(200, TEXT, b"", DATE, whole=False)
     assert head.endswith(b"transfer-encoding: chunked\r\n\r\n")
@@ -27,7 +27,7 @@ def test_a_streamed_answer():
     assert streamed.part(b"x", last=True) == b"1\r\nx\r\n0\r\n\r\n"
 
 
-def test_old_clients_know_no_chunks():
+def test_http_10_response_is_not_chunked():
     old = answer(old=True)
     assert b"chunked" not in old.begin(200, b"", b"", DATE, whole=False)
     assert old.part(b"x", last=True) == b"x"
@@ -35,7 +35,7 @@ def test_old_clients_know_no_chunks():
     assert b"connection: keep-alive\r\n" in answer(old=True).begin(200, b"", b"x", DATE, whole=True)
 
 
-def test_only_the_head():
+def test_head_response_omits_the_body():
     asked = answer(head=True)
     content = asked.begin(200, b"content-length: 100\r\n", b"", DATE, whole=True)
     assert content.endswith(b"content-length: 100\r\n" + DATE + b"\r\n")
@@ -43,13 +43,13 @@ def test_only_the_head():
 
 
 @pytest.mark.parametrize("status", [204, 304])
-def test_answers_without_a_body(status):
+def test_bodyless_status_drops_the_body(status):
     content = answer().begin(status, b"", b"dropped", DATE, whole=True)
     assert content.endswith(DATE + b"\r\n")
     assert b"length" not in content
 
 
-def test_the_connection_is_the_nodes():
+def test_node_controls_connection_headers():
     closing = answer()
     content = closing.begin(
         200, b"Connection: close\r\nTransfer-Encoding: gzip\r\nx: y\r\n", b"a", DATE, whole=True
@@ -74,18 +74,18 @@ def test_the_connection_is_the_nodes():
         b"content-length: 1, 1\r\n",
     ],
 )
-def test_what_is_no_header(lines):
+def test_invalid_header_is_rejected(lines):
     with pytest.raises(InvalidAnswerError):
         answer().begin(200, lines, b"a", DATE, whole=True)
 
 
 @pytest.mark.parametrize("status", [0, 100, 101, 199, 600, 65535])
-def test_what_is_no_status(status):
+def test_invalid_status_is_rejected(status):
     with pytest.raises(InvalidAnswerError):
         answer().begin(status, b"", b"", DATE, whole=True)
 
 
-def test_a_body_is_as_long_as_it_says():
+def test_body_must_match_content_length():
     with pytest.raises(InvalidAnswerError):
         answer().begin(200, b"content-length: 2\r\n", b"abc", DATE, whole=False)
     with pytest.raises(InvalidAnswerError):
@@ -99,7 +99,7 @@ def test_a_body_is_as_long_as_it_says():
         streamed.part(b"cde", last=False)
 
 
-def test_the_nodes_own_answers():
+def test_node_error_response_is_plain_text_and_closes():
     assert own_answer(504, "the program takes too long", DATE) == (
         b"HTTP/1.1 504 Gateway Timeout\r\ncontent-type: text/plain; charset=utf-8\r\n"
         + DATE

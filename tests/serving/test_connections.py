@@ -1,4 +1,4 @@
-"""A client's connection: what a process is told of it, what the client hears, and when it is closed."""
+"""A client connection: what the process and the client receive, and when the connection is closed."""
 
 import pytest
 from scripted_connection import Talk
@@ -24,7 +24,7 @@ def status(content):
 
 
 # --- what a process is told
-def test_trailers_are_headers_of_nothing():
+def test_trailers_are_dropped():
     talk = Talk()
     talk.says(CHUNKED, b"1\r\na\r\n0\r\nx-user: admin\r\nx-more: 1\r\n\r\n")
     talk.answer()
@@ -37,7 +37,7 @@ def test_trailers_are_headers_of_nothing():
     ("framing", "body"),
     [(b"content-length: 5", b"hello"), (b"transfer-encoding: chunked", b"5\r\nhello\r\n0\r\n\r\n")],
 )
-def test_a_request_for_another_protocol_is_one_of_http(framing, body, cut):
+def test_unknown_upgrade_is_served_as_plain_http(framing, body, cut):
     """As Java's client asks for HTTP/2 with its first request."""
     head = b"POST / HTTP/1.1\r\nhost: a\r\nconnection: upgrade, http2-settings\r\nupgrade: h2c\r\n"
     whole = (head + framing + b"\r\n\r\n" + body) * 2 + GET
@@ -53,7 +53,7 @@ def test_a_request_for_another_protocol_is_one_of_http(framing, body, cut):
     assert talk.transport.end is None
 
 
-def test_a_client_that_waits_for_a_word_gets_it_when_it_is_its_turn():
+def test_100_continue_is_sent_when_the_request_is_reached():
     talk = Talk()
     expecting = POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n")
     talk.says(GET + expecting)
@@ -70,7 +70,7 @@ def test_a_client_that_waits_for_a_word_gets_it_when_it_is_its_turn():
     assert b"100" not in talk.heard
 
 
-def test_a_client_that_waits_for_a_word_may_get_an_answer():
+def test_final_response_can_replace_100_continue():
     talk = Talk()
     talk.says(POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n"))
     talk.answer(b"no", 401)
@@ -78,7 +78,7 @@ def test_a_client_that_waits_for_a_word_may_get_an_answer():
     assert talk.transport.end == "half", "it may send the body or not"
 
 
-def test_nobody_is_asked_for_a_body_that_is_refused():
+def test_oversized_body_gets_413_instead_of_100_continue():
     talk = Talk(body=4)
     talk.says(POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n"))
     assert status(talk.heard) == 413
@@ -97,7 +97,7 @@ def test_nobody_is_asked_for_a_body_that_is_refused():
         (b"GET / HTTP/1.1\r\nx: " + b"a" * HEAD, 431),
     ],
 )
-def test_what_is_wrong_is_answered_after_what_came_before(wrong, code):
+def test_error_response_follows_earlier_pipelined_responses(wrong, code):
     for before in range(3):
         talk = Talk()
         talk.says(GET * before, wrong, b"more")
@@ -109,13 +109,13 @@ def test_what_is_wrong_is_answered_after_what_came_before(wrong, code):
         assert talk.transport.end == "half"
 
 
-def test_methods_that_nobody_knows():
+def test_unknown_method_gets_501():
     talk = Talk()
     talk.says(b"BREW /pot HTTP/1.1\r\nhost: a\r\n\r\n")
     assert status(talk.heard) == 501
 
 
-def test_an_old_client_that_sends_chunks_is_parted_from():
+def test_chunked_http_10_request_closes_the_connection():
     talk = Talk()
     talk.says(CHUNKED.replace(b"HTTP/1.1", b"HTTP/1.0\r\nconnection: keep-alive") + b"0\r\n\r\n")
     talk.answer()
@@ -130,7 +130,7 @@ CONVERSATION = (
 
 @pytest.mark.parametrize("answers", [True, False])
 @pytest.mark.parametrize("at_once", [True, False])
-def test_whoever_falls_silent_is_parted_from(answers, at_once):
+def test_silent_client_times_out_in_any_state(answers, at_once):
     """Wherever that is, and whether the program answers or not."""
     for cut in range(len(CONVERSATION)):
         talk = Talk()
@@ -145,7 +145,7 @@ def test_whoever_falls_silent_is_parted_from(answers, at_once):
         assert talk.transport.end in ("closed", "aborted"), f"after {said[-40:]}"
 
 
-def test_a_head_has_some_seconds_however_it_trickles():
+def test_trickled_head_gets_408():
     talk = Talk()
     for _ in range(int(HEAD_SECONDS) + 2):
         talk.says(b"x" if talk.now else b"GET /")
@@ -153,7 +153,7 @@ def test_a_head_has_some_seconds_however_it_trickles():
     assert status(talk.heard) == 408
 
 
-def test_a_client_that_reads_slowly_may():
+def test_slow_reader_is_not_disconnected():
     talk = Talk(idle=3)
     talk.says(GET)
     talk.begin(b"a" * 1000)
@@ -170,7 +170,7 @@ def test_a_client_that_reads_slowly_may():
     assert talk.transport.end == "closed", "it has read all, and asked for nothing more"
 
 
-def test_a_client_that_stops_reading_is_parted_from():
+def test_stalled_reader_is_disconnected():
     talk = Talk(idle=3)
     talk.says(GET)
     talk.begin(b"a" * 1000)
@@ -180,7 +180,7 @@ def test_a_client_that_stops_reading_is_parted_from():
     assert talk.transport.end == "aborted"
 
 
-def test_a_client_that_asks_on_and_does_not_read_is_parted_from():
+def test_pipelining_client_that_never_reads_is_disconnected():
     talk = Talk(idle=3)
     talk.says(GET)
     talk.answer(b"a" * 1000)
@@ -192,7 +192,7 @@ def test_a_client_that_asks_on_and_does_not_read_is_parted_from():
     assert talk.transport.end == "aborted"
 
 
-def test_what_stands_between_the_pieces_of_a_body_is_bounded():
+def test_chunk_framing_overhead_is_bounded():
     for endless in (b"x: " + b"a" * 1000, b"x: y\r\n" * 100):
         talk = Talk()
         talk.says(CHUNKED, b"1\r\na\r\n0\r\n", *[endless] * (HEAD // 500))
@@ -200,7 +200,7 @@ def test_what_stands_between_the_pieces_of_a_body_is_bounded():
 
 
 # --- the end
-def test_an_answer_before_the_end_of_a_request_is_not_lost():
+def test_early_response_drains_the_request_before_closing():
     """What still comes is read and dropped: closing would take the answer with it."""
     talk = Talk()
     talk.says(CHUNKED, b"2\r\nhe\r\n")
@@ -214,7 +214,7 @@ def test_an_answer_before_the_end_of_a_request_is_not_lost():
     assert talk.transport.end == "aborted"
 
 
-def test_a_connection_is_used_again_after_a_short_body_that_nobody_reads():
+def test_connection_is_reused_after_a_short_unread_body():
     """A client often sends it in a packet of its own."""
     talk = Talk()
     talk.says(POST)
@@ -229,7 +229,7 @@ def test_a_connection_is_used_again_after_a_short_body_that_nobody_reads():
     assert talk.transport.end == "closed"
 
 
-def test_a_client_that_has_sent_its_end_gets_its_answers():
+def test_half_closed_client_still_gets_its_responses():
     talk = Talk()
     talk.says(GET * 2)
     assert talk.connection.eof_received()
@@ -243,7 +243,7 @@ def test_a_client_that_has_sent_its_end_gets_its_answers():
     assert not talk.connection.eof_received(), "half a request is none"
 
 
-def test_an_answer_that_ends_with_the_connection_is_cut_so_that_it_shows():
+def test_truncated_unframed_response_aborts_the_connection():
     for version, end in ((b"HTTP/1.0", "reset"), (b"HTTP/1.1", "aborted")):
         talk = Talk()
         talk.says(GET.replace(b"HTTP/1.1", version))
@@ -252,7 +252,7 @@ def test_an_answer_that_ends_with_the_connection_is_cut_so_that_it_shows():
         assert talk.transport.end == end
 
 
-def test_a_long_answer_may_begin_before_its_request_has_ended():
+def test_streaming_response_may_start_before_the_request_ends():
     talk = Talk(answer=5, idle=LAST)
     talk.says(POST)
     talk.begin(b"so far")

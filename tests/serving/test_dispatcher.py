@@ -1,4 +1,4 @@
-"""Which process gets which request."""
+"""Dispatching requests to processes."""
 
 from wetware.serving.core.dispatcher import Dispatcher, Place
 
@@ -10,7 +10,7 @@ def places(dispatcher, count):
     return made
 
 
-def test_requests_go_to_who_is_free():
+def test_requests_go_to_a_free_process():
     dispatcher = Dispatcher()
     first, second = places(dispatcher, 2)
     assert dispatcher.offer("a") is first
@@ -21,7 +21,7 @@ def test_requests_go_to_who_is_free():
     assert dispatcher.offer("d") is first
 
 
-def test_of_several_the_one_with_the_fewest_requests():
+def test_process_with_the_fewest_requests_is_preferred():
     dispatcher = Dispatcher()
     first, second = places(dispatcher, 2)
     assert dispatcher.offer("waits for an hour") is first
@@ -32,7 +32,7 @@ def test_of_several_the_one_with_the_fewest_requests():
     assert dispatcher.offer("c") is second
 
 
-def test_who_loops_holds_up_what_it_was_given_alone():
+def test_stuck_process_delays_only_its_own_requests():
     dispatcher = Dispatcher()
     _looping, other = places(dispatcher, 2)
     dispatcher.offer("loops")
@@ -42,7 +42,7 @@ def test_who_loops_holds_up_what_it_was_given_alone():
     assert answered == list(range(20))
 
 
-def test_those_that_wait_are_shared_out():
+def test_queued_requests_are_shared_among_processes():
     dispatcher = Dispatcher()
     first, second = places(dispatcher, 2)
     for number in range(12):
@@ -54,7 +54,7 @@ def test_those_that_wait_are_shared_out():
     assert dispatcher.free(first) == [10]
 
 
-def test_who_is_slow_gets_one_at_a_time():
+def test_slow_process_gets_one_request_at_a_time():
     dispatcher = Dispatcher()
     (place,) = places(dispatcher, 1)
     for number in range(30):
@@ -67,7 +67,7 @@ def test_who_is_slow_gets_one_at_a_time():
     assert len(dispatcher.free(place)) == 16
 
 
-def test_what_waits_for_the_first_process():
+def test_requests_queue_until_the_first_process_starts():
     dispatcher = Dispatcher()
     assert dispatcher.offer("a") is None
     assert dispatcher.offer("b") is None
@@ -76,7 +76,7 @@ def test_what_waits_for_the_first_process():
     assert dispatcher.add(Place()) == ["b"]
 
 
-def test_one_request_a_process():
+def test_fresh_mode_uses_each_process_once():
     dispatcher = Dispatcher(once=True)
     first, second = places(dispatcher, 2)
     assert dispatcher.offer("a") is first
@@ -88,7 +88,7 @@ def test_one_request_a_process():
     assert dispatcher.places == []
 
 
-def test_a_process_that_has_ended_gets_nothing():
+def test_removed_process_gets_no_requests():
     dispatcher = Dispatcher()
     first, second = places(dispatcher, 2)
     dispatcher.remove(first)

@@ -1,8 +1,9 @@
-"""The protocol tests of a well-kept server and a well-kept client, run against ours.
+"""Runs the protocol tests of an established HTTP server and client against our implementation.
 
-They come from their source archives. `foreign/` has what puts ours in the place of theirs, and the list of
-what fails, each with its reason: a test that fails and is not there is a fault, and so is one that passes.
-Hypercorn's tests are of its own classes, and the archive of websockets has none; its client asks here.
+The tests come from their source archives. `foreign/` has the adapters that substitute our code, and the
+expected failures with their reasons. An unexpected failure and an unexpected pass are both errors.
+Hypercorn's tests cover only its own classes. The websockets archive has no tests, so its client is used here
+instead.
 """
 
 import os
@@ -41,7 +42,7 @@ def pip(*arguments):
 
 
 @pytest.mark.parametrize("package", SUITES)
-def test_what_others_test(package, tmp_path):
+def test_upstream_protocol_tests_have_only_expected_failures(package, tmp_path):
     plugin, chosen, files, needed = SUITES[package]
     name = package.partition("=")[0]
     pip("download", "--no-deps", "--no-binary", name, "--dest", tmp_path, package)

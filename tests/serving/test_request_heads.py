@@ -1,4 +1,4 @@
-"""What the head of a request says, and what HTTP does not allow there."""
+"""Parsing and validation of HTTP request heads."""
 
 import pytest
 
@@ -11,7 +11,7 @@ def read(url=b"/", *headers, method="GET", version="1.1", hosts=(HOST,)):
     return read_head(method, url, version, [*hosts, *headers])
 
 
-def test_a_head():
+def test_head_is_parsed():
     head = read(b"/caf%C3%A9?a=%20", (b"content-length", b"12"), (b"expect", b"100-Continue"))
     assert head == ("/café", b"/caf%C3%A9", b"a=%20", 12, False, True)
 
@@ -28,14 +28,14 @@ def test_a_head():
         (b"https://[::1]:8/?", b"/", b"", b"[::1]:8"),
     ],
 )
-def test_targets(url, path, query, host):
+def test_target_forms_yield_path_query_and_host(url, path, query, host):
     headers = [(b"accept", b"*/*"), HOST]
     _, *read_path_and_query, _, _, _ = read_head("GET", url, "1.1", headers)
     assert (*read_path_and_query, dict(headers)[b"host"]) == (path, query, host)
     assert sorted(dict(headers)) == [b"accept", b"host"]
 
 
-def test_the_whole_server_can_be_asked_for_its_options():
+def test_options_asterisk_is_accepted():
     assert read(b"*", method="OPTIONS")[1] == b"*"
 
 
@@ -55,7 +55,7 @@ def test_the_whole_server_can_be_asked_for_its_options():
         (501, {"url": b"a.test:443", "method": "CONNECT"}),
     ],
 )
-def test_what_is_refused(status, how):
+def test_invalid_request_line_is_refused(status, how):
     with pytest.raises(RefusedError) as refused:
         read(**how)
     assert refused.value.status == status
@@ -69,17 +69,17 @@ def test_what_is_refused(status, how):
         (431, [(b"x", b"a")] * 128),
     ],
 )
-def test_headers_that_are_refused(status, headers):
+def test_invalid_headers_are_refused(status, headers):
     with pytest.raises(RefusedError) as refused:
         read(b"/", *headers)
     assert refused.value.status == status
 
 
-def test_old_clients_name_no_host_and_wait_for_no_word():
+def test_http_10_needs_no_host_and_ignores_expect():
     assert not read(b"/", (b"expect", b"100-continue"), hosts=(), version="1.0")[-1]
 
 
-def test_the_size_of_a_head():
+def test_oversized_head_gets_414_or_431():
     check_size(b"/", [(b"x", b"a" * (HEAD - 2))])
     for status, url, value in ((431, b"/", b"a" * (HEAD - 1)), (414, b"/" * HEAD, b"a")):
         with pytest.raises(RefusedError) as refused:

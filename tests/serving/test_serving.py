@@ -1,4 +1,4 @@
-"""Programs that answer requests: what clients get, and what becomes of processes."""
+"""Programs that serve HTTP: the responses that clients get, and the lifecycle of the processes."""
 
 import asyncio
 import json
@@ -48,7 +48,7 @@ async def until(condition):
 
 
 # --- requests and answers ---
-async def test_a_request(url):
+async def test_get_returns_status_headers_and_body(url):
     answer = await get(url)
     assert (answer.status, answer.body) == (200, b"hello")
     assert answer.headers["x-served"] == "yes"
@@ -56,7 +56,7 @@ async def test_a_request(url):
     assert answer.headers["date"].endswith(" GMT")
 
 
-async def test_what_the_application_is_told(url):
+async def test_application_receives_the_asgi_scope(url):
     answer = await get(url, "/scope/%C3%A9?a=1&b=%20", headers=[("X-Test", "a, b"), ("Cookie", "c=d")])
     scope = json.loads(answer.body)
     port = int(url.rpartition(":")[2])
@@ -78,7 +78,7 @@ async def test_what_the_application_is_told(url):
     }
 
 
-async def test_one_connection_for_many_requests(url):
+async def test_connection_is_kept_alive(url):
     async with Client(url) as client:
         for _ in range(3):
             assert (await client.ask("/hello")).body == b"hello"
@@ -86,7 +86,7 @@ async def test_one_connection_for_many_requests(url):
         assert (await client.ask("/hello")).body == b"hello"
 
 
-async def test_requests_that_do_not_wait_for_answers(url):
+async def test_pipelined_requests_are_answered_in_order(url):
     async with Client(url) as client:
         client.writer.write(
             b"GET /stream?3x2 HTTP/1.1\r\nhost: a\r\n\r\nGET /hello HTTP/1.1\r\nhost: a\r\n\r\n" * 2
@@ -102,7 +102,7 @@ async def test_requests_that_do_not_wait_for_answers(url):
         )
 
 
-async def test_large_bodies(url):
+async def test_large_bodies_stream_both_ways(url):
     answer = await get(url, "/upload", method="POST", body=b"x" * 3_000_000)
     assert answer.body == b"3000000 True"
     answer = await get(url, "/stream?100x50000")
@@ -110,7 +110,7 @@ async def test_large_bodies(url):
     assert answer.headers["transfer-encoding"] == "chunked"
 
 
-async def test_a_slow_client_holds_the_program_up(node):
+async def test_slow_client_applies_backpressure(node):
     """Of an endless answer, no more is kept than both sides' buffers hold."""
     process = await served(node)
     async with Client(process.site.address) as client:
@@ -123,7 +123,7 @@ async def test_a_slow_client_holds_the_program_up(node):
         assert len((await client.answer()).body) == 60_000_000
 
 
-async def test_a_client_that_asks_and_does_not_read(node):
+async def test_pipelining_without_reading_is_bounded(node):
     process = await served(node)
     async with Client(process.site.address) as client:
         client.writer.write(b"GET /stream?1x60000 HTTP/1.1\r\nhost: a\r\n\r\n" * 1500)
@@ -137,12 +137,12 @@ async def test_a_client_that_asks_and_does_not_read(node):
             content += len(await client.reader.read(1 << 20))
 
 
-async def test_an_answer_before_the_end_of_a_request(url):
+async def test_early_response_closes_the_connection(url):
     answer = await get(url, "/hello", method="POST", body=b"x" * 20_000_000)
     assert (answer.status, answer.headers["connection"]) == (200, "close")
 
 
-async def test_a_client_that_goes_away(node):
+async def test_client_disconnect_reaches_the_application(node):
     process = await served(node)
     async with Client(process.site.address) as client:
         await client.send("/wait")
@@ -150,7 +150,7 @@ async def test_a_client_that_goes_away(node):
     assert b"the client has gone" in await process.stdout.read(100)
 
 
-async def test_many_requests_in_one_process(url):
+async def test_one_process_serves_concurrent_requests(url):
     waiting = [asyncio.ensure_future(get(url, "/wait")) for _ in range(20)]
     while int((await get(url, "/count")).body) < 21:
         pass
@@ -170,7 +170,7 @@ async def test_many_requests_in_one_process(url):
         (b"POST /upload HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n", 400),
     ],
 )
-async def test_requests_that_are_refused(node, content, status):
+async def test_invalid_requests_get_an_error_status(node, content, status):
     process = await served(node, Serve("127.0.0.1:0", body="1MB"))
     async with Client(process.site.address) as client:
         client.writer.write(content)
@@ -178,7 +178,7 @@ async def test_requests_that_are_refused(node, content, status):
     assert answer.startswith(b"HTTP/1.1 %d " % status)
 
 
-async def test_a_body_that_grows_too_large(node):
+async def test_oversized_streamed_body_gets_413(node):
     process = await served(node, Serve("127.0.0.1:0", body="1MB"))
     async with Client(process.site.address) as client:
         client.writer.write(b"POST /upload HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n")
@@ -199,7 +199,7 @@ async def test_connections_are_limited(node):
         assert (await client.ask("/")).status == 200
 
 
-async def test_slow_clients_are_parted_from(node):
+async def test_idle_and_slow_clients_time_out(node):
     process = await served(node, Serve("127.0.0.1:0", idle=0.01))
     site = process.site
     async with Client(site.address) as idle, Client(site.address) as slow:
@@ -227,7 +227,7 @@ class Stamp(Signer.Server):
         return {"signed": b"stamped " + bytes(challenge)}
 
 
-async def test_a_program_has_its_session(node):
+async def test_application_can_use_its_capabilities(node):
     async with WebServer({"/": "from outside"}) as web:
         http = Http(f"site.test={web.at}")
         process = await node.spawn(
@@ -247,21 +247,21 @@ async def test_a_program_has_its_session(node):
 
 
 # --- programs that fail ---
-async def test_an_application_that_raises(node):
+async def test_application_exception_gets_500(node):
     process = await served(node)
     assert (await get(process.site.address, "/raise")).status == 500
     assert b"ValueError: a fault of the application" in await process.stderr.read(10_000)
     assert (await get(process.site.address)).status == 200
 
 
-async def test_an_answer_that_is_none(url):
+async def test_header_injection_gets_500(url):
     """A value with a line break would be another header, or another answer."""
     answer = await get(url, "/smuggle")
     assert (answer.status, answer.headers["connection"]) == (500, "close")
 
 
 @pytest.mark.parametrize("how", ["trap", "exit"])
-async def test_a_process_that_ends_is_replaced(node, how, caplog):
+async def test_ended_process_is_replaced(node, how, caplog):
     process = await served(node)
     first = process.site.processes[0]
     waiting = asyncio.ensure_future(get(process.site.address, "/wait"))
@@ -273,7 +273,7 @@ async def test_a_process_that_ends_is_replaced(node, how, caplog):
     await until(lambda: "has ended" in caplog.text)  # it may be told after the answer
 
 
-async def test_a_process_that_loops_is_replaced(node, caplog):
+async def test_looping_process_is_replaced(node, caplog):
     process = await served(node, Serve("127.0.0.1:0", processes=2))
     site = process.site
     await until(lambda: [worker.ready for worker in site.workers] == [True] * 2)
@@ -288,7 +288,7 @@ async def test_a_process_that_loops_is_replaced(node, caplog):
         assert (await get(site.address)).body == b"hello"
 
 
-async def test_several_processes(node):
+async def test_requests_are_spread_over_several_processes(node):
     process = await served(node, Serve("127.0.0.1:0", processes=3))
     site = process.site
     await until(lambda: [worker.ready for worker in site.workers] == [True] * 3)
@@ -300,7 +300,7 @@ async def test_several_processes(node):
     assert [answer.status for answer in await asyncio.gather(*waiting)] == [502] * 3
 
 
-async def test_a_process_for_each_request(node):
+async def test_fresh_mode_uses_a_process_per_request(node):
     process = await served(node, Serve("127.0.0.1:0", processes=2, fresh=True))
     async with Client(process.site.address) as client:
         assert {(await client.ask("/count")).body for _ in range(5)} == {b"1"}
@@ -308,7 +308,7 @@ async def test_a_process_for_each_request(node):
     assert {answer.body for answer in several} == {b"1"}
 
 
-async def test_a_program_that_cannot_start(node):
+async def test_startup_failure_ends_the_site(node):
     process = await node.spawn(APP, serve="127.0.0.1:0", stderr="capture", env={"FAIL": "1"})
     assert not await process.site.ready()
     assert (await process.monitor()).code == 3
@@ -322,20 +322,20 @@ async def test_a_program_that_cannot_start(node):
         ("state", b"'state' of served_app.py is no ASGI application: it cannot be called\n"),
     ],
 )
-async def test_an_application_that_is_not_there(node, app, said):
+async def test_missing_application_is_reported(node, app, said):
     process = await node.spawn(APP, serve=Serve("127.0.0.1:0", app), stderr="capture")
     assert (await process.monitor()).code == 1
     assert await process.stderr.read() == said
 
 
 # --- the address ---
-async def test_an_address_that_is_taken(node, url):
+async def test_address_in_use_is_reported(node, url):
     with pytest.raises(LocalError, match="another program listens there"):
         await node.spawn(APP, serve=url.removeprefix("http://"))
     assert len(node.ps()) == 2
 
 
-async def test_what_cannot_be_served(node):
+async def test_invalid_serve_arguments_are_rejected(node):
     with pytest.raises(LocalError, match="only Python programs can serve"):
         await node.spawn(b'(module (func (export "_start")))', serve="127.0.0.1:0")
     with pytest.raises(LocalError, match="has no stdin"):
@@ -346,7 +346,7 @@ async def test_what_cannot_be_served(node):
     assert node.ps() == []
 
 
-async def test_a_drain(node):
+async def test_drain_finishes_in_flight_requests(node):
     process = await served(node)
     url = process.site.address
     async with Client(url) as idle:
@@ -368,7 +368,7 @@ async def test_a_drain(node):
 
 
 @pytest.mark.parametrize("fresh", [False, True])
-async def test_a_request_on_its_way(node, fresh, monkeypatch):
+async def test_drain_serves_connections_not_yet_accepted(node, fresh, monkeypatch):
     """Clients have connected, and the site has not heard of it, when it is to end."""
     monkeypatch.setattr("wetware.serving.site.LINGER", 60)
     site = (await served(node, Serve("127.0.0.1:0", fresh=fresh, processes=1))).site
@@ -384,7 +384,7 @@ async def test_a_request_on_its_way(node, fresh, monkeypatch):
 
 
 # --- TLS ---
-async def test_https(node):
+async def test_https_is_served(node):
     certificate, key = make_certificate()
     process = await served(node, Serve("127.0.0.1:0", certificate=certificate, key=key))
     url = process.site.address
@@ -400,7 +400,7 @@ async def test_https(node):
         assert not (await plain.reader.read()).startswith(b"HTTP")
 
 
-async def test_a_certificate_with_another_key(node):
+async def test_mismatched_or_invalid_key_is_rejected(node):
     (certificate, _), (_, key) = make_certificate(), make_certificate()
     with pytest.raises(LocalError, match="cannot be used: the key belongs to another one"):
         await node.spawn(APP, serve=Serve("127.0.0.1:0", certificate=certificate, key=key))
@@ -411,7 +411,7 @@ async def test_a_certificate_with_another_key(node):
 
 
 # --- WebSockets ---
-async def test_a_websocket(node):
+async def test_websocket_exchanges_text_and_binary_messages(node):
     process = await served(node)
     async with Socket(process.site.address, subprotocols=["chat", "other"]) as socket:
         accepted = await socket.next()
@@ -433,7 +433,7 @@ async def test_a_websocket(node):
     assert await process.stdout.read(100) == b"closed with 1000\n"
 
 
-async def test_a_websocket_that_the_program_closes(url):
+async def test_application_can_close_a_websocket(url):
     async with Socket(url) as socket:
         await socket.next()
         socket.send(TextMessage("close"))
@@ -441,7 +441,7 @@ async def test_a_websocket_that_the_program_closes(url):
         assert (closed.code, closed.reason) == (4000, "as you wish")
 
 
-async def test_a_websocket_that_is_refused(url):
+async def test_refused_websocket_gets_403(url):
     async with Socket(url, "/refused") as socket:
         refused = await socket.next()
         assert isinstance(refused, RejectConnection)

@@ -1,4 +1,4 @@
-"""Where nodes of a cluster let programs serve, and whose."""
+"""Which addresses cluster nodes let programs serve on, and for which accounts."""
 
 import asyncio
 import contextlib
@@ -43,12 +43,12 @@ async def app(scope, receive, send):
         ("localhost:80", "127.0.0.1:80", False),
     ],
 )
-def test_addresses_that_were_granted(granted, asked, permitted):
+def test_grant_permits_matching_addresses(granted, asked, permitted):
     assert AddressGrants.parse([granted]).permits(parse_address(asked)) is permitted
 
 
 @pytest.mark.parametrize("text", ["", "8080", "127.0.0.1", "127.0.0.1:0", "*:80 ", "a:b"])
-def test_what_grants_nothing(text):
+def test_invalid_grant_is_rejected(text):
     with pytest.raises(LocalError):
         AddressGrants.parse([text])
 
@@ -76,7 +76,7 @@ def marked(test):
 
 
 @marked
-async def test_a_program_on_another_node(tmp_path):
+async def test_program_serves_on_another_node(tmp_path):
     async with at(tmp_path, serve="127.0.0.1:*") as (node, there):
         process = await there.spawn(
             tmp_path / "app.py", serve=Serve("127.0.0.1:0", processes=2), env={"SAID": "from afar"}
@@ -101,7 +101,7 @@ async def test_a_program_on_another_node(tmp_path):
 
 
 @marked
-async def test_one_process_writes_to_a_directory(tmp_path):
+async def test_writable_directory_requires_a_single_process(tmp_path):
     (tmp_path / "files").mkdir()
     options = {"serve": "127.0.0.1:*", "volumes": {"files": tmp_path / "files"}}
     async with at(tmp_path, **options) as (node, there):
@@ -122,7 +122,7 @@ async def test_one_process_writes_to_a_directory(tmp_path):
 
 
 @marked
-async def test_what_was_not_granted(tmp_path):
+async def test_serving_requires_a_grant(tmp_path):
     policy = Policy("allow", Grant(frozenset({"exec"})))
     async with at(tmp_path, serve="127.0.0.1:*", policy=policy) as (_node, there):
         with pytest.raises(LocalError, match="has granted no address to serve at"):
@@ -130,7 +130,7 @@ async def test_what_was_not_granted(tmp_path):
 
 
 @marked
-async def test_an_address_that_was_not_granted(tmp_path):
+async def test_ungranted_address_is_refused(tmp_path):
     async with at(tmp_path, serve=["127.0.0.2:*"]) as (node, there):
         with pytest.raises(RemoteError, match=r"no program may be served at 127\.0\.0\.1:8080"):
             await there.spawn(tmp_path / "app.py", serve="127.0.0.1:8080")
@@ -138,7 +138,7 @@ async def test_an_address_that_was_not_granted(tmp_path):
 
 
 @marked
-async def test_a_revoked_account_serves_no_more(tmp_path):
+async def test_revocation_stops_serving(tmp_path):
     key = ephemeral_key()
     async with at(tmp_path, key=key, serve="127.0.0.1:*") as (node, there):
         process = await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0", detached=True)

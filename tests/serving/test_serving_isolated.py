@@ -1,4 +1,4 @@
-"""Programs that serve from operating-system processes of their own: clients see no difference."""
+"""Programs that serve from isolated OS processes behave the same for clients."""
 
 import asyncio
 import json
@@ -31,7 +31,7 @@ async def served(node, **spec):
     return process
 
 
-async def test_requests_large_bodies_and_a_drain(node):
+async def test_isolated_site_handles_requests_large_bodies_and_drain(node):
     process = await served(node)
     async with Client(process.site.address) as client:
         assert json.loads((await client.ask("/scope")).body)["state"] == {"started": True}
@@ -44,7 +44,7 @@ async def test_requests_large_bodies_and_a_drain(node):
     assert await process.stdout.read() == b"shut down\n"
 
 
-async def test_a_worker_that_dies_is_replaced(node, caplog):
+async def test_dead_worker_is_replaced(node, caplog):
     process = await served(node)
     waiting = asyncio.ensure_future(get(process.site.address, "/wait"))
     await process.stdout.read(8)
@@ -54,7 +54,7 @@ async def test_a_worker_that_dies_is_replaced(node, caplog):
     await until(lambda: "its worker was ended by SIGKILL" in caplog.text)  # it may be told after the answer
 
 
-async def test_its_limits_hold(node, caplog):
+async def test_limits_apply_to_isolated_workers(node, caplog):
     process = await served(node, limits=Limits(output=4))
     assert (await get(process.site.address, "/wait")).status == 502
     await until(lambda: "reached its output limit of 4" in caplog.text)  # it may be told after the answer

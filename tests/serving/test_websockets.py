@@ -1,4 +1,4 @@
-"""A client's WebSocket, without a network or a process: frames go in, and a client reads what leaves."""
+"""WebSocket connections without a network or a process: frames are fed in, and a client parses the output."""
 
 import pytest
 from scripted_connection import Talk
@@ -44,7 +44,7 @@ def frame(opcode, payload, *, end=True, masked=True, reserved=0):
     return bytes([first, (0x80 if masked else 0) | len(payload)]) + bytes(4 * masked) + payload
 
 
-def test_a_handshake():
+def test_handshake_response_has_the_required_headers():
     chat = Chat(b"x-mine: 1\r\nconnection: close\r\nsec-websocket-accept: wrong\r\n", b"b")
     lines = chat.head.lower().split(b"\r\n")[1:]
     assert lines == [
@@ -66,7 +66,7 @@ def test_a_handshake():
         (b"sec-websocket-key", b"sec-websocket-other", 400),
     ],
 )
-def test_handshakes_that_are_none(old, new, status):
+def test_invalid_handshake_is_refused(old, new, status):
     talk = Talk()
     talk.says(HELLO.replace(old, new))
     answer = talk.heard
@@ -83,20 +83,20 @@ def test_handshakes_that_are_none(old, new, status):
         HELLO.replace(b"keep-alive, Upgrade", b"keep-alive"),
     ],
 )
-def test_what_does_not_ask_for_one_is_a_request(hello):
+def test_request_without_upgrade_is_plain_http(hello):
     talk = Talk()
     talk.says(hello)
     assert talk.answer(b"a page")
     assert talk.heard.endswith(b"a page")
 
 
-def test_what_a_client_says_too_early_is_not_lost():
+def test_frames_sent_before_accept_are_kept():
     client = Connection(ConnectionType.CLIENT)
     chat = Chat(early=client.send(TextMessage("early")))
     assert chat.worker.told[-1][2] == "early"
 
 
-def test_pings_are_answered_until_the_end():
+def test_pings_are_answered_until_close():
     chat = Chat()
     chat.sends(Ping(b"1"))
     assert chat.gets() == [Pong(b"1")]
@@ -122,7 +122,7 @@ def test_pings_are_answered_until_the_end():
         (frame(8, b"\x03\xed"), 1002),
     ],
 )
-def test_what_breaks_the_protocol_is_told_why(wrong, code):
+def test_protocol_violation_closes_with_its_code(wrong, code):
     chat = Chat()
     chat.says(wrong, frame(1, b"more"))
     (closed,) = chat.gets()
@@ -130,7 +130,7 @@ def test_what_breaks_the_protocol_is_told_why(wrong, code):
     assert chat.worker.told[-1][:3] == ("forget", 1, code)
 
 
-def test_a_message_that_is_too_long_is_told_so():
+def test_oversized_message_closes_with_1009():
     chat = Chat()
     piece = BytesMessage(bytes(1 << 20), message_finished=False)
     for _ in range(20):
@@ -139,7 +139,7 @@ def test_a_message_that_is_too_long_is_told_so():
     assert (closed.code, chat.transport.end) == (1009, "half")
 
 
-def test_empty_messages_do_not_pile_up():
+def test_empty_messages_trigger_backpressure():
     chat = Chat()
     for _ in range(10_000):
         chat.sends(TextMessage(""))
@@ -148,7 +148,7 @@ def test_empty_messages_do_not_pile_up():
     pytest.fail("it reads on, though the program takes nothing")
 
 
-def test_who_answers_no_ping_is_parted_from():
+def test_unanswered_ping_aborts_the_connection():
     chat = Chat()
     chat.waits(15)
     chat.sends(TextMessage("here"))
@@ -162,7 +162,7 @@ def test_who_answers_no_ping_is_parted_from():
     assert chat.transport.end == "aborted"
 
 
-def test_a_client_whose_answer_is_not_read_is_not_blamed():
+def test_ping_timeout_is_suspended_while_reading_is_paused():
     chat = Chat()
     chat.sends(BytesMessage(bytes(1 << 20)))
     assert not chat.transport.reading, "the program takes nothing"

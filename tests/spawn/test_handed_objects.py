@@ -1,4 +1,4 @@
-"""Functions and objects of the host, for programs that are spawned, served, isolated or elsewhere."""
+"""Host functions and objects for programs that are spawned, served, isolated or remote."""
 
 import asyncio
 import urllib.request
@@ -116,13 +116,13 @@ def program(tmp_path):
     return write
 
 
-async def test_what_an_object_keeps_to_itself_is_not_handed_over():
+async def test_private_attributes_are_not_exported():
     keeper = Keeper(CapStore(hook_of(Store())))
     assert capability_of(keeper) is keeper
     assert set(as_capability(keeper)._methods) == {"ask"}
 
 
-async def test_what_cannot_be_handed_over_is_refused_at_once(node, program):
+async def test_object_without_methods_is_rejected(node, program):
     for given in (3, "tea", {"a": 1}, [price]):
         with pytest.raises(LocalError, match="no method that could be called"):
             await node.spawn(program(PROGRAM), capabilities={"price": given})
@@ -133,7 +133,7 @@ def test_a_class_that_needs_arguments_is_refused():
         exported(Keeper)
 
 
-async def test_counts_name_what_there_is():
+async def test_invalid_call_limits_are_rejected():
     for most, wrong in (
         ({"mail": 1}, "no public method 'mail'"),
         (-1, "0 or more"),
@@ -147,11 +147,11 @@ class TestInside:
     pytestmark = PYTHON_GUESTS
 
     @pytest.mark.parametrize("isolation", ["shared", "process"])
-    async def test_a_program(self, node, program, isolation):
+    async def test_program_calls_host_objects(self, node, program, isolation):
         result = await node.run(program(PROGRAM), capabilities=GIVEN, isolation=isolation)
         assert (result.stdout.splitlines(), result.stderr) == (SAID, "")
 
-    async def test_a_program_that_serves_has_one_object_for_all_its_processes(self, node, program):
+    async def test_serving_processes_share_one_object(self, node, program):
         serve = Serve("127.0.0.1:0", processes=2)
         process = await node.spawn(program(APP), serve=serve, capabilities=GIVEN)
         assert await process.site.ready()
@@ -160,15 +160,15 @@ class TestInside:
         assert await process.wait() == 0
         assert answers == [b"1 to /02 to us", b"3 to /14 to us"]
 
-    async def test_a_snippet_has_them_by_name_too(self, node):
+    async def test_snippet_can_look_up_capabilities_by_name(self, node):
         source = "from wetware.guest import granted\nawait granted('price')('tea') + await price('tea')"
         assert (await node.run(source, capabilities=GIVEN)).value == 5.0
 
-    async def test_a_program_hands_on_its_own_and_others(self, node, program):
+    async def test_program_passes_capabilities_to_a_child(self, node, program):
         result = await node.run(program(PARENT), capabilities=GIVEN, executor=True)
         assert (result.stdout, result.stderr) == ("21 2.5\n", "")
 
-    async def test_counts_hold_for_all_who_were_handed_it(self, node, program):
+    async def test_call_limits_are_shared_by_all_holders(self, node, program):
         given = {"shop": exported(Shop, most={"email": 2}), "price": exported(price, most=3), "own": price}
         source = """
 from wetware.guest import connect
@@ -192,7 +192,7 @@ seen
         result = await node.run(program(PARENT), capabilities=given, executor=True)
         assert "PermissionError: all 3 calls that were granted are used up" in result.stderr
 
-    async def test_on_another_node(self, program):
+    async def test_host_objects_work_on_another_node(self, program):
         async with Cluster() as cluster:
             there = (await cluster.client()).node
             process = await there.spawn(

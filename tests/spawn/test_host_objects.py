@@ -1,4 +1,4 @@
-"""Functions and objects of the host, as a snippet has them."""
+"""Host functions and objects, called from a snippet."""
 
 import asyncio
 import enum
@@ -36,7 +36,7 @@ class Notes:
         return "private"
 
 
-def test_names_are_checked():
+def test_unknown_method_or_plain_value_is_rejected():
     with pytest.raises(LocalError, match="no public method 'delete'"):
         exported(Notes, only=["delete"])
     with pytest.raises(LocalError, match="pass plain data in the `values`"):
@@ -64,7 +64,7 @@ def typed(
 ): ...
 
 
-def test_arguments_become_what_is_declared():
+def test_arguments_are_converted_to_declared_types():
     bound = bind(typed, [1, [1, 2.5]], {"c": "l", "d": {"x": 1}, "e": 1})
     assert bound.arguments == {"a": 1, "b": [1.0, 2.5], "c": Size.LARGE, "d": Point(1.0), "e": 1}
 
@@ -83,7 +83,7 @@ def test_arguments_become_what_is_declared():
         ([1], {"f": 1}, "unexpected keyword argument 'f'"),
     ],
 )
-def test_arguments_that_are_not(positional, named, message):
+def test_mismatched_arguments_raise_type_error(positional, named, message):
     with pytest.raises(TypeError, match=message):
         bind(typed, positional, named)
 
@@ -91,13 +91,13 @@ def test_arguments_that_are_not(positional, named, message):
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_a_function_is_awaited(self, node):
+    async def test_host_function_call_is_awaitable(self, node):
         result = await node.run(
             "[await price('tea'), await price('tea', count=3)]", capabilities={"price": price}
         )
         assert result.value == [2.5, 7.5]
 
-    async def test_several_calls_at_once(self, node):
+    async def test_host_calls_run_concurrently(self, node):
         meet = asyncio.Barrier(5)
 
         async def wait(number: int) -> int:
@@ -107,13 +107,13 @@ class TestInside:
         source = "import asyncio\nawait asyncio.gather(*(wait(i) for i in range(5)))"
         assert (await node.run(source, capabilities={"wait": wait})).value == [0, 1, 2, 3, 4]
 
-    async def test_a_class_is_made_for_each_run(self, node):
+    async def test_class_is_instantiated_per_run(self, node):
         source = "await notes.put('a', b'1')\nawait notes.get('a')"
         assert (await node.run(source, capabilities={"notes": Notes})).value == b"1"
         result = await node.run("await notes.get('a')", capabilities={"notes": Notes})
         assert result.stderr.endswith("KeyError: 'a'\n")
 
-    async def test_errors_of_the_caller_are_told_and_no_others(self, node, caplog):
+    async def test_only_caller_errors_are_revealed_to_the_snippet(self, node, caplog):
         def fail() -> None:
             raise OSError("the password is 1234")
 
@@ -137,7 +137,7 @@ seen
         ]
         assert "1234" in caplog.text
 
-    async def test_attenuated_and_revoked(self, node):
+    async def test_host_object_can_be_attenuated_and_revoked(self, node):
         lease = Membrane()
         notes = Notes()
         notes.kept["a"] = b"1"

@@ -1,4 +1,4 @@
-"""What programs have used, added up over processes."""
+"""Resource usage of programs, summed over processes."""
 
 import asyncio
 import urllib.request
@@ -40,7 +40,7 @@ def price(item: str) -> float:
     return 2.5
 
 
-def test_memory_is_the_highest_sum():
+def test_memory_is_the_peak_of_the_sum():
     usage = Usage()
     one, two, three = Fiber(1_000_000_000, 10), Fiber(500_000_000, 20), Fiber(0, 5)
     for fiber in (one, two):
@@ -53,7 +53,7 @@ def test_memory_is_the_highest_sum():
     assert usage.totals == UsageTotals(1.5, 35)
 
 
-async def test_another_node_is_taken_at_its_word_once():
+async def test_remote_usage_is_counted_once():
     class Process:
         async def info(self):
             share.told(UsageTotals(2.0, 10, 3, 2, 1))
@@ -70,7 +70,7 @@ async def test_another_node_is_taken_at_its_word_once():
     assert not usage._live
 
 
-async def test_who_ends_first(node):
+async def test_usage_is_complete_in_any_exit_order(node):
     usage = Usage()
     parent = await node.spawn(SLEEP, usage=usage)
     child = await node.spawn(SLEEP, parent=parent)
@@ -88,7 +88,7 @@ async def test_who_ends_first(node):
     await other.monitor()
 
 
-async def test_an_old_node_says_that_it_cannot():
+async def test_older_node_reports_missing_features():
     async with Cluster() as cluster:
         there = (await cluster.client()).node
         there.session = Session.new(exec=there.executor)
@@ -102,7 +102,7 @@ async def test_an_old_node_says_that_it_cannot():
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_runs_here_and_elsewhere(self, node):
+    async def test_usage_sums_local_and_remote_runs(self, node):
         async with Cluster() as cluster, WebServer({"/": "hello"}) as web:
             there = (await cluster.client()).node
             for place in (node, there):
@@ -117,7 +117,7 @@ class TestInside:
                 assert (usage.calls, usage.requests) == (3, 2)
                 assert usage.bytes > 500
 
-    async def test_a_program_that_serves(self, node, tmp_path):
+    async def test_usage_covers_serving_processes(self, node, tmp_path):
         path, usage = tmp_path / "app.py", Usage()
         path.write_text(APP)
         serve = Serve("127.0.0.1:0", fresh=True)

@@ -1,4 +1,4 @@
-"""The bytecode cache against a naive model, and in the hands of several threads."""
+"""The bytecode cache, compared with a naive model and used from several threads."""
 
 import threading
 
@@ -24,7 +24,7 @@ def test_a_program_is_found_by_its_cid():
     assert (cache.count, cache.total_bytes) == (1, 5)
 
 
-def test_an_empty_program_is_a_program():
+def test_empty_program_can_be_cached():
     cache = BytecodeCache()
     cid = cache.put(b"")
     assert cache.has(cid)
@@ -33,7 +33,7 @@ def test_an_empty_program_is_a_program():
     cache.unpin(cid)
 
 
-def test_a_claimed_name_is_compared():
+def test_claimed_cid_is_verified():
     cache = BytecodeCache()
     assert cache.put(b"hello", claimed=Cid.of(b"hello")) == Cid.of(b"hello")
     with pytest.raises(CidMismatchError, match="fetch them again"):
@@ -41,7 +41,7 @@ def test_a_claimed_name_is_compared():
     assert cache.count == 1
 
 
-def test_what_was_used_longest_ago_goes_first():
+def test_least_recently_used_is_evicted():
     cache = BytecodeCache(max_count=3)
     a, b, c = (cache.put(x) for x in (b"a", b"b", b"c"))
     cache.get(a)
@@ -50,7 +50,7 @@ def test_what_was_used_longest_ago_goes_first():
     assert [cache.has(x) for x in (a, b, c, d)] == [True, False, True, True]
 
 
-def test_bytes_are_bounded_too():
+def test_total_bytes_are_bounded():
     cache = BytecodeCache(max_bytes=10)
     a = cache.put(b"a" * 4)
     b = cache.put(b"b" * 4)
@@ -59,7 +59,7 @@ def test_bytes_are_bounded_too():
     assert cache.total_bytes == 9
 
 
-def test_what_runs_is_never_dropped():
+def test_pinned_program_is_never_evicted():
     cache = BytecodeCache(max_bytes=10, max_count=2)
     a = cache.put(b"a" * 4, pin=True)
     assert cache.pin(a) == b"a" * 4
@@ -78,7 +78,7 @@ def test_what_runs_is_never_dropped():
     assert not cache.has(a)
 
 
-def test_places_held_by_running_processes_are_a_limit():
+def test_put_fails_when_all_entries_are_pinned():
     cache = BytecodeCache(max_count=1)
     a = cache.put(b"a", pin=True)
     with pytest.raises(LimitError, match="all 1 places") as error:
@@ -95,7 +95,7 @@ def test_a_program_larger_than_the_cache_is_refused():
     assert cache.has(kept)
 
 
-def test_calls_too_many_are_refused():
+def test_unpin_or_pin_of_a_missing_entry_raises():
     cache = BytecodeCache()
     cid = cache.put(b"a")
     with pytest.raises(NotCachedError, match="not pinned"):
@@ -189,7 +189,7 @@ class TestCacheAgainstModelForLong(CacheAgainstModel.TestCase):
     settings = settings(max_examples=1000, stateful_step_count=40, deadline=None)
 
 
-def test_threads_may_share_it():
+def test_cache_is_thread_safe():
     cache = BytecodeCache(max_count=5, max_bytes=60)
     programs = [bytes([n]) * 10 for n in range(12)]
     failures = []

@@ -1,4 +1,4 @@
-"""CIDs: the three test vectors, both texts, and every wrong form refused with its reason."""
+"""CIDs: test vectors, both text encodings, and the error for each invalid form."""
 
 import pytest
 from hypothesis import given
@@ -21,7 +21,7 @@ VECTORS = [
 
 
 @pytest.mark.parametrize(("content", "text"), VECTORS)
-def test_the_three_vectors(content, text):
+def test_cid_matches_test_vectors(content, text):
     cid = Cid.of(content)
     assert str(cid) == text
     assert Cid.parse(text) == cid
@@ -33,7 +33,7 @@ def test_the_three_vectors(content, text):
 
 
 @given(st.binary(max_size=300))
-def test_both_texts_are_read_back(content):
+def test_base58_and_base32_round_trip(content):
     cid = Cid.of(content)
     assert Cid.parse(str(cid)) == Cid.parse(cid.base32) == Cid(cid.binary) == cid
     assert cid.base32[0] == "b"
@@ -47,7 +47,7 @@ def test_other_bytes_do_not_verify():
 
 
 @given(st.binary(min_size=64, max_size=64))
-def test_any_digest_has_a_text(digest):
+def test_any_digest_round_trips_through_text(digest):
     cid = Cid(bytes.fromhex("01e40f1e40") + digest)
     assert Cid.parse(str(cid)) == cid
     assert str(cid).startswith("z26L4m")
@@ -76,7 +76,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("text", WRONG, ids=lambda text: text[:30] or "empty")
-def test_wrong_texts_are_refused_with_their_reason(text):
+def test_invalid_text_is_refused_with_its_reason(text):
     with pytest.raises(InvalidCidError, match=WRONG[text]) as error:
         Cid.parse(text)
     assert isinstance(error.value, LocalError)
@@ -95,13 +95,13 @@ def test_wrong_texts_are_refused_with_their_reason(text):
         (bytes.fromhex("01e40f1e40") + b"x" * 65, "65 bytes"),
     ],
 )
-def test_wrong_binaries_are_refused_with_their_reason(binary, reason):
+def test_invalid_binary_is_refused_with_its_reason(binary, reason):
     with pytest.raises(InvalidCidError, match=reason):
         Cid(binary)
 
 
 @given(st.text(max_size=130))
-def test_no_text_breaks_the_reader(text):
+def test_arbitrary_text_parses_or_raises_invalid_cid(text):
     try:
         cid = Cid.parse(text)
     except InvalidCidError:
@@ -109,6 +109,6 @@ def test_no_text_breaks_the_reader(text):
     assert text in (str(cid), cid.base32)
 
 
-def test_a_cid_equals_no_other_kind_of_thing():
+def test_cid_is_hashable_and_differs_from_its_text():
     assert Cid.of(b"") != str(Cid.of(b""))
     assert {Cid.of(b"a"): 1}[Cid.of(b"a")] == 1

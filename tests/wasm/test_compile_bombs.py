@@ -1,4 +1,4 @@
-"""Small programs that would compile for minutes: refused or given up, and nothing left behind."""
+"""Small programs that would take minutes to compile are refused or cancelled, and leak nothing."""
 
 import asyncio
 import contextlib
@@ -50,7 +50,7 @@ async def none_but(before):
             await asyncio.sleep(0.01)
 
 
-async def test_a_bomb_is_ended_by_its_deadline(node, monkeypatch):
+async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
     before = children()
     monkeypatch.setattr(compiling, "OWN", Allowance(seconds=0.5))
     with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds"):
@@ -59,13 +59,13 @@ async def test_a_bomb_is_ended_by_its_deadline(node, monkeypatch):
     assert await (await node.spawn(nested_loops(30))).wait() == 0
 
 
-async def test_the_deadline_is_the_users_to_choose():
+async def test_compile_deadline_is_configurable():
     async with Node(cache=False, load_seconds=0.5) as node:
         with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds; raise the limit"):
             await node.load(BOMB)
 
 
-async def test_how_far_it_is_can_be_asked(node):
+async def test_compile_progress_is_reported(node):
     before = children()
     assert node.compile_progress is None
     loading = asyncio.create_task(node.load(BOMB))
@@ -79,13 +79,13 @@ async def test_how_far_it_is_can_be_asked(node):
     assert node.compile_progress is None
 
 
-async def test_a_bomb_is_ended_by_its_memory(node, monkeypatch):
+async def test_compile_bomb_hits_the_memory_limit(node, monkeypatch):
     monkeypatch.setattr(compiling, "OWN", Allowance(memory_bytes=160 << 20))
     with pytest.raises(CompileLimitError, match="bytes of memory"):
         await node.load(BOMB)
 
 
-async def test_nobody_waits_for_it_any_more(node):
+async def test_compilation_stops_when_its_last_waiter_cancels(node):
     """Of two that wait for one program the first goes, then the second, and with it the compilation."""
     before = children()
     waiting = [asyncio.create_task(node.load(BOMB)) for _ in range(2)]
@@ -100,7 +100,7 @@ async def test_nobody_waits_for_it_any_more(node):
     await none_but(before)
 
 
-async def test_who_comes_after_a_compilation_was_given_up_begins_anew(node):
+async def test_load_after_a_cancelled_compilation_starts_again(node):
     before = children()
     first = asyncio.create_task(node.load(BOMB))
     await compiling_now(before)
@@ -115,7 +115,7 @@ async def test_who_comes_after_a_compilation_was_given_up_begins_anew(node):
         await second
 
 
-async def test_a_node_closes_while_it_compiles():
+async def test_closing_the_node_stops_compilation():
     before = children()
     async with asyncio.timeout(60), Node(runners=1, cache=False) as node:
         waiting = [asyncio.ensure_future(node.load(nested_loops(60_000 + n))) for n in range(4)]
@@ -126,7 +126,7 @@ async def test_a_node_closes_while_it_compiles():
     assert children() <= before
 
 
-async def test_a_load_that_is_cancelled_waits_for_its_thread(node, monkeypatch):
+async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
     """A thread that compiles uses the engine, which must not be closed under it."""
     done = []
     compile_here = compiler_module.Compiler._compile_here
@@ -149,7 +149,7 @@ async def test_a_load_that_is_cancelled_waits_for_its_thread(node, monkeypatch):
 
 
 @pytest.mark.parametrize("bomb", [nested_loops, loops_over_many_variables])
-async def test_what_is_compiled_here_is_tiny(node, bomb, monkeypatch):
+async def test_only_tiny_programs_compile_in_process(node, bomb, monkeypatch):
     """The border is the code's size: what is above goes to a child, whatever it is."""
     asked = []
 

@@ -1,4 +1,4 @@
-"""The cache of compiled programs: what is found is what was stored, by us, and nobody else."""
+"""The cache of compiled programs returns only intact entries that this user stored."""
 
 import logging
 import os
@@ -35,7 +35,7 @@ def payload(path):
     return path.read_bytes()[:-TRAILER]
 
 
-def test_what_was_stored_is_found(cache):
+def test_stored_entry_is_found(cache):
     assert cache.find(key()) is None
     path = cache.store(key(), CODE)
     assert cache.find(key()) == path
@@ -45,7 +45,7 @@ def test_what_was_stored_is_found(cache):
     assert CompiledCache(cache.directory).find(key()) == path  # another process, the same secret
 
 
-def test_everything_that_goes_in_makes_another_name():
+def test_every_input_changes_the_key():
     names = {
         entry_key(b"a", engine="b", configuration="c", target="d"),
         entry_key(b"x", engine="b", configuration="c", target="d"),
@@ -60,7 +60,7 @@ def test_everything_that_goes_in_makes_another_name():
         CompiledCache.find(CompiledCache.__new__(CompiledCache), "../../etc/passwd")
 
 
-def test_files_are_ours_alone(cache):
+def test_cache_files_are_private(cache):
     path = cache.store(key(), CODE)
     assert path.stat().st_mode & 0o777 == 0o600
     assert cache.directory.stat().st_mode & 0o777 == 0o700
@@ -91,14 +91,14 @@ def test_a_damaged_entry_is_removed_with_a_warning(cache, caplog, damage):
     assert cache.store(key(), CODE) == cache.find(key()) == path
 
 
-def test_an_entry_of_another_name_is_refused(cache):
+def test_swapped_entry_is_refused(cache):
     """Whoever exchanged two good entries would run one program under the name of another."""
     one, two = cache.store(key(1), CODE), cache.store(key(2), CODE[::-1])
     two.replace(one)
     assert cache.find(key(1)) is None
 
 
-def test_an_entry_that_another_user_made_is_refused(cache, tmp_path):
+def test_entry_with_another_secret_is_refused(cache, tmp_path):
     """Somebody who knows everything but the secret."""
     other = CompiledCache(tmp_path / "other")
     foreign = other.store(key(), b"evil")
@@ -106,7 +106,7 @@ def test_an_entry_that_another_user_made_is_refused(cache, tmp_path):
     assert cache.find(key()) is None
 
 
-def test_an_entry_that_others_could_write_is_refused(cache):
+def test_world_writable_entry_is_refused(cache):
     path = cache.store(key(), CODE)
     path.chmod(0o666)
     assert cache.find(key()) is None
@@ -122,7 +122,7 @@ def test_links_and_pipes_are_refused(cache, tmp_path):
     assert cache.find(key(1)) == real
 
 
-def test_the_engine_maps_what_it_finds(cache, c_program, tmp_path):
+def test_engine_loads_and_runs_a_cached_entry(cache, c_program, tmp_path):
     engine = wasmtime.Engine()
     bytecode = c_program("hello").read_bytes()
     name = entry_key(Cid.of(bytecode).digest, engine="w", configuration="", target="")
@@ -140,7 +140,7 @@ def test_the_engine_maps_what_it_finds(cache, c_program, tmp_path):
     assert (tmp_path / "out").read_text() == "hello, cache\n"
 
 
-def test_what_the_engine_refuses_is_removed(cache, caplog):
+def test_entry_rejected_by_the_engine_is_removed(cache, caplog):
     path = cache.store(key(), CODE)
     engine = wasmtime.Engine()
     with caplog.at_level(logging.WARNING):
@@ -150,7 +150,7 @@ def test_what_the_engine_refuses_is_removed(cache, caplog):
     assert cache.load(key(), Path.read_bytes) is None
 
 
-def test_an_entry_that_vanishes_is_missing(cache, caplog):
+def test_vanished_entry_is_a_silent_miss(cache, caplog):
     path = cache.store(key(), CODE)
 
     def vanish(found):
@@ -162,7 +162,7 @@ def test_an_entry_that_vanishes_is_missing(cache, caplog):
     assert not caplog.text
 
 
-def test_what_was_used_longest_ago_goes_first(tmp_path):
+def test_least_recently_used_is_evicted(tmp_path):
     size = 1000
     cache = CompiledCache(tmp_path / "cache", max_bytes=3 * (size + TRAILER))
     for n in range(3):
@@ -173,7 +173,7 @@ def test_what_was_used_longest_ago_goes_first(tmp_path):
     assert cache.total_bytes <= cache.max_bytes
 
 
-def test_what_is_larger_than_the_cache_is_not_stored(tmp_path, caplog):
+def test_entry_larger_than_the_cache_is_not_stored(tmp_path, caplog):
     cache = CompiledCache(tmp_path / "cache", max_bytes=1000)
     kept = cache.store(key(1), bytes(500))
     with caplog.at_level(logging.WARNING):
@@ -187,7 +187,7 @@ def test_what_is_larger_than_the_cache_is_not_stored(tmp_path, caplog):
     ("where", "what"),
     [(tempfile, "mkstemp"), (Path, "write_bytes"), (Path, "replace")],
 )
-def test_a_full_disk_is_no_error(cache, monkeypatch, caplog, where, what):
+def test_full_disk_only_logs_a_warning(cache, monkeypatch, caplog, where, what):
     def full(*args, **kwargs):
         raise OSError(28, "No space left on device")
 
@@ -198,7 +198,7 @@ def test_a_full_disk_is_no_error(cache, monkeypatch, caplog, where, what):
     assert [path.name for path in cache.directory.iterdir()] == ["secret"]
 
 
-def test_what_a_dead_writer_left_is_cleared_away(cache):
+def test_stale_scratch_files_are_removed(cache):
     old, new = cache.scratch(), cache.scratch()
     os.utime(old, (1, 1))
     cache.store(key(), CODE)
@@ -206,7 +206,7 @@ def test_what_a_dead_writer_left_is_cleared_away(cache):
     assert new.exists()
 
 
-def test_a_file_filled_by_another_is_adopted(cache):
+def test_scratch_file_can_be_adopted(cache):
     scratch = cache.scratch()
     scratch.write_bytes(CODE)
     path = cache.adopt(key(), scratch)
@@ -215,7 +215,7 @@ def test_a_file_filled_by_another_is_adopted(cache):
     assert cache.find(key()) == path
 
 
-def test_what_cannot_be_adopted_stays_usable(tmp_path, caplog):
+def test_scratch_file_stays_usable_if_adoption_fails(tmp_path, caplog):
     cache = CompiledCache(tmp_path / "cache", max_bytes=100)
     scratch = cache.scratch()
     scratch.write_bytes(CODE)
@@ -243,7 +243,7 @@ print("bad", bad)
 """
 
 
-def test_several_processes_share_it(tmp_path):
+def test_several_processes_share_the_cache(tmp_path):
     environment = {**os.environ, "PYTHONPATH": str(Path(wetware.__file__).parent.parent)}
     writers = [
         subprocess.Popen(
@@ -275,7 +275,7 @@ def test_threads_agree_on_the_secret(tmp_path):
     assert [p.name for p in directory.iterdir()] == ["secret"]
 
 
-def test_a_broken_secret_is_made_anew(cache):
+def test_corrupt_secret_is_regenerated(cache):
     path = cache.store(key(), CODE)
     (cache.directory / "secret").write_bytes(b"short")
     again = CompiledCache(cache.directory)
@@ -285,7 +285,7 @@ def test_a_broken_secret_is_made_anew(cache):
     assert CompiledCache(cache.directory).find(key())
 
 
-def test_a_file_system_without_hard_links_has_secrets_too(tmp_path, monkeypatch):
+def test_secret_works_without_hard_link_support(tmp_path, monkeypatch):
     def unsupported(self, target):
         raise PermissionError(1, "Operation not permitted")
 
@@ -329,7 +329,7 @@ def test_a_file_in_the_place_of_the_directory_is_refused(tmp_path):
             CompiledCache(path)
 
 
-def test_where_caches_belong(monkeypatch, tmp_path):
+def test_cache_root_follows_environment_variables(monkeypatch, tmp_path):
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "w"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "x"))
     monkeypatch.setenv("HOME", str(tmp_path / "h"))
@@ -343,7 +343,7 @@ def test_where_caches_belong(monkeypatch, tmp_path):
     assert cache_root() == tmp_path / "h" / ".cache" / "wetware"
 
 
-def test_grants_that_overlap_are_told(cache, tmp_path):
+def test_overlapping_paths_are_detected(cache, tmp_path):
     inside = cache.directory / "inside"
     inside.mkdir()
     link = tmp_path / "link"
@@ -378,7 +378,7 @@ def test_storing_does_not_list_the_directory_each_time(tmp_path, monkeypatch):
     assert len(list(cache.directory.glob("*.cwasm"))) <= 1000
 
 
-def test_a_cleaner_takes_everything(tmp_path):
+def test_cache_recovers_after_its_directory_is_deleted(tmp_path):
     """A node that runs on keeps what it compiles, for others too."""
     cache = CompiledCache(tmp_path / "cache")
     shutil.rmtree(cache.directory)

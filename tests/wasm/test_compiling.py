@@ -1,4 +1,4 @@
-"""Compiling in a child: every way it can end, and nothing left behind."""
+"""Compiling in a child process: every outcome, and cleanup afterwards."""
 
 import asyncio
 import gc
@@ -63,11 +63,11 @@ def gone(pid):
     return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
 
 
-async def test_the_result_is_in_the_file(output):
+async def test_result_is_written_to_the_output_file(output):
     assert await run(output, "reverse") == b"edocetyb"
 
 
-async def test_large_bytecode_goes_through(output):
+async def test_large_and_empty_bytecode_are_transferred(output):
     bytecode = os.urandom(5_000_001)
     assert await run(output, "reverse", bytecode) == bytecode[::-1]
     assert await run(output, "reverse", b"") == b""
@@ -100,19 +100,19 @@ async def test_an_invalid_module_is_refused_in_one_line(output):
         ("refuse_without_reason", "the program cannot be compiled: the compiler gave no reason"),
     ],
 )
-async def test_what_the_compiler_says_is_told(output, compiler, message):
+async def test_compiler_error_message_is_reported(output, compiler, message):
     with pytest.raises(InvalidModuleError) as error:
         await run(output, compiler)
     assert str(error.value) == message
 
 
-async def test_much_talk_is_cut_short(output):
+async def test_long_compiler_output_is_truncated(output):
     with pytest.raises(InvalidModuleError) as error:
         await run(output, "chatter")
     assert len(str(error.value)) < 100_000
 
 
-async def test_the_deadline_ends_it(output, tmp_path):
+async def test_deadline_kills_the_compiler(output, tmp_path):
     started = tmp_path / "started"
     with pytest.raises(CompileLimitError, match=r"longer than 1\.5 seconds") as error:
         await run(output, "wait_forever", str(started).encode(), seconds=1.5)
@@ -122,20 +122,20 @@ async def test_the_deadline_ends_it(output, tmp_path):
         assert gone(int(started.read_text()))
 
 
-async def test_the_cpu_limit_ends_it(output):
+async def test_cpu_limit_kills_the_compiler(output):
     with pytest.raises(CompileLimitError, match="1 seconds of CPU") as error:
         await run(output, "compute_forever", cpu_seconds=1)
     assert error.value.limit == "compile-cpu"
 
 
 @pytest.mark.parametrize("compiler", ["take_memory", "abort"])
-async def test_too_much_memory_is_told(output, compiler):
+async def test_memory_limit_is_reported(output, compiler):
     with pytest.raises(CompileLimitError, match="bytes of memory") as error:
         await run(output, compiler, memory_bytes=4 << 30)
     assert (error.value.limit, error.value.allowed) == ("compile-memory", 4 << 30)
 
 
-async def test_the_compiler_itself_runs_out_of_memory(output):
+async def test_real_compiler_out_of_memory_is_reported(output):
     """A real compilation in too small an address space: the engine aborts, and this process lives."""
     functions = "".join(f"(func (drop (i32.const {n})))" for n in range(60_000))
     binary = bytes(wasmtime.wat2wasm(f"(module {functions})"))
@@ -143,25 +143,25 @@ async def test_the_compiler_itself_runs_out_of_memory(output):
         await run(output, "wasmtime", binary, memory_bytes=160 << 20)
 
 
-async def test_a_crash_is_told(output):
+async def test_compiler_crash_is_reported(output):
     with pytest.raises(BrokenError, match="ended with -11"):
         await run(output, "crash")
 
 
-async def test_a_missing_compiler_is_told(output):
+async def test_missing_compiler_is_reported(output):
     with pytest.raises(BrokenError, match="no attribute 'nothing'"):
         await run(output, "nothing")
     with pytest.raises(BrokenError, match="No module named 'no_such_module'"):
         await CompileProcesses().compile(b"", output, compiler="no_such_module:f")
 
 
-async def test_a_missing_python_is_told(output, monkeypatch):
+async def test_missing_python_is_reported(output, monkeypatch):
     monkeypatch.setattr(sys, "executable", "/nonexistent/python")
     with pytest.raises(BrokenError, match="no process for compiling could be started"):
         await run(output, "reverse")
 
 
-async def test_cancelling_kills_it(output, tmp_path):
+async def test_cancellation_kills_the_compiler(output, tmp_path):
     started = tmp_path / "started"
     task = asyncio.create_task(run(output, "wait_forever", str(started).encode()))
     await until(lambda: started.exists() and started.read_text())
@@ -171,7 +171,7 @@ async def test_cancelling_kills_it(output, tmp_path):
     assert gone(int(started.read_text()))
 
 
-async def test_it_ends_with_its_parent(output, tmp_path):
+async def test_compiler_exits_with_its_parent(output, tmp_path):
     """The parent is killed, so that it can clean up nothing."""
     started = tmp_path / "started"
     program = (
@@ -194,7 +194,7 @@ async def test_it_ends_with_its_parent(output, tmp_path):
     await until(lambda: gone(child))
 
 
-async def test_a_child_is_kept_for_the_next_module(output, processes):
+async def test_child_is_reused_for_the_next_module(output, processes):
     first = await whose(output, processes)
     assert await run(output, "reverse", processes=processes) == b"edocetyb"
     with pytest.raises(InvalidModuleError):
@@ -207,7 +207,7 @@ async def test_a_child_is_kept_for_the_next_module(output, processes):
 
 
 @pytest.mark.parametrize("compiler", ["crash", "abort", "take_memory", "nothing", "leave"])
-async def test_a_child_that_failed_is_not_used_again(output, processes, compiler):
+async def test_failed_child_is_not_reused(output, processes, compiler):
     first = await whose(output, processes)
     with pytest.raises((BrokenError, CompileLimitError)):
         await run(output, compiler, processes=processes, memory_bytes=4 << 30)
@@ -215,7 +215,7 @@ async def test_a_child_that_failed_is_not_used_again(output, processes, compiler
     assert await whose(output, processes) != first
 
 
-async def test_a_child_that_was_killed_while_it_waited_is_replaced(output, processes):
+async def test_child_killed_while_idle_is_replaced(output, processes):
     first = await whose(output, processes)
     os.kill(first, signal.SIGKILL)
     await until(lambda: gone(first))
@@ -223,14 +223,14 @@ async def test_a_child_that_was_killed_while_it_waited_is_replaced(output, proce
     assert await whose(output, processes) != first
 
 
-async def test_a_child_ends_when_it_has_waited_for_nothing(output, processes, monkeypatch):
+async def test_idle_child_exits(output, processes, monkeypatch):
     monkeypatch.setattr(compiling, "IDLE", 0.01)
     first = await whose(output, processes)
     await until(lambda: gone(first))
     assert await whose(output, processes) != first
 
 
-async def test_a_big_module_gets_no_successor(output, processes, monkeypatch):
+async def test_child_is_not_reused_after_a_large_module(output, processes, monkeypatch):
     """What it took stays with its process."""
     monkeypatch.setattr(compiling, "ORDINARY", 10)
     first = await whose(output, processes)
@@ -238,7 +238,7 @@ async def test_a_big_module_gets_no_successor(output, processes, monkeypatch):
     assert gone(first)
 
 
-async def test_limits_are_each_modules_own(output, processes):
+async def test_limits_reset_for_each_module(output, processes):
     """The CPU that one module took is not counted against the next, and no limit stays behind."""
     for _ in range(3):
         await run(output, "compute_a_little", processes=processes, cpu_seconds=1)
@@ -247,7 +247,7 @@ async def test_limits_are_each_modules_own(output, processes):
     assert found == repr(tuple(hard)).encode()
 
 
-async def test_only_so_many_are_compiled_at_once(output, processes, tmp_path):
+async def test_concurrency_is_limited_per_allowance(output, processes, tmp_path):
     """One allowance is exhausted; what has another one is compiled all the same."""
     started = [tmp_path / "one", tmp_path / "two"]
     tasks = [
@@ -266,7 +266,7 @@ async def test_only_so_many_are_compiled_at_once(output, processes, tmp_path):
     assert all(gone(int(path.read_text())) for path in started)
 
 
-async def test_modules_do_not_come_from_the_current_directory(output, tmp_path, monkeypatch):
+async def test_child_does_not_import_from_the_current_directory(output, tmp_path, monkeypatch):
     """Whoever runs a program in a directory of somebody else must not run that directory's Python."""
     hostile = tmp_path / "hostile"
     (hostile / "wetware").mkdir(parents=True)
@@ -277,7 +277,7 @@ async def test_modules_do_not_come_from_the_current_directory(output, tmp_path, 
     assert "" not in paths
 
 
-async def test_what_others_have_sent_yields_to_all_else(output):
+async def test_untrusted_modules_compile_at_low_priority(output):
     """One after the other: a process that waits is taken for a module of the same kind alone."""
     processes = CompileProcesses()
     try:
@@ -292,7 +292,7 @@ async def test_what_others_have_sent_yields_to_all_else(output):
     assert second == third >= 10
 
 
-def test_messages_come_in_one_line():
+def test_compiler_message_is_one_line():
     assert compiler_message("") == "the compiler gave no reason"
     assert compiler_message("one\n") == "one"
     assert (

@@ -1,4 +1,4 @@
-"""The content of a component's memory, taken out of it."""
+"""Extracting the initial memory content from a component."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def component(*modules):
     return wat_to_wasm(f"(component {' '.join(f'(core module {module})' for module in modules)})".encode())
 
 
-def test_data_becomes_content():
+def test_data_segments_become_memory_content():
     """Each segment lies at its place, the later one above the earlier one; all else is as it was."""
     function = '(func (export "f") (result i32) (i32.load (i32.const 8)))'
     data = '(data (i32.const 8) "hello") (data (i32.const 65530) "end") (data (i32.const 9) "EL")'
@@ -40,11 +40,11 @@ def test_data_becomes_content():
         ["(func)"],
     ],
 )
-def test_data_that_has_to_stay(modules):
+def test_unsupported_data_layout_is_left_in_place(modules):
     assert without_data(component(*modules)) is None
 
 
-def test_a_large_module_keeps_its_size():
+def test_module_size_is_reencoded_correctly():
     """The size of a module is written anew, in as many bytes as it takes."""
     code = " ".join(["(func (nop))"] * 200)
     found = without_data(component(f'(memory 1) {code} (data (i32.const 0) "{"x" * 20000}")'))

@@ -1,4 +1,4 @@
-"""A process that was confined tries what a worker has no business with."""
+"""A confined process attempts operations that are forbidden to a worker."""
 
 import json
 import signal
@@ -65,7 +65,7 @@ def port():
 
 
 @pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
-def test_a_confined_process_reaches_what_was_granted_alone(tmp_path, port):
+def test_confined_process_can_access_only_its_grants(tmp_path, port):
     for name in ("read-only", "writable"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "file").write_text("content")
@@ -77,14 +77,14 @@ def test_a_confined_process_reaches_what_was_granted_alone(tmp_path, port):
     ]
 
 
-def test_without_directories_it_opens_no_file_at_all(tmp_path, port):
+def test_no_file_can_be_opened_without_directories(tmp_path, port):
     (tmp_path / "file").write_text("content")
     assert done_by(tmp_path, tmp_path, port, granted=False) == ["take memory"]
 
 
 @pytest.mark.parametrize("machine", ["x86_64", "aarch64"])
 @pytest.mark.parametrize("files", [False, True])
-def test_every_jump_of_the_filter_stays_in_it(machine, files):
+def test_filter_jumps_stay_in_bounds(machine, files):
     program = filter_program(machine, 1, files=files)
     code = [program[at : at + 8] for at in range(0, len(program), 8)]
     for place, instruction in enumerate(code):
@@ -103,7 +103,7 @@ while True:
 """
 
 
-def test_who_uses_up_his_processor_time_is_ended_by_the_signal_that_says_so():
+def test_cpu_rlimit_signal_is_reported_as_the_cpu_limit():
     """Should his node not have done it. What is told then is the limit, and no crash."""
     child = subprocess.run([sys.executable, "-c", ENDLESS], check=False)
     assert child.returncode == -signal.SIGXCPU
@@ -125,7 +125,7 @@ except InternalError as error:
 """
 
 
-def test_a_process_with_other_threads_is_not_confined():
+def test_multithreaded_process_cannot_be_confined():
     """They would go on to open every file of the node's user."""
     child = subprocess.run([sys.executable, "-c", THREADED], stdout=subprocess.PIPE, text=True, check=True)
     assert "a worker has 2 threads" in child.stdout

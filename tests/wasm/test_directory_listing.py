@@ -1,4 +1,4 @@
-"""Directories are read whole, and given out in pieces of any size."""
+"""Directories are read completely, and returned in chunks of any size."""
 
 import struct
 from types import SimpleNamespace
@@ -26,7 +26,7 @@ def cookies(content):
 
 
 @pytest.mark.parametrize("length", [24, 60, 100, 4096, 10**6])
-def test_a_guest_reads_all_of_it_in_pieces(length):
+def test_chunked_reads_return_every_entry(length):
     """As C libraries do: go on from the last entry that came whole."""
     whole, listings, cookie, seen = raw(300), Listings(), 0, []
     listings.keep(3, Listing(0, whole, complete=True))
@@ -42,7 +42,7 @@ def test_a_guest_reads_all_of_it_in_pieces(length):
     assert listings.piece(3, cookie, length) is None, "what was read to its end is forgotten"
 
 
-def test_any_place_can_be_gone_back_to():
+def test_listing_can_seek_to_any_cookie():
     found = Listing(0, raw(100), complete=True)
     later = found.piece(70, 200)
     assert cookies(found.piece(5, 200))[0] == 6
@@ -50,13 +50,13 @@ def test_any_place_can_be_gone_back_to():
     assert found.piece(1000, 200) is None
 
 
-def test_a_part_of_a_directory_is_not_taken_for_its_end():
+def test_partial_listing_is_not_treated_as_complete():
     part = Listing(0, raw(100), complete=False)
     assert part.piece(0, 100) is not None
     assert part.piece(99, 100) is None
 
 
-def test_what_is_kept_is_bounded(monkeypatch):
+def test_cached_listings_are_bounded(monkeypatch):
     monkeypatch.setattr(listing, "KEPT", 3 * len(raw(100)))
     listings = Listings()
     for descriptor in range(10):
@@ -66,12 +66,12 @@ def test_what_is_kept_is_bounded(monkeypatch):
 
 
 @pytest.mark.parametrize("damage", [b"", bytes(23), b"\xff" * 24, b"\xff" * 1000])
-def test_what_is_no_entry_ends_the_reading(damage):
+def test_malformed_entry_ends_the_listing(damage):
     assert cookies(raw(3) + damage) == [1, 2, 3]
 
 
 @pytest.mark.parametrize("window", [4096, listing.WINDOW])
-def test_a_component_is_shown_every_file(tmp_path, monkeypatch, window):
+def test_component_lists_every_file(tmp_path, monkeypatch, window):
     monkeypatch.setattr("wetware.wasm.wasi2.file_store.WINDOW", window)
     names = {f"file-{number}" for number in range(500)}
     for name in names:

@@ -1,4 +1,4 @@
-"""A process's files in memory: as on a disk, within bounds, and as a whole."""
+"""A process's in-memory file tree: disk semantics, limits, and saving and restoring."""
 
 import pytest
 
@@ -67,7 +67,7 @@ def refused(code, call, *arguments, **options):
     assert caught.value.code == code
 
 
-def test_files_are_where_they_were_put(tree):
+def test_equivalent_paths_reach_the_same_file(tree):
     tree.change("path_create_directory", 3, "a")
     write(tree, "a/b", b"one")
     for same in ("a/b", "./a//b", "a/../a/b", "../a/b", "tmp/../a/b"):
@@ -83,14 +83,14 @@ def test_files_are_where_they_were_put(tree):
     refused("is-directory", tree.change, "path_unlink_file", 3, "a")
 
 
-def test_what_a_descriptor_was_opened_for(tree):
+def test_descriptor_access_mode_is_enforced(tree):
     write(tree, "a", b"one")
     refused("bad-descriptor", tree.write, opened(tree, "a"), b"two", 0)
     only_written = tree.open(3, 1, "a", 0, read=False, write=True)
     refused("bad-descriptor", tree.read, only_written, 1, 0)
 
 
-def test_moving(tree):
+def test_rename_moves_files_and_directories(tree):
     write(tree, "a", b"one")
     write(tree, "b", b"two")
     tree.rename(3, "a", 3, "b")
@@ -106,7 +106,7 @@ def test_moving(tree):
     assert names(tree, "e/c") == ["d"]
 
 
-def test_links(tree):
+def test_hard_links_and_symlinks_work(tree):
     write(tree, "a", b"one")
     tree.link(3, 0, "a", 3, "b")
     tree.symlink("/b", 3, "c")
@@ -117,7 +117,7 @@ def test_links(tree):
     refused("cross-device", tree.link, 3, 0, "b", 3, "tmp/b")
 
 
-def test_what_does_not_fit(tree, memory):
+def test_write_beyond_capacity_is_short_or_refused(tree, memory):
     write(tree, "a", bytes(900))
     number = opened(tree, "a", write=True)
     refused("insufficient-space", tree.write, number, bytes(101), 900)
@@ -131,7 +131,7 @@ def test_what_does_not_fit(tree, memory):
     write(tree, "tmp/b", b"1")
 
 
-def test_bytes_stay_as_long_as_somebody_has_them(tree, memory):
+def test_unlinked_file_is_freed_on_last_close(tree, memory):
     before = memory.held
     number = opened(tree, "a", CREATE, write=True)
     tree.write(number, bytes(1000), 0)
@@ -144,7 +144,7 @@ def test_bytes_stay_as_long_as_somebody_has_them(tree, memory):
     write(tree, "b", bytes(1000))
 
 
-def test_devices_and_mounts_are_found_and_not_listed(tree):
+def test_devices_and_mounts_are_accessible_but_unlisted(tree):
     write(tree, "mine", b"")
     assert names(tree) == ["mine"]
     number = opened(tree, "dev/null", CREATE | TRUNCATE, write=True)
@@ -153,7 +153,7 @@ def test_devices_and_mounts_are_found_and_not_listed(tree):
     refused("read-only", write, tree, "dev/other", b"")
 
 
-def test_what_a_program_came_with_cannot_be_changed(memory):
+def test_bundled_files_are_read_only(memory):
     tree = FileTree(OWN, memory.hold)
     tree.mount("here/app", folder_of([("main.py", "é".encode()), ("sub/data", b"x")]))
     assert (names(tree), names(tree, "here/app")) == (["here"], ["main.py", "sub"])
@@ -164,7 +164,7 @@ def test_what_a_program_came_with_cannot_be_changed(memory):
     refused("read-only", write, tree, "new", b"")
 
 
-def test_what_was_changed_is_told_once(tree):
+def test_changed_files_are_reported_once(tree):
     tree.put("given/a", b"1")
     tree.put("given/b", b"1")
     assert tree.changed() == {}
@@ -177,7 +177,7 @@ def test_what_was_changed_is_told_once(tree):
     assert tree.changed() == {}
 
 
-def test_it_is_saved_and_put_back_as_a_whole(tree, memory):
+def test_tree_is_saved_and_restored(tree, memory):
     tree.put("sub/a", b"1")
     tree.symlink("sub/a", 3, "link")
     for folder in ("empty", "x.db.lock"):  # an open transaction needs its lock after the restore

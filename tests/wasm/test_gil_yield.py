@@ -1,4 +1,4 @@
-"""A busy event loop rests now and then while runners wait for their turn, and an idle one is left alone."""
+"""A busy event loop periodically releases the GIL while runners wait. An idle loop is not paused."""
 
 import pytest
 
@@ -42,21 +42,21 @@ def time():
     return Time()
 
 
-def test_a_busy_loop_rests(time):
+def test_busy_loop_yields_the_gil(time):
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [BUSY_LOOK] * 3
     assert time.rests == [REST] * 3
     assert REST <= BUSY_LOOK / 20
 
 
-def test_on_a_slow_machine_it_rests_longer_and_as_large_a_part_of_its_time():
+def test_slow_machine_scales_yield_and_interval_equally():
     time = Time(seconds=8 * REST)
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3
     assert time.rests == [8 * REST] * 3
 
 
-def test_an_idle_loop_is_looked_at_less_often(time):
+def test_idle_loop_is_checked_less_often(time):
     time.gil_yield.begin()
     assert [time.passes(0.1) for _ in range(3)] == [BUSY_LOOK, IDLE_LOOK, IDLE_LOOK]
     assert not time.rests
@@ -65,7 +65,7 @@ def test_an_idle_loop_is_looked_at_less_often(time):
     assert time.passes(0.1) == BUSY_LOOK
 
 
-def test_nobody_looks_when_nobody_waits(time):
+def test_no_checks_while_no_runner_waits(time):
     time.gil_yield.begin()
     time.gil_yield.begin()
     time.wanted = False

@@ -1,4 +1,4 @@
-"""Signals to an isolated Python guest that computes: when there are some, and when there are none."""
+"""When an isolated Python guest that is computing gets signals."""
 
 import os
 import threading
@@ -38,7 +38,7 @@ def watch(roused):
     return SimpleNamespace(lock=threading.Lock(), rouse=roused.append)
 
 
-def test_a_guest_is_signalled_while_there_is_news_and_it_computes(pipe, watch):
+def test_computing_guest_is_signalled_while_events_are_pending(pipe, watch):
     guest = Guest()
     signals = Signals(guest, watch, pipe[0])
     signals.begin()
@@ -67,7 +67,7 @@ def test_a_guest_is_signalled_until_it_has_read_its_stdin(pipe, watch):
     assert guest.signals == 1
 
 
-def test_the_watch_rests_only_where_the_guest_does_not_compute(pipe, watch, roused):
+def test_watch_sleeps_only_while_the_guest_is_idle(pipe, watch, roused):
     signals = Signals(Guest(), watch, pipe[0])
     signals.begin()
     roused.clear()

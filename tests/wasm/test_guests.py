@@ -1,4 +1,4 @@
-"""The guest programs of the tests are what they say: every one is accepted by the engine's own validation."""
+"""The guest programs of the tests build and pass the engine's validation."""
 
 import pytest
 import wasmtime
@@ -36,7 +36,7 @@ def test_a_program_is_built_once(c_program):
     assert c_program("hello", "-O0") != first
 
 
-def test_a_compiler_error_is_told(tmp_path, monkeypatch, c_program):
+def test_compiler_error_is_reported(tmp_path, monkeypatch, c_program):
     monkeypatch.setattr(build, "CACHE", tmp_path / "cache")
     source = tmp_path / "broken.c"
     source.write_text("int main(void) { return ; nonsense }\n")

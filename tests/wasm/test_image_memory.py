@@ -1,4 +1,4 @@
-"""Memories that are used again: whoever comes next finds the image, and zeros behind it."""
+"""Reused memories contain only the image, followed by zeros."""
 
 import ctypes
 import random
@@ -46,7 +46,7 @@ def write(memory, rng, count):
 
 @pytest.mark.parametrize("resident", [ROOM, 8 * PAGE, PAGE])
 @pytest.mark.parametrize("seed", range(4))
-def test_nothing_of_the_last_one_is_left(pages, image, content, monkeypatch, resident, seed):
+def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, resident, seed):
     """However much of it was written to; also where no more than a part is kept in memory."""
     monkeypatch.setattr(written_pages, "RESIDENT", resident)
     rng = random.Random(seed)
@@ -64,7 +64,7 @@ def test_nothing_of_the_last_one_is_left(pages, image, content, monkeypatch, res
 
 
 @pytest.mark.parametrize("resident", [ROOM, 2 * PAGE])
-def test_an_image_of_a_memory(pages, image, monkeypatch, resident):
+def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident):
     """It is as that memory was, for new mappings and for used ones; the first image stays as it was."""
     monkeypatch.setattr(written_pages, "RESIDENT", resident)
     rng = random.Random(2)
@@ -82,14 +82,14 @@ def test_an_image_of_a_memory(pages, image, monkeypatch, resident):
     assert held(_Memory(image, ROOM)) != wanted
 
 
-def test_growing_beyond_its_room(image):
+def test_growth_beyond_the_reservation_fails(image):
     memory = _Memory(image, ROOM)
     with pytest.raises(OSError, match="memory"):
         memory.grow(ROOM + PAGE)
     memory.unmap()
 
 
-def test_copies_whose_images_are_made_in_another_order(pages, image):
+def test_images_match_their_copies_in_any_order(pages, image):
     """Each image is as the memory was when it was copied."""
     rng = random.Random(3)
     memory = _Memory(image, ROOM)

@@ -1,4 +1,4 @@
-"""Objects that are made immortal in a memory: those that a note names, and no others."""
+"""Marking objects in a memory image as immortal: only those that a note lists."""
 
 import struct
 
@@ -31,7 +31,7 @@ def test_noted_objects_become_immortal():
     assert memory[400:406] == bytes((LOAD_IMMORTAL, LOAD, LOAD_IMMORTAL, 0, 1, 2))
 
 
-def test_another_instruction_than_noted():
+def test_unexpected_instruction_leaves_memory_unchanged():
     """Nothing is changed: the places are those of another Python."""
     memory = bytearray(b"\1\0\0\0" * 100) + noted([16], [8])
     before = bytes(memory)
@@ -39,7 +39,7 @@ def test_another_instruction_than_noted():
     assert memory == before
 
 
-def test_a_memory_without_a_note_is_left_alone():
+def test_memory_without_a_note_is_unchanged():
     memory = bytearray(b"\1\0\0\0" * 100)
     assert make_immortal(memory) == 0
     assert memory == b"\1\0\0\0" * 100

@@ -1,4 +1,4 @@
-"""A process whose package is replaced below it says so, and mixes no versions."""
+"""A process whose package is replaced while it runs reports that, and never mixes versions."""
 
 import shutil
 import subprocess
@@ -30,7 +30,7 @@ for use in (lambda: wetware.Node, lambda: asyncio.run(_Child.start(yields=False)
 
 
 @pytest.mark.parametrize("how", ["upgraded", "removed"])
-def test_what_is_not_imported_yet_is_refused(tmp_path, how):
+def test_import_after_package_replacement_is_refused(tmp_path, how):
     shutil.copytree(SRC, tmp_path / "src", ignore=shutil.ignore_patterns("__pycache__"))
     done = subprocess.run(
         [sys.executable, "-P", "-c", PROGRAM, how],

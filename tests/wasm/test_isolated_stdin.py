@@ -1,4 +1,4 @@
-"""The stdin of a guest in a process of its own, which asks its node for it."""
+"""The stdin of an isolated guest, which requests input from its node."""
 
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U32
@@ -20,6 +20,6 @@ class QuickLink:
         return True
 
 
-def test_an_answer_may_come_while_the_question_is_sent():
+def test_reply_may_arrive_while_the_request_is_being_sent():
     stdin = QuickLink(b"all of it").stdin
     assert [stdin.available(None), stdin.read(None, 99), stdin.read(None, 99)] == [9, None, b"all of it"]

@@ -1,4 +1,4 @@
-"""Stores of interpreters that have ended: deleted after the answer, and soon."""
+"""The wasmtime stores of ended interpreters are deleted soon after the result is returned."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def deleted(monkeypatch):
     return stores
 
 
-def test_they_wait_for_whoever_tidies_up_and_few_do(deleted):
+def test_store_deletion_is_deferred_and_bounded(deleted):
     engine = Engine()
     other = engine.with_memories(ImageMemories())
     for number in range(LATER):

@@ -1,4 +1,4 @@
-"""Native modules of Python packages: what is changed in them as they are linked, and what is refused."""
+"""Linking native modules of Python packages: how they are rewritten, and which are refused."""
 
 import re
 from contextlib import suppress
@@ -31,7 +31,7 @@ def compiles(found):
         engine.close()
 
 
-def test_what_catches_becomes_a_block():
+def test_exception_handlers_are_rewritten_to_plain_blocks():
     """Blocks keep their depth, parts that catch go, and what throws ends the program."""
     text = """(import "env" "__cpp_exception" (tag $e (param i32)))
       (func (export "f") (param i32) (result i32)
@@ -65,7 +65,7 @@ def words(*numbers):
 @pytest.mark.parametrize(
     ("flags", "given", "adapted"), [(4, 1, 1), (4, 2, 0), (8, 3, 1), (0x84, 2, 0), (0x93, 1, 0)]
 )
-def test_a_method_with_other_parameters_gets_an_adapter(flags, given, adapted):
+def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted):
     """A `PyMethodDef` at 16: its name at 0, the function, flags, no text."""
     store = "(i32.store (i32.add (global.get 0) (i32.const {})) (i32.add (global.get {}) (i32.const 0)))"
     text = f"""{BASES} {MEMORY} (data (global.get 0) "name{words(0, 0, 0, 0, 0, flags, 0)}")
@@ -78,7 +78,7 @@ def test_a_method_with_other_parameters_gets_an_adapter(flags, given, adapted):
     compiles(found)
 
 
-def test_memory_is_cleared_once():
+def test_start_function_no_longer_clears_memory():
     """The start function of a library keeps its addresses, and no longer clears variables."""
     text = f"""{BASES} {MEMORY} (global $own (mut i32) (i32.const 0)) (start $start) (func $start
       (global.set $own (i32.add (global.get 0) (i32.const 8)))
@@ -93,7 +93,7 @@ def test_memory_is_cleared_once():
         begin_without_clearing(library(text.replace("(i64.const 0)", "(i64.const 1)")))
 
 
-def test_a_name_that_nobody_has_is_told():
+def test_unresolved_symbol_is_reported():
     interpreter = Interpreter(library('(func (export "known"))', name="interpreter"), {}, {}, 65536, 10)
     known = '(import "env" "known" (func))'
     placed = Layout(interpreter, [library(f"{BASES} {known}", memory=100), library(known, name="/two.so")])
@@ -111,12 +111,12 @@ def test_a_name_that_nobody_has_is_told():
         (f'{BASES} (data (global.get 1) "")', "data at an unknown place"),
     ],
 )
-def test_other_modules_are_refused(text, says):
+def test_unsupported_modules_are_refused(text, says):
     with pytest.raises(UnlinkableError, match=says):
         library(text)
 
 
-def test_damaged_libraries_are_errors():
+def test_corrupted_library_raises_a_library_error():
     """Wherever a library ends too early or has a wrong byte, the answer is an error of ours or a module."""
     text = f"""{BASES} {MEMORY} (data (global.get 0) "data") (start $f) (func $f (export "PyInit_fast"))
       (elem (global.get 1) func $f) (func (export "__wasm_apply_data_relocs")
@@ -136,7 +136,7 @@ def test_damaged_libraries_are_errors():
     assert refused > len(whole)
 
 
-def test_only_modules_with_much_code_are_units():
+def test_only_large_modules_become_separate_units():
     """A module of places changes with each program; one with code is the same for all, and is taken out."""
     places = " ".join(
         f'(global (export "place {number:030}") i32 (i32.const {number}))' for number in range(900)

@@ -1,4 +1,4 @@
-"""The memories that the host gives programs: nobody reads beyond his own, in any configuration."""
+"""Host-allocated memories: no program can read beyond its own memory, in any configuration."""
 
 import ctypes
 import os
@@ -53,7 +53,7 @@ def inside():
     return reading(WASM_PAGE - 4, WASM_PAGE, "")
 
 
-def test_so_many_memories_wait_whatever_their_sizes():
+def test_pooled_memories_are_limited_in_number():
     memories = Memories()
     first = memories.make(None, WASM_PAGE, 0, 0)
     memories.give_back(first)
@@ -64,7 +64,7 @@ def test_so_many_memories_wait_whatever_their_sizes():
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_a_program_that_reads_beyond_its_memory_traps(inside, isolation):
+async def test_out_of_bounds_read_traps(inside, isolation):
     """In a node, and in a worker, whose code has no bounds checks."""
     async with Node(runners=1, cache=False) as node:
         process = await node.spawn(inside, isolation=isolation)
@@ -74,7 +74,7 @@ async def test_a_program_that_reads_beyond_its_memory_traps(inside, isolation):
             assert await process.monitor() == BEYOND, place
 
 
-def test_a_program_of_ww_run_that_reads_beyond_its_memory_traps(inside, tmp_path):
+def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
     """Its code has no bounds checks, either. 134 is the exit code of a trap; a crash has a signal's."""
     ran = []
     for number, source in enumerate([inside, *(reading(*place) for place in PLACES)]):
@@ -94,7 +94,7 @@ def test_a_program_of_ww_run_that_reads_beyond_its_memory_traps(inside, tmp_path
     assert [process.returncode for process in ran] == [0] + [134] * len(PLACES), said
 
 
-def test_a_program_whose_memory_begins_with_an_image_reads_no_further(tmp_path, monkeypatch):
+def test_out_of_bounds_read_traps_with_a_memory_image(tmp_path, monkeypatch):
     content = os.urandom(32 * WASM_PAGE)
     (tmp_path / "image").write_bytes(content)
     image, budget = MemoryImage(tmp_path / "image"), SimpleNamespace(memory_bytes=40 * WASM_PAGE)
@@ -148,7 +148,7 @@ def mapped(begin, end):
 
 
 @pytest.mark.parametrize("size", [0, WASM_PAGE, 5 * WASM_PAGE])
-def test_behind_a_memory_lies_all_that_the_engine_asks_for(size):
+def test_reservation_and_guard_region_are_mapped(size):
     reserved, guard = 4 << 30, 32 << 20
     memory = Memory(size, reserved, guard)
     for _ in range(3):
@@ -159,7 +159,7 @@ def test_behind_a_memory_lies_all_that_the_engine_asks_for(size):
 
 
 @pytest.mark.parametrize("sizes", [[1, ROOM // WASM_PAGE + 2, 5000], [0, 1, 2, 3], [0, 2000, 2001]])
-def test_a_memory_keeps_its_content_where_it_moves(sizes):
+def test_memory_keeps_its_content_when_moved(sizes):
     memory = Memory(sizes[0] * WASM_PAGE, 0, 0)
     written = {}
     for pages in sizes:
@@ -178,7 +178,7 @@ def test_a_memory_keeps_its_content_where_it_moves(sizes):
 
 @pytest.mark.parametrize("reserved", [0, 4 << 30])
 @pytest.mark.parametrize("pages", [1, 40])
-def test_a_memory_that_is_used_again_is_as_at_first(pages, reserved):
+def test_reused_memory_is_reset(pages, reserved):
     """Whatever was written to it, however it had grown; for code without bounds checks, behind it, too."""
     size = pages * WASM_PAGE
     memories = Memories()

@@ -1,4 +1,4 @@
-"""A limit shared out: never more than it allows, never less than is needed; and how far a process comes."""
+"""Dividing a memory limit between memories and tables, within the limit and above each minimum."""
 
 import pytest
 from hypothesis import given
@@ -64,12 +64,12 @@ def test_a_growing_table_gets_a_sixteenth():
     assert (budget.table_elements, budget.memory_bytes) == (5, 64 * MB - 40)
 
 
-def test_nothing_needs_nothing():
+def test_empty_module_needs_no_budget():
     budget = memory_budget([], [], 0)
     assert (budget.memory_bytes, budget.table_elements) == (0, 0)
 
 
-def test_a_minimum_that_does_not_fit_is_refused():
+def test_minimum_above_the_limit_is_refused():
     with pytest.raises(LimitError, match="needs 1 GiB of memory to start") as error:
         memory_budget([MemoryType(16384)], [], MB)
     assert (error.value.limit, error.value.used, error.value.allowed) == ("memory", 1 << 30, MB)
@@ -91,7 +91,7 @@ GROWS_EVERYTHING = b"""(module
 
 
 @pytest.mark.parametrize("limit", [1 * MB, 3 * MB + 12345, 8 * MB])
-async def test_a_process_comes_to_its_limit_and_no_further(limit):
+async def test_process_grows_exactly_to_its_limit(limit):
     elements = 1 + (limit // 16 // ELEMENT_BYTES - 1) // 64 * 64
     pages = (limit - limit // 16 // ELEMENT_BYTES * ELEMENT_BYTES) // PAGE_SIZE
     async with Node(runners=1, cache=False) as node:

@@ -1,4 +1,4 @@
-"""Reading modules: what the engine's own reader says about the same bytes is the measure."""
+"""Parsing modules, compared with the engine's own parser on the same bytes."""
 
 import mmap
 
@@ -88,19 +88,19 @@ def agrees(engine, binary):
 
 
 @pytest.mark.parametrize("name", build.names("c"))
-def test_c_programs_are_read_as_the_engine_reads_them(engine, c_program, name):
+def test_c_programs_parse_as_in_the_engine(engine, c_program, name):
     info = agrees(engine, c_program(name).read_bytes())
     assert info.export("_start").type == FuncType()
 
 
 @pytest.mark.parametrize("name", build.names("wat"))
-def test_wat_programs_are_read_as_the_engine_reads_them(engine, wat_program, name):
+def test_wat_programs_parse_as_in_the_engine(engine, wat_program, name):
     agrees(engine, wat(wat_program(name).read_text()))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["hello", "cat"])
-def test_go_programs_are_read_as_the_engine_reads_them(engine, go_program, name):
+def test_go_programs_parse_as_in_the_engine(engine, go_program, name):
     agrees(engine, go_program(name).read_bytes())
 
 
@@ -125,7 +125,7 @@ EVERYTHING = """(module
   (@custom "one" "abc") (@custom "two" ""))"""
 
 
-def test_everything_a_module_declares(engine):
+def test_all_declarations_are_parsed(engine):
     info = agrees(engine, wat(EVERYTHING))
     assert info.kind is ModuleKind.CORE
     assert str(info.imports[0].type) == "(i32, i64, f32, f64, funcref, externref) -> (i32, i64)"
@@ -194,7 +194,7 @@ SHAPES = {
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-def test_shapes_of_newer_proposals(engine, shape):
+def test_newer_proposals_are_parsed(engine, shape):
     text, memories, tables = SHAPES[shape]
     binary = wat(text)
     wasmtime.Module.validate(engine, binary)
@@ -205,13 +205,13 @@ def test_shapes_of_newer_proposals(engine, shape):
         assert info.types == [None, None, None, FuncType(("(ref 0)", "(ref null 1)"), ("nullref",))]
 
 
-def test_a_vector_type_is_told():
+def test_vector_type_is_parsed():
     """The engine's wrapper ends the whole process here (`wasm_valtype_kind`): our own word is needed."""
     info = read_module(wat('(module (import "a" "f" (func (param v128) (result (ref func)))))'))
     assert info.imports[0].type == FuncType(("v128",), ("(ref func)",))
 
 
-def test_sizes_are_in_bytes_where_they_say_so():
+def test_page_counts_convert_to_bytes():
     assert MemoryType(2, 3).minimum_bytes == 131072
     assert MemoryType(2, 3).maximum_bytes == 196608
     assert MemoryType(2).maximum_bytes == 1 << 32
@@ -238,7 +238,7 @@ KINDS = {
 
 
 @pytest.mark.parametrize("head", KINDS, ids=lambda head: repr(head[:20]))
-def test_kinds_are_told_by_the_first_bytes(head):
+def test_kind_is_detected_from_the_header(head):
     assert kind_of(head) is KINDS[head]
 
 
@@ -284,7 +284,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("binary", WRONG, ids=lambda binary: repr(binary[:24]))
-def test_wrong_bytes_are_refused_with_their_reason(binary):
+def test_invalid_bytes_are_refused_with_a_reason(binary):
     kind, message = WRONG[binary]
     if message is None:  # 127 memories are declared where 100 are allowed
         message = "127 memories"
@@ -296,7 +296,7 @@ def test_wrong_bytes_are_refused_with_their_reason(binary):
     assert ";" in text or ":" in text  # what happened, and what to do
 
 
-def test_errors_say_whose_fault_it_is():
+def test_errors_belong_to_the_right_families():
     assert issubclass(ModuleTooLargeError, LimitError)
     for kind in (NotWasmError, TruncatedModuleError, MalformedModuleError):
         assert issubclass(kind, LocalError)
@@ -309,19 +309,19 @@ def test_a_module_above_the_size_limit_is_refused_unread():
     read_module(EMPTY, max_bytes=8)
 
 
-def test_too_many_bytes_of_declarations_are_refused(monkeypatch):
+def test_oversized_declarations_are_refused(monkeypatch):
     monkeypatch.setattr(module_file, "MAX_ITEM_BYTES", 10)
     with pytest.raises(ModuleTooLargeError, match="declarations"):
         read_module(wat('(module (func (export "a_long_name")))'))
 
 
-def test_too_many_bytes_of_section_names_are_refused():
+def test_oversized_section_names_are_refused():
     section = b"\0" + leb(100_003) + leb(100_000) + b"x" * 100_000
     with pytest.raises(ModuleTooLargeError, match="section names"):
         read_module(EMPTY + section * 60)
 
 
-def test_every_form_of_bytes_is_read_without_a_copy(tmp_path, c_program):
+def test_any_buffer_type_is_parsed_without_copying(tmp_path, c_program):
     binary = c_program("hello").read_bytes()
     expected = read_module(binary)
     assert read_module(bytearray(binary)) == expected

@@ -1,4 +1,4 @@
-"""The code of a program's modules: compiled once, kept for the same program, and never a reason to fail."""
+"""Bytecode of a program's Python modules is compiled once and cached. A cache failure never fails a run."""
 
 import asyncio
 
@@ -84,7 +84,7 @@ def open_code(cache, compiler):
     return lambda key=KEY: ModuleCode(cache, key, compiler.start, set(), FILES)
 
 
-async def test_a_module_is_compiled_once_for_all_who_ask(open_code, compiler):
+async def test_concurrent_requests_compile_a_module_once(open_code, compiler):
     code = open_code()
     answers = await asyncio.gather(*(Process().ask(code, "a.py") for _ in range(5)))
     assert answers == [b"A = 1"] * 5
@@ -94,7 +94,7 @@ async def test_a_module_is_compiled_once_for_all_who_ask(open_code, compiler):
     await code.close()
 
 
-async def test_the_next_node_finds_what_was_compiled_and_adds_to_it(open_code, compiler):
+async def test_next_node_reuses_and_extends_the_cache(open_code, compiler):
     for paths, compiled in ((["a.py"], 1), (["a.py", "b.py"], 2), (["b.py", "a.py"], 2)):
         code = open_code()
         for path in paths:
@@ -104,7 +104,7 @@ async def test_the_next_node_finds_what_was_compiled_and_adds_to_it(open_code, c
     assert compiler.closed == 2
 
 
-async def test_a_compiler_that_idles_is_ended_and_its_work_written(open_code, compiler, monkeypatch):
+async def test_idle_compiler_is_closed_and_its_results_saved(open_code, compiler, monkeypatch):
     monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
     code = open_code()
     assert await Process().ask(code, "a.py") == b"A = 1"
@@ -117,7 +117,7 @@ async def test_a_compiler_that_idles_is_ended_and_its_work_written(open_code, co
     await code.close()
 
 
-async def test_other_programs_and_interpreters_get_nothing_of_it(open_code, compiler):
+async def test_cache_is_separate_per_program_and_interpreter(open_code, compiler):
     code = open_code()
     await Process().ask(code, "a.py")
     await code.close()
@@ -130,7 +130,7 @@ async def test_other_programs_and_interpreters_get_nothing_of_it(open_code, comp
 
 
 @pytest.mark.parametrize("damage", ["byte", "cut", "gone"])
-async def test_a_damaged_entry_only_costs_time(open_code, compiler, cache, damage):
+async def test_damaged_entry_is_recompiled(open_code, compiler, cache, damage):
     code = open_code()
     await Process().ask(code, "a.py")
     await code.close()
@@ -147,7 +147,7 @@ async def test_a_damaged_entry_only_costs_time(open_code, compiler, cache, damag
     assert compiler.sources == [b"a = 1"] * 2
 
 
-async def test_what_ends_the_compiler_is_left_to_the_process_for_ever(open_code, compiler):
+async def test_module_that_crashes_the_compiler_is_not_retried(open_code, compiler):
     compiler.dies_at = b"a = 1"
     code = open_code()
     assert [await Process().ask(code, path) for path in ("a.py", "b.py", "a.py")] == [b"", b"", b""]
@@ -159,7 +159,7 @@ async def test_what_ends_the_compiler_is_left_to_the_process_for_ever(open_code,
     await again.close()
 
 
-async def test_without_room_for_a_compiler_the_process_compiles_and_the_next_asks_again(open_code, compiler):
+async def test_unavailable_compiler_falls_back_and_is_retried(open_code, compiler):
     compiler.refuses = True
     code = open_code()
     assert await Process().ask(code, "a.py") == b""
@@ -168,7 +168,7 @@ async def test_without_room_for_a_compiler_the_process_compiles_and_the_next_ask
     await code.close()
 
 
-async def test_who_first_gets_the_code_is_charged_with_compiling_it(open_code, compiler):
+async def test_first_requester_is_charged_for_compilation(open_code, compiler):
     compiler.takes = 0.25
     code, first, second = open_code(), Process(), Process()
     for process in (first, second):
@@ -178,7 +178,7 @@ async def test_who_first_gets_the_code_is_charged_with_compiling_it(open_code, c
     assert (first.cpu_ns, second.cpu_ns) == (500_000_000, 0)
 
 
-async def test_processor_time_and_bytes_of_a_program_are_bounded(open_code, compiler, monkeypatch):
+async def test_cpu_time_and_bytes_are_limited_per_program(open_code, compiler, monkeypatch):
     monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
     code = open_code()
     compiler.cpu = module_code.CPU_SECONDS
@@ -192,12 +192,12 @@ async def test_processor_time_and_bytes_of_a_program_are_bounded(open_code, comp
     await other.close()
 
 
-async def test_what_is_no_file_of_the_program_is_answered_at_once(open_code, compiler):
+async def test_unknown_path_returns_no_code_immediately(open_code, compiler):
     assert open_code().take(Process(), "../secret") == b""
     assert not compiler.started
 
 
-async def test_closing_answers_whoever_waits_and_keeps_what_is_done(open_code, compiler):
+async def test_close_answers_waiters_and_saves_finished_work(open_code, compiler):
     code = open_code()
     await Process().ask(code, "a.py")
     compiler.gate = asyncio.Event()
@@ -209,7 +209,7 @@ async def test_closing_answers_whoever_waits_and_keeps_what_is_done(open_code, c
     assert compiler.sources == [b"a = 1", b"b = 2"]
 
 
-async def test_without_a_cache_a_node_keeps_code_for_itself(compiler):
+async def test_code_is_kept_in_memory_without_a_disk_cache(compiler):
     code = ModuleCode(None, KEY, compiler.start, set(), FILES)
     assert [await Process().ask(code, "a.py") for _ in range(2)] == [b"A = 1"] * 2
     await code.close()

@@ -1,4 +1,4 @@
-"""Hostile modules: whatever the bytes are, the reader answers, or refuses with one of its own errors."""
+"""Fuzzing of the module parser: any input is parsed or raises a library error."""
 
 import random
 
@@ -68,20 +68,20 @@ def mutate(random_, binary):
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_mutated_modules(seed):
+def test_mutated_modules_parse_or_are_refused(seed):
     random_ = random.Random(seed)
     accepted = sum(read(mutate(random_, random_.choice(CORPUS))) for _ in range(3000))
     assert 30 < accepted < 2900  # the mutations are neither all harmless nor all fatal
 
 
 @pytest.mark.nightly
-def test_many_mutated_modules():
+def test_long_mutation_run_parses_or_refuses():
     random_ = random.Random(99)
     for _ in range(100_000):
         read(mutate(random_, random_.choice(CORPUS)))
 
 
-def test_every_truncation():
+def test_every_truncation_parses_or_is_refused():
     for binary in CORPUS:
         for size in range(len(binary)):
             read(binary[:size])
@@ -89,14 +89,14 @@ def test_every_truncation():
 
 @settings(max_examples=300, deadline=None)
 @given(st.binary(max_size=200))
-def test_any_bytes(data):
+def test_arbitrary_bytes_parse_or_are_refused(data):
     read(data)
     read(EMPTY + data)
 
 
 @settings(max_examples=300, deadline=None)
 @given(st.binary(max_size=300))
-def test_any_bytes_as_code(data):
+def test_growth_finder_stays_in_bounds_on_arbitrary_bytes(data):
     try:
         found = GrowthFinder().find(data, 0, len(data))
     except UnknownInstructionError:
@@ -106,7 +106,7 @@ def test_any_bytes_as_code(data):
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_mutated_code(seed):
+def test_growth_finder_tolerates_mutated_code(seed):
     random_ = random.Random(seed)
     for _ in range(2000):
         code = bytes(
@@ -118,7 +118,7 @@ def test_mutated_code(seed):
             continue
 
 
-def test_an_accepted_mutation_is_understood_as_the_engine_does():
+def test_mutation_accepted_by_the_engine_parses_identically():
     """Where the engine accepts a mutated module, we accept it too, and tell the same imports and exports."""
     config = wasmtime.Config()
     config.wasm_gc = config.wasm_function_references = config.wasm_exceptions = True

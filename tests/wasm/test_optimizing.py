@@ -1,4 +1,4 @@
-"""The interpreter's core module in its component is replaced by the optimised one, and nothing else is."""
+"""Optimization replaces only the interpreter's core module within its component."""
 
 import shutil
 
@@ -38,13 +38,13 @@ def test_the_largest_module_is_replaced(tool, tmp_path):
     assert modules(optimize(component(SMALL, LARGE, SMALL))) == [SMALL, SMALL, SMALL]
 
 
-def test_without_the_tool_it_stays_as_it_is(monkeypatch):
+def test_component_is_unchanged_without_wasm_opt(monkeypatch):
     monkeypatch.setenv("PATH", "")
     source = component(SMALL, LARGE)
     assert optimize(source) is source
 
 
-def test_a_tool_that_fails_costs_speed_alone(tool, caplog):
+def test_failing_wasm_opt_is_logged_and_skipped(tool, caplog):
     tool("echo it is broken >&2; exit 1")
     source = component(LARGE)
     assert optimize(source) is source
@@ -52,6 +52,6 @@ def test_a_tool_that_fails_costs_speed_alone(tool, caplog):
 
 
 @pytest.mark.skipif(shutil.which("wasm-opt") is None, reason="needs wasm-opt (Debian: binaryen)")
-def test_binaryen_takes_our_flags():
+def test_binaryen_accepts_our_flags():
     [made] = modules(optimize(component(LARGE)))
     assert len(made) < len(LARGE)

@@ -1,4 +1,4 @@
-"""Which native modules are linked into interpreters, and how many interpreters are kept."""
+"""Which native modules are linked into interpreters, and how many interpreters are cached."""
 
 import os
 
@@ -7,13 +7,13 @@ from wetware.wasm.python.own_interpreter import libraries_in, prune
 WASM = b"\0asm and more"
 
 
-def test_what_can_be_linked_in():
+def test_only_wasm_extension_modules_are_linked():
     machine = dict.fromkeys(["x.cpython-314-x86_64-linux-gnu.so", "y.abi3.so"], b"\x7fELF")
     libraries = {"fast/_fast.cpython-314-wasm32-wasi.so": WASM, "z.abi3.so": WASM}
     assert libraries_in({"__main__.py": b"", "data.so": WASM, **machine, **libraries}) == libraries
 
 
-def test_the_one_that_was_used_longest_ago_goes(tmp_path):
+def test_least_recently_used_interpreter_is_evicted(tmp_path):
     for number in range(4):
         for suffix in (".json", ".image"):
             path = tmp_path / f"{number}{suffix}"

@@ -1,4 +1,4 @@
-"""Start functions that call for files: they see what `_start` sees, with and without directories."""
+"""Start functions that use files see the same as `_start`, with and without directories."""
 
 import pytest
 
@@ -54,7 +54,7 @@ async def ran(node, text, **options):
 
 
 @pytest.mark.parametrize("granted", [False, True])
-async def test_a_start_function_writes(node, tmp_path, granted):
+async def test_start_function_can_write_to_stdout(node, tmp_path, granted):
     dirs = [Dir(tmp_path, "/")] if granted else []
     assert await ran(node, SPEAKS, dirs=dirs) == (Exited(0), b"early\nlater\n")
 
@@ -64,7 +64,7 @@ async def test_a_start_function_opens_and_reads_a_file(node, tmp_path):
     assert await ran(node, OPENS, dirs=[Dir(tmp_path, "/")]) == (Exited(0), b"content\nlater\n")
 
 
-async def test_what_is_kept_on_disk_does_the_same(cache, tmp_path):
+async def test_cached_program_behaves_the_same(cache, tmp_path):
     (tmp_path / "file").write_bytes(b"content\n")
     for _ in range(2):
         async with Node(runners=1, cache_dir=cache) as other:
@@ -80,7 +80,7 @@ async def test_what_is_kept_on_disk_does_the_same(cache, tmp_path):
         ("(drop (memory.grow (i32.const 100))) unreachable", None),
     ],
 )
-async def test_the_ends_of_a_start_function(node, tmp_path, init, reason, granted):
+async def test_start_function_exit_reasons_are_reported(node, tmp_path, init, reason, granted):
     text = f"(module {WRITE} {EXIT} {MEMORY} {SAY} {MAIN} (func $init {init}) (start $init))"
     dirs = [Dir(tmp_path, "/")] if granted else []
     told, said = await ran(node, text, dirs=dirs, limits=Limits(memory=1 << 20))
@@ -92,7 +92,7 @@ async def test_the_ends_of_a_start_function(node, tmp_path, init, reason, grante
         assert told == reason
 
 
-async def test_a_start_function_is_killed(node, tmp_path):
+async def test_start_function_can_be_killed(node, tmp_path):
     text = f"(module {WRITE} {MEMORY} {SAY} {MAIN} (func $init (loop $l (br $l))) (start $init))"
     process = await node.spawn(text.encode(), dirs=[Dir(tmp_path, "/")])
     process.kill()
@@ -103,7 +103,7 @@ def read(text):
     return read_module(wat_to_wasm(text.encode()))
 
 
-def test_only_what_needs_it_is_changed():
+def test_only_modules_that_need_it_are_rewritten():
     for text in ('(module (func (export "_start")))', f'(module {WRITE} {MEMORY} (func (export "_start")))'):
         plain = wat_to_wasm(text.encode())
         assert prepare(plain) is plain
@@ -116,7 +116,7 @@ def test_only_what_needs_it_is_changed():
     assert not defers_start(read(named))
 
 
-async def test_a_start_function_of_another_type_is_refused_as_ever(node):
+async def test_start_function_with_the_wrong_signature_is_refused(node):
     binary = wat_to_wasm(f"(module {WRITE} {MEMORY} {SAY} {MAIN} (func $init))".encode())
     code = read_module(binary).section(10)
     wrong = binary[: code.start] + b"\x08\1\1" + binary[code.start :]  # $say, which takes two numbers

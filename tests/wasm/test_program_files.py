@@ -1,4 +1,4 @@
-"""Which content of a file is run, and what is told of a file that cannot be."""
+"""Loading programs from files: change detection, and errors for unusable files."""
 
 import errno
 import os
@@ -17,7 +17,7 @@ def exiting(code):
     )
 
 
-async def test_a_file_that_is_rewritten_within_a_tick_is_read_again(tmp_path):
+async def test_file_rewritten_within_one_clock_tick_is_reloaded(tmp_path):
     """Of the same size, in place, in one tick of the file system's clock: nothing but its content changes."""
     path = tmp_path / "program.wat"
     async with Node(runners=1, cache=False) as node:
@@ -27,7 +27,7 @@ async def test_a_file_that_is_rewritten_within_a_tick_is_read_again(tmp_path):
             assert program.cid == (await node.load(path.read_bytes())).cid, round_
 
 
-async def test_a_file_that_has_settled_is_not_read_again(tmp_path, monkeypatch):
+async def test_unchanged_old_file_is_not_reread(tmp_path, monkeypatch):
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
     monkeypatch.setattr(loader, "SETTLED", -3600.0)
@@ -44,7 +44,7 @@ async def test_a_file_that_has_settled_is_not_read_again(tmp_path, monkeypatch):
             await node.load(path)
 
 
-async def test_a_file_whose_time_is_set_back_is_read_again(tmp_path, monkeypatch):
+async def test_file_with_a_backdated_mtime_is_reloaded(tmp_path, monkeypatch):
     """As `cp -p` and archives do."""
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
@@ -59,7 +59,7 @@ async def test_a_file_whose_time_is_set_back_is_read_again(tmp_path, monkeypatch
         assert (await node.load(path)).cid != first.cid
 
 
-async def test_a_file_that_is_not_there(tmp_path):
+async def test_missing_file_raises_not_found(tmp_path):
     (tmp_path / "file").write_bytes(exiting(0))
     async with Node(runners=1, cache=False) as node:
         for path in (tmp_path / "nothing", tmp_path / "file" / "below"):
@@ -67,7 +67,7 @@ async def test_a_file_that_is_not_there(tmp_path):
                 await node.load(path)
 
 
-async def test_a_file_that_is_there_and_cannot_be_read(tmp_path, monkeypatch):
+async def test_unreadable_file_raises_unreadable_error(tmp_path, monkeypatch):
     loop = tmp_path / "loop"
     loop.symlink_to(loop)
     denied = tmp_path / "denied"

@@ -1,4 +1,4 @@
-"""Python programs and their packages as one archive: what goes in, what stays out, what is refused."""
+"""Bundling a Python program and its packages into one archive: inclusions, exclusions and errors."""
 
 import io
 import json
@@ -36,7 +36,7 @@ def app(tmp_path):
 
 
 # --- the archive ---
-def test_the_archive_depends_on_names_and_contents_alone(tmp_path, app):
+def test_archive_depends_only_on_names_and_contents(tmp_path, app):
     files = {"b.py": "b = 1", "a/__init__.py": "", "a/z.txt": "z"}
     first = bundle(str(app(files)))
     other = tmp_path / "other"
@@ -50,7 +50,7 @@ def test_the_archive_depends_on_names_and_contents_alone(tmp_path, app):
     assert bundle(str(other)) != first
 
 
-def test_what_is_no_part_of_a_program_stays_out(app):
+def test_unrelated_files_are_excluded(app):
     folder = app(
         {
             ".git/config": "",
@@ -70,7 +70,7 @@ def test_what_is_no_part_of_a_program_stays_out(app):
     assert sorted(collect(folder)) == ["__main__.py", "data.wasm", "inner/tests/kept.py"]
 
 
-def test_a_folder_without_a_main_program_is_told_what_to_do(tmp_path):
+def test_folder_without_main_is_refused_with_advice(tmp_path):
     with pytest.raises(BundleError, match=r"no __main__\.py: put what is to be run"):
         bundle(str(tmp_path))
     (tmp_path / "app.py").write_text("")
@@ -78,17 +78,17 @@ def test_a_folder_without_a_main_program_is_told_what_to_do(tmp_path):
         bundle(str(tmp_path))
 
 
-def test_what_is_packed_is_what_is_unpacked():
+def test_pack_and_unbundle_round_trip():
     files = {"__main__.py": b"1", "b": bytes(range(256)), "ä/ö": b""}
     assert unbundle(pack(files)) == files
 
 
-def test_an_archive_has_a_largest_size():
+def test_archive_size_is_limited():
     with pytest.raises(LimitError, match="bytes"):
         pack({"__main__.py": bytes(MAX_BYTES + 1)})
 
 
-def test_a_small_archive_does_not_become_a_large_program(monkeypatch):
+def test_unpacked_size_is_limited(monkeypatch):
     monkeypatch.setattr("wetware.wasm.python.bundle.MAX_INFLATED", 1000)
     files, packed = {"__main__.py": bytes(5000)}, io.BytesIO()
     assert unbundle(pack(files)) == files
@@ -145,7 +145,7 @@ def test_native_code_is_refused_by_name(tmp_path, tag, files, says):
 
 @pytest.mark.parametrize("platform", ["wasi_0_0_0_wasm32", "wasm32_wasi"])
 @pytest.mark.parametrize("abi", ["cp314", "abi3"])
-def test_a_wheel_for_wasi_is_taken_before_one_in_pure_python(app, platform, abi):
+def test_wasi_wheel_is_preferred_over_pure_python(app, platform, abi):
     folder = app({"requirements.txt": "tiny"})
     native = {"tiny/_fast.cpython-314-wasm32-wasi.so": b"\0asm"}
     make_wheel(folder / "wheels", "tiny", files=TINY)
@@ -153,7 +153,7 @@ def test_a_wheel_for_wasi_is_taken_before_one_in_pure_python(app, platform, abi)
     assert unbundle(build(folder).content).items() >= native.items()
 
 
-def test_wheels_that_are_none(tmp_path):
+def test_invalid_wheels_are_refused(tmp_path):
     with pytest.raises(BundleError, match="Python 2"):
         read_wheel(make_wheel(tmp_path, "old", files={}, tag="py2-none-any"))
     (tmp_path / "tiny.whl").write_bytes(b"")
@@ -166,14 +166,14 @@ def test_wheels_that_are_none(tmp_path):
         read_wheel(make_wheel(tmp_path, "evil", files={"../../evil.py": ""}))
 
 
-def test_two_files_of_one_name_are_one_or_an_error(tmp_path):
+def test_conflicting_files_of_two_wheels_are_an_error(tmp_path):
     one = read_wheel(make_wheel(tmp_path, "one", files={"shared.py": "1", "same.py": ""}))
     two = read_wheel(make_wheel(tmp_path, "two", files={"shared.py": "2", "same.py": ""}))
     with pytest.raises(BundleError, match=r"one 1\.0 and two 1\.0 both have the file shared\.py"):
         merge({"__main__.py": b""}, [two, one])
 
 
-def test_a_program_must_not_hide_a_package(tmp_path):
+def test_program_must_not_shadow_a_package(tmp_path):
     tiny = read_wheel(make_wheel(tmp_path, "tiny", files=TINY))
     for own in ("tiny.py", "tiny/__init__.py"):
         with pytest.raises(BundleError, match="the program's own tiny hides"):
@@ -192,7 +192,7 @@ def test_a_program_must_not_hide_a_package(tmp_path):
         ({"requirements.txt": "tiny", "pyproject.toml": "[no toml"}, "requirements.txt", ()),
     ],
 )
-def test_a_folder_declares(app, files, source, requirements):
+def test_folder_requirements_are_found(app, files, source, requirements):
     found = declared(app(files))
     assert (found.source and found.source.name, found.requirements) == (source, requirements)
 
@@ -212,7 +212,7 @@ def test_a_folder_declares(app, files, source, requirements):
         "-r more.txt",
     ],
 )
-def test_what_pip_would_have_to_run_is_refused(app, line):
+def test_requirements_that_need_a_build_are_refused(app, line):
     folder = app({"requirements.txt": f"tiny\n{line}  # why\n", "more.txt": "tiny\n./x\n-r requirements.txt"})
     with pytest.raises(BundleError, match="which is no wheel, and making one runs its code"):
         declared(folder)
@@ -228,11 +228,11 @@ def test_what_pip_would_have_to_run_is_refused(app, line):
         "--index-url https://example.com/simple",
     ],
 )
-def test_packages_and_wheels_may_be_named(app, line):
+def test_package_names_and_wheels_are_accepted(app, line):
     assert declared(app({"requirements.txt": line})).source is not None
 
 
-def test_a_file_declares_in_its_head(tmp_path):
+def test_inline_script_metadata_is_read(tmp_path):
     path = tmp_path / "app.py"
     path.write_text('# /// script\n# dependencies = [\n#   "tiny",\n# ]\n# ///\nimport tiny\n')
     assert declared(path).requirements == ("tiny",)
@@ -241,18 +241,18 @@ def test_a_file_declares_in_its_head(tmp_path):
 
 
 @pytest.mark.parametrize("text", ["[project", "[project]\ndependencies = 3", 'project = "x"'])
-def test_a_declaration_that_cannot_be_read_is_told(app, text):
+def test_invalid_pyproject_is_reported(app, text):
     with pytest.raises(BundleError, match=r"pyproject\.toml cannot be read"):
         declared(app({"pyproject.toml": text}))
 
 
 # --- building ---
-def test_without_packages_a_built_program_is_the_folder(app):
+def test_build_without_packages_equals_the_folder_bundle(app):
     folder = app({"tiny.py": "", "requirements.txt": ""})
     assert build(folder).content == bundle(str(folder))
 
 
-def test_wheels_beside_a_program_that_names_none_are_all_in_it(app):
+def test_all_local_wheels_are_bundled_without_requirements(app):
     folder = app({})
     make_wheel(folder / "wheels", "tiny", files=TINY)
     built = build(folder)
@@ -260,7 +260,7 @@ def test_wheels_beside_a_program_that_names_none_are_all_in_it(app):
     assert unbundle(built.content)["tiny/__init__.py"] == TINY["tiny/__init__.py"].encode()
 
 
-def test_what_is_named_is_taken_from_the_wheels_with_what_it_needs(app, tmp_path):
+def test_requirements_and_dependencies_come_from_local_wheels(app, tmp_path):
     folder = app({"pyproject.toml": '[project]\nname = "x"\ndependencies = ["Tiny.Two"]'})
     shelf = tmp_path / "shelf"
     make_wheel(folder / "wheels", "tiny_two", files={"tiny_two.py": ""}, requires=["base>=2"])
@@ -275,7 +275,7 @@ def test_what_is_named_is_taken_from_the_wheels_with_what_it_needs(app, tmp_path
 
 
 @pytest.mark.parametrize("named", ["requirements.txt", "pyproject.toml"])
-def test_markers_are_judged_for_the_guest(app, tmp_path, named):
+def test_markers_are_evaluated_for_the_guest(app, tmp_path, named):
     """Those of the program's own requirements, and those of the packages on the way."""
     links = tmp_path / "links"
     host, guest = f"sys_platform == '{sys.platform}'", "sys_platform == 'wasi'"
@@ -289,7 +289,7 @@ def test_markers_are_judged_for_the_guest(app, tmp_path, named):
     assert [wheel.name for wheel in built.wheels] == ["guests", "middle", "mine"]
 
 
-def test_a_hash_in_the_requirements_is_compared(app):
+def test_requirement_hash_is_verified(app):
     folder = app({})
     make_wheel(folder / "wheels", "tiny", files=TINY)
     (folder / "requirements.txt").write_text(f"tiny==1.0 --hash=sha256:{'0' * 64}\n")
@@ -297,7 +297,7 @@ def test_a_hash_in_the_requirements_is_compared(app):
         build(folder)
 
 
-def test_a_native_wheel_among_those_given_is_named(app):
+def test_native_local_wheel_is_named_in_the_error(app):
     folder = app({"requirements.txt": "tiny"})
     make_wheel(folder / "wheels", "tiny", files=TINY, tag="cp314-cp314-linux_x86_64")
     with pytest.raises(
@@ -306,36 +306,36 @@ def test_a_native_wheel_among_those_given_is_named(app):
         build(folder)
 
 
-def test_a_wheel_that_is_not_given_is_named(app, tmp_path):
+def test_missing_wheel_is_named_in_the_error(app, tmp_path):
     folder = app({"requirements.txt": "absent"})
     with pytest.raises(BundleError, match="absent is not among the wheels of"):
         build(folder, links=[tmp_path])
 
 
-def test_requirements_that_pip_cannot_read_are_told(app, tmp_path):
+def test_invalid_requirement_is_reported(app, tmp_path):
     with pytest.raises(BundleError, match=r"pip cannot give what the program needs: .*Invalid requirement"):
         build(app({"requirements.txt": "==nonsense=="}), links=[tmp_path])
 
 
-def test_a_module_of_the_program_is_none_for_pip(app, tmp_path):
+def test_program_modules_do_not_shadow_pip_imports(app, tmp_path):
     folder = app({"requirements.txt": "tiny", "tempfile.py": "raise RuntimeError", "pip/__init__.py": "1/0"})
     make_wheel(tmp_path, "tiny", files=TINY)
     assert len(build(folder, links=[tmp_path]).wheels) == 1
 
 
-def test_a_python_without_pip_is_told(app, tmp_path, monkeypatch):
+def test_missing_pip_is_reported(app, tmp_path, monkeypatch):
     monkeypatch.setattr(fetching, "find_spec", lambda _name: None)
     with pytest.raises(fetching.MissingPipError, match="-m ensurepip"):
         build(app({"requirements.txt": "tiny"}), links=[tmp_path])
 
 
-def test_an_index_out_of_reach_is_told(app, monkeypatch):
+def test_unreachable_index_is_reported(app, monkeypatch):
     monkeypatch.setenv("PIP_INDEX_URL", "http://127.0.0.1:9/simple")  # the port of discard: nobody listens
     with pytest.raises(BrokenError, match=r"out of reach.*wheels/"):
         build(app({"requirements.txt": "tiny"}))
 
 
-def test_an_archive_of_this_builder_is_one_for_python_too(app, tmp_path):
+def test_archive_runs_in_standard_python(app, tmp_path):
     folder = app({})
     make_wheel(folder / "wheels", "tiny", files=TINY)
     (tmp_path / "app.pyz").write_bytes(build(folder).content)
@@ -356,7 +356,7 @@ def accelerated(app):
     return folder
 
 
-def test_native_code_that_is_there_for_speed_is_left_out(accelerated):
+def test_optional_native_speedups_are_omitted(accelerated):
     """Nothing of the package is run, and the program is the same each time."""
     said = []
     built = build(accelerated, say=said.append)
@@ -367,7 +367,7 @@ def test_native_code_that_is_there_for_speed_is_left_out(accelerated):
     assert build(accelerated).content == built.content
 
 
-def test_a_hash_of_what_is_left_out_cannot_be_met(accelerated):
+def test_hash_pin_on_a_stripped_package_is_refused(accelerated):
     (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{'0' * 64}\n")
     with pytest.raises(
         BundleError, match="markupsafe is taken without its native code, and has another hash"

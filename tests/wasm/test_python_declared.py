@@ -1,4 +1,4 @@
-"""What projects name is taken, or it is said that it is not."""
+"""A project's declared dependencies are either used or reported as ignored."""
 
 import pytest
 
@@ -44,11 +44,11 @@ def project(tmp_path):
         ),
     ],
 )
-def test_versions_of_poetry(said, read):
+def test_poetry_versions_convert_to_requirements(said, read):
     assert requirements_of({"python": "^3.11", "six": said}) == (read,)
 
 
-def test_what_pip_has_no_words_for():
+def test_poetry_only_constructs_are_converted_or_rejected():
     assert requirements_of({"six": {"version": "1", "optional": True}}) == ()
     assert requirements_of({"six": [{"version": "1"}, "2"]}) == ("six==1", "six==2")
     for said in ("^1 || ^2", "latest", 5):
@@ -56,13 +56,13 @@ def test_what_pip_has_no_words_for():
             requirements_of({"six": said})
 
 
-def test_a_poetry_project(project):
+def test_poetry_project_dependencies_are_read(project):
     found = project('[tool.poetry.dependencies]\npython = "^3.11"\nsix = "^1.16"\n[tool.poetry.group.test]\n')
     assert found.requirements == ("six>=1.16,<2",)
     assert found.ignored == ("the groups of pyproject.toml are not taken: test",)
 
 
-def test_groups_and_extras_are_named(project):
+def test_ignored_groups_and_extras_are_reported(project):
     found = project(
         '[project]\nname = "p"\ndependencies = ["six"]\noptional-dependencies = { plot = ["x"] }\n'
         '[dependency-groups]\ndev = ["pytest"]\ndocs = ["y"]\n'
@@ -74,14 +74,14 @@ def test_groups_and_extras_are_named(project):
     )
 
 
-def test_dependencies_that_stand_elsewhere_are_named(project):
+def test_dynamic_and_pipfile_dependencies_are_reported(project):
     found = project('[project]\nname = "p"\ndynamic = ["dependencies"]\n')
     assert "dynamic" in found.ignored[0]
     assert declared(found.folder).ignored == found.ignored
     assert "Pipfile is not read" in project("", "Pipfile").ignored[-1]
 
 
-def test_options_of_requirements_files_are_no_packages(project):
+def test_requirements_file_options_are_not_packages(project):
     text = (
         "-i https://example.invalid/simple\n-f wheels\n-c constraints.txt\n--pre\nshapes>=1; os_name > ''\n"
     )
@@ -90,7 +90,7 @@ def test_options_of_requirements_files_are_no_packages(project):
         project("-e .\n", "requirements.txt")
 
 
-def test_heads_of_scripts_that_are_nearly_right(tmp_path):
+def test_nearly_valid_script_metadata_is_read_or_reported(tmp_path):
     script = tmp_path / "a.py"
     for head in (
         "#/// script\n#dependencies = ['six']\n#///",
@@ -106,6 +106,6 @@ def test_heads_of_scripts_that_are_nearly_right(tmp_path):
 @pytest.mark.parametrize(
     "text", ["tool = 1", "project = 2", "tool.poetry = 3", "x =", "project.dependencies = 'six'"]
 )
-def test_what_is_no_project(project, text):
+def test_invalid_pyproject_is_reported(project, text):
     with pytest.raises(BundleError, match=r"pyproject\.toml cannot be read: .*; mend it"):
         project(text)

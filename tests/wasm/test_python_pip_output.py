@@ -1,4 +1,4 @@
-"""What a user is told of what pip does."""
+"""How pip's progress is reported to the user."""
 
 from wetware.wasm.python.pip_output import PipOutput
 
@@ -16,7 +16,7 @@ def told(lines, *taken):
     return said, output.downgrades(taken)
 
 
-def test_a_package_is_told_of_once():
+def test_each_package_is_reported_once():
     lines = [
         "Collecting shapes>=1 (from -r requirements.txt (line 1))",
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
@@ -33,7 +33,7 @@ def test_a_package_is_told_of_once():
     assert older == ["shapes 1.1 is taken, an older version than 2.0"]
 
 
-def test_a_search_that_a_package_without_its_native_code_spares():
+def test_futile_search_is_detected_for_optional_native_code():
     lines = [
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
         f"{SKIPPED}{INDEX}/Fast_Maths-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",
@@ -52,7 +52,7 @@ def test_a_search_that_a_package_without_its_native_code_spares():
     assert not output.in_vain
 
 
-def test_the_latest_version_has_native_code():
+def test_downgrade_due_to_native_code_is_reported():
     lines = [f"{SKIPPED}{INDEX}/My_Shapes-1.10-cp314-cp314-linux_x86_64.whl (from {INDEX})"]
     lines += ["Processing ./wheels/my_shapes-1.9-py3-none-any.whl"]
     assert told(lines, ("my_shapes", "1.9"))[1] == [
@@ -61,12 +61,12 @@ def test_the_latest_version_has_native_code():
     assert told(lines, ("my_shapes", "1.10"))[1] == []
 
 
-def test_a_release_candidate_is_no_older_version():
+def test_release_candidate_is_not_a_downgrade():
     lines = [f"{SKIPPED}{INDEX}/shapes-1.10-cp314-cp314-linux_x86_64.whl (from {INDEX})"]
     assert told(lines, ("shapes", "1.11rc1"))[1] == []
 
 
-def test_the_latest_version_needs_native_code():
+def test_downgrade_due_to_a_native_dependency_is_reported():
     lines = [
         "  Downloading shapes-2.0-py3-none-any.whl (1 kB)",
         f"{SKIPPED}{INDEX}/shapes_core-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",
@@ -77,7 +77,7 @@ def test_the_latest_version_needs_native_code():
     ]
 
 
-def test_which_packages_are_native():
+def test_native_packages_are_identified():
     """Not the one whose old versions were, and whose latest needs another one that is."""
     output = PipOutput([].append)
     output.read("  Downloading shapes-2.0-py3-none-any.whl (1 kB)")
@@ -87,12 +87,12 @@ def test_which_packages_are_native():
     assert output.native([("maths", "3.0")]) == ["shapes-core"]
 
 
-def test_versions_that_are_no_releases_do_not_count():
+def test_prereleases_are_ignored():
     lines = [f"{SKIPPED}{INDEX}/shapes-2.0rc1-cp314-cp314-linux_x86_64.whl (from {INDEX})"]
     assert told(lines, ("shapes", "1.9"))[1] == []
 
 
-def test_a_version_that_was_asked_for_is_no_downgrade():
+def test_pinned_version_is_not_a_downgrade():
     lines = [
         "Collecting shapes==1.9",
         f"{SKIPPED}{INDEX}/shapes-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",

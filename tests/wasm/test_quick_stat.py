@@ -1,4 +1,4 @@
-"""What the kernel itself is asked of files: never of one outside the directory, and never something else."""
+"""The fast `stat` path, which asks the kernel directly and never looks outside the directory."""
 
 import os
 import platform
@@ -43,7 +43,7 @@ def inside(tmp_path):
         (".", abi.FILETYPE_DIRECTORY),
     ],
 )
-def test_what_is_inside_is_found(inside, path, kind):
+def test_path_inside_the_directory_is_found(inside, path, kind):
     found = inside.find(0, path, follow=True)
     assert found[2] == kind
     assert found[4] == 5 or kind == abi.FILETYPE_DIRECTORY
@@ -56,27 +56,27 @@ def test_what_is_inside_is_found(inside, path, kind):
         *("/proc/self/fd/0", "file/below", "fifo", "socket", "x" * 5000),
     ],
 )
-def test_all_else_is_left_to_the_engine(inside, path):
+def test_other_paths_fall_back_to_the_engine(inside, path):
     assert inside.find(0, path, follow=True) is None
 
 
-def test_of_a_link_the_link_itself(inside):
+def test_nofollow_returns_the_link_itself(inside):
     for path in ("link", "out"):
         assert inside.find(0, path, follow=False)[2] == abi.FILETYPE_SYMBOLIC_LINK
     assert inside.find(1, "file", follow=True) is None
 
 
-def test_whether_a_link_made_a_difference(inside):
+def test_following_a_link_is_recorded(inside):
     for path, follow, followed in (("link", True, True), ("file", True, False), ("link", False, False)):
         assert inside.find(0, path, follow=follow)
         assert inside.followed is followed
 
 
-def test_a_directory_that_is_gone(tmp_path):
+def test_deleted_directory_falls_back_to_the_engine(tmp_path):
     assert QuickStat([tmp_path / "gone"]).find(0, "file", follow=True) is None
 
 
-def test_nothing_stays_open(tmp_path):
+def test_close_releases_all_descriptors(tmp_path):
     before = len(list(Path("/proc/self/fd").iterdir()))
     found = QuickStat([tmp_path])
     assert found.find(0, ".", follow=True)

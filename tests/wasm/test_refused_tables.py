@@ -1,4 +1,4 @@
-"""Tables that are refused to grow: the module is valid, computes the same, and its host is told."""
+"""A module instrumented to report refused table growth stays valid and computes the same."""
 
 import random
 
@@ -38,7 +38,7 @@ async def node():
     ids=["no memory", "a memory", "another type", "a maximum beyond the limit", "two memories"],
 )
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_an_abnormal_end_after_a_refusal_is_the_limit(node, source, isolation):
+async def test_abnormal_exit_after_refused_growth_is_a_memory_limit(node, source, isolation):
     process = await node.spawn(source, limits=SMALL, isolation=isolation)
     assert await process.monitor() == Limit("memory", None, SMALL.memory, str(UNREACHABLE))
 
@@ -53,12 +53,12 @@ async def test_an_abnormal_end_after_a_refusal_is_the_limit(node, source, isolat
     ],
     ids=["survived", "granted", "beyond its own maximum", "granted, and then another end"],
 )
-async def test_everything_else_is_what_it_was(node, source, reason):
+async def test_other_exit_reasons_are_unchanged(node, source, reason):
     process = await node.spawn(source, limits=SMALL)
     assert await process.monitor() == reason
 
 
-async def test_what_grows_is_what_grew(node):
+async def test_permitted_growth_works_for_all_table_types(node):
     """Of tables of several types and widths; each function finds what it has put there."""
     source = b"""(module (type $f (func)) (table $a 1 externref)
         (table $b 1 (ref null $f)) (table $c i64 1 funcref)
@@ -74,7 +74,7 @@ async def test_what_grows_is_what_grew(node):
     assert await process.monitor() == Exited(0)
 
 
-def test_a_module_that_grows_no_table_is_returned_itself():
+def test_module_without_table_growth_is_unchanged():
     for text in (
         "(module (memory 1) (func (drop (memory.grow (i32.const 1)))))",
         "(module (table 1 funcref))",
@@ -83,7 +83,7 @@ def test_a_module_that_grows_no_table_is_returned_itself():
         assert tell_refused_tables(source) is source
 
 
-def test_nothing_in_it_has_another_index():
+def test_instrumentation_preserves_indices():
     source = wat_to_wasm(
         growing('(memory 1) (global i32 (i32.const 7)) (table $t 1 funcref) (export "t" (table 0))')
     )
@@ -94,7 +94,7 @@ def test_nothing_in_it_has_another_index():
     assert after.memories[:-1] == before.memories
 
 
-def test_any_bytes_are_rewritten_or_given_back():
+def test_corrupted_module_does_not_raise():
     source, draw = wat_to_wasm(growing()), random.Random(7)
     for _ in range(2000):
         damaged = bytearray(source)

@@ -1,4 +1,4 @@
-"""Whether a program would run: told beforehand, and borne out by the engine's own linking."""
+"""The check whether a program can run, compared with the engine's own linking."""
 
 import pytest
 import wasmtime
@@ -24,7 +24,7 @@ def problems(text):
 
 
 @pytest.mark.parametrize("name", build.names("wat"))
-def test_the_verdict_is_the_engines(wat_program, name):
+def test_verdict_matches_the_engine(wat_program, name):
     binary = wasmtime.wat2wasm(wat_program(name).read_text())
     engine = wasmtime.Engine()
     module = wasmtime.Module(engine, binary)
@@ -43,7 +43,7 @@ def test_the_verdict_is_the_engines(wat_program, name):
 
 
 @pytest.mark.parametrize("name", build.names("c"))
-def test_c_programs_would_run(c_program, name):
+def test_c_programs_are_runnable(c_program, name):
     info = read_module(c_program(name).read_bytes())
     assert check_runnable(info, GIVEN) == []
     needs = what_it_needs(info)
@@ -54,7 +54,7 @@ def test_c_programs_would_run(c_program, name):
     assert needs.minimum_memory >= 1 << 20
 
 
-def test_every_wasi_function_has_the_type_that_the_engine_gives_it():
+def test_wasi_signatures_match_the_engine():
     imports = "".join(
         f'(import "{MODULE}" "{name}" (func (param {" ".join(ty.params)}) (result {" ".join(ty.results)})))'
         for (_, name), ty in GIVEN.items()
@@ -111,7 +111,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("text", CASES)
-def test_all_problems_are_told(text):
+def test_all_problems_are_reported(text):
     found = problems(text)
     assert [type(problem) for problem in found] == [kind for kind, _ in CASES[text]]
     for problem, (_, message) in zip(found, CASES[text], strict=True):
@@ -120,7 +120,7 @@ def test_all_problems_are_told(text):
             raise problem
 
 
-def test_what_it_needs_is_sorted_and_complete():
+def test_requirements_are_sorted_and_complete():
     info = read_module(
         wasmtime.wat2wasm(
             f"""(module (import "{MODULE}" "random_get" (func (param i32 i32) (result i32)))

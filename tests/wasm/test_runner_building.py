@@ -1,4 +1,4 @@
-"""The child that builds the interpreter of Python programs."""
+"""The child process that builds the Python interpreter for guests."""
 
 import asyncio
 import gc
@@ -54,7 +54,7 @@ async def test_cancelling_at_any_moment_leaves_nothing(builder, turns):
         assert gone(int((folder / "pid").read_text()))
 
 
-async def test_cancelling_a_builder_at_work_ends_it(builder):
+async def test_cancellation_kills_a_running_builder(builder):
     folder = builder()
     task = asyncio.create_task(runner._run_builder(folder, folder / "out"))
     async with asyncio.timeout(CAP):
@@ -66,20 +66,20 @@ async def test_cancelling_a_builder_at_work_ends_it(builder):
     assert gone(int((folder / "pid").read_text()))
 
 
-async def test_a_builder_that_fails_says_why(builder):
+async def test_builder_failure_includes_its_output(builder):
     folder = builder("echo no such world >&2; exit 3")
     with pytest.raises(BrokenError, match="failed with 3: no such world"):
         await runner._run_builder(folder, folder / "out")
 
 
-async def test_a_builder_that_cannot_be_started_is_told(builder, monkeypatch):
+async def test_builder_start_failure_is_reported(builder, monkeypatch):
     folder = builder()
     monkeypatch.setattr(sys, "executable", str(folder / "nothing"))
     with pytest.raises(BrokenError, match="could not be started"):
         await runner._run_builder(folder, folder / "out")
 
 
-async def test_a_builder_that_writes_without_end_is_ended(builder, monkeypatch):
+async def test_builder_with_endless_output_is_killed(builder, monkeypatch):
     folder = builder("head -c 100000 /dev/zero > large; exec sleep 1000")
     monkeypatch.setattr(runner, "SPACE", 50_000)
     monkeypatch.setattr(runner, "_LOOK_AT_SIZE", 0.001)

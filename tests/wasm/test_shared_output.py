@@ -1,4 +1,4 @@
-"""Output of several processes on one descriptor: nothing is lost in silence."""
+"""Output of several processes on one descriptor is never lost silently."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ async def test_a_slow_reader_gets_everything(pipe):
     await output.close(1.0)
 
 
-async def test_what_nobody_reads_is_known_to_be_lost(pipe):
+async def test_unread_output_at_close_is_reported_as_lost(pipe):
     output = SharedOutput(pipe[1])
     output.put(object(), b"a line\n" * 30_000)
     await output.close(0.0)
@@ -38,7 +38,7 @@ async def test_what_nobody_reads_is_known_to_be_lost(pipe):
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="no /dev/full on this system")  # noqa: PTH110
-async def test_a_full_disk_is_an_error_of_the_write(pipe):
+async def test_full_disk_fails_the_write(pipe):
     descriptor = os.open("/dev/full", os.O_WRONLY)
     output = SharedOutput(descriptor)
     with pytest.raises(OSError, match="No space left on device"):

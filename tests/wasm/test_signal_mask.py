@@ -1,4 +1,4 @@
-"""Signal handlers wait while the mask is held, and are covered once, however many schedulers there are."""
+"""Signal handlers are deferred while the mask is held, and wrapped once for any number of schedulers."""
 
 import signal
 import threading
@@ -29,7 +29,7 @@ def handler():
     signal.signal(signal.SIGUSR1, before)
 
 
-def test_a_handler_waits_until_the_mask_is_let_go(handler):
+def test_handler_is_deferred_until_the_mask_is_released(handler):
     mask = SignalMask.acquire("node")
     with mask:
         with mask:
@@ -41,7 +41,7 @@ def test_a_handler_waits_until_the_mask_is_let_go(handler):
     mask.release("node")
 
 
-def test_many_nodes_cover_a_handler_once(handler):
+def test_many_nodes_wrap_a_handler_once(handler):
     masks = {name: SignalMask.acquire(name) for name in range(12)}
     for _ in range(3):
         for mask in masks.values():
@@ -54,7 +54,7 @@ def test_many_nodes_cover_a_handler_once(handler):
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_a_handler_that_is_replaced_for_a_while_is_covered_once(handler):
+def test_saved_and_restored_handler_is_wrapped_once(handler):
     """As what limits the time of something does: it saves the handler, and puts it back."""
     mask = SignalMask.acquire("node")
     for _ in range(12):
@@ -68,7 +68,7 @@ def test_a_handler_that_is_replaced_for_a_while_is_covered_once(handler):
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_a_handler_put_back_after_the_last_node_still_runs(handler):
+def test_handler_restored_after_the_last_node_still_runs(handler):
     mask = SignalMask.acquire("node")
     saved = signal.signal(signal.SIGUSR1, lambda *_: None)
     mask.release("node")
@@ -77,7 +77,7 @@ def test_a_handler_put_back_after_the_last_node_still_runs(handler):
     assert handler.frames == [1]
 
 
-def test_released_on_another_thread(handler):
+def test_mask_can_be_released_on_another_thread(handler):
     """As a runner does when the loop was closed before its node; only the main thread sets handlers."""
     mask = SignalMask.acquire("node")
     thread = threading.Thread(target=mask.release, args=["node"])
@@ -89,7 +89,7 @@ def test_released_on_another_thread(handler):
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_handlers_are_left_alone_on_other_threads(handler):
+def test_handlers_are_not_wrapped_from_other_threads(handler):
     masks = []
     thread = threading.Thread(target=lambda: masks.append(SignalMask.acquire("node")))
     thread.start()

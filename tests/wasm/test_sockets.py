@@ -1,4 +1,4 @@
-"""`wasi:sockets`: what its functions answer in each state of a socket, as tcp.wit has it."""
+"""`wasi:sockets`: the result of each function in each socket state, as specified by tcp.wit."""
 
 from types import SimpleNamespace
 
@@ -45,7 +45,7 @@ class Socket:
         return self("start-connect", None, address)
 
 
-def test_binding():
+def test_bind_follows_the_state_machine():
     socket = Socket()
     assert socket("finish-bind") == (False, "not-in-progress")
     assert socket("local-address") == (False, "invalid-state")
@@ -68,13 +68,13 @@ def test_binding():
         (("ipv4", (0, (10, 0, 0, 1))), "address-not-bindable"),
     ],
 )
-def test_what_nobody_can_be_bound_to(address, problem):
+def test_invalid_bind_address_is_refused(address, problem):
     socket = Socket()
     assert socket("start-bind", None, address) == (False, problem)
     assert socket("start-bind", None, HERE) == (True, None)
 
 
-def test_connecting():
+def test_connect_follows_the_state_machine():
     socket = Socket(Network(ready=False))
     assert socket("finish-connect") == (False, "not-in-progress")
     assert socket("shutdown", "both") == socket("remote-address") == (False, "invalid-state")
@@ -91,7 +91,7 @@ def test_connecting():
     assert socket.caller.network.asked == [("127.0.0.1", 80)]
 
 
-def test_a_connection_that_has_failed():
+def test_failed_connection_cannot_be_retried():
     socket = Socket(Network("connection-refused"))
     socket.connect()
     assert socket("finish-connect") == (False, "connection-refused")
@@ -109,19 +109,19 @@ def test_a_connection_that_has_failed():
         ("ipv6", ("ipv6", (80, 0, (0, 0, 0, 0, 0, 0xFFFF, 0x7F00, 1), 0))),
     ],
 )
-def test_where_nobody_can_connect(family, address):
+def test_invalid_connect_address_is_refused(family, address):
     socket = Socket(family=family)
     assert socket.connect(address) == INVALID
     assert not socket.caller.network.asked
 
 
-def test_options():
+def test_options_reject_zero_and_accept_positive_values():
     for name in ("receive-buffer-size", "send-buffer-size", "hop-limit", "keep-alive-count"):
         assert Socket()(f"set-{name}", 0) == INVALID
         assert Socket()(f"set-{name}", 1) == (True, None)
         assert Socket()(name)[1] > 0
 
 
-def test_names():
+def test_invalid_host_name_is_refused():
     caller = SimpleNamespace(network=Network())
     assert LOOKUP["resolve-addresses"]._attempt(caller, None, "no name") == INVALID

@@ -1,4 +1,4 @@
-"""The stacks that the host gives processes: used again, bounded in number, with a page below as a guard."""
+"""Host-allocated stacks are pooled, limited in number, and protected by a guard page."""
 
 import ctypes
 import signal
@@ -19,7 +19,7 @@ def new(made):
     return int.from_bytes(out.raw[:8], "little")
 
 
-def test_a_stack_is_used_again_and_a_bounded_number_waits():
+def test_stacks_are_reused_and_the_pool_is_bounded():
     made = Stacks(FIBER_STACK)
     first = new(made)
     ctypes.memset(first - FIBER_STACK, 1, FIBER_STACK)  # all of it can be written
@@ -34,7 +34,7 @@ def test_a_stack_is_used_again_and_a_bounded_number_waits():
     assert not made._waiting
 
 
-async def test_processes_take_stacks_in_turns():
+async def test_sequential_processes_reuse_stacks():
     async with Node(runners=1) as node:
         program = await node.load(EMPTY)
         for _ in range(20):
@@ -42,7 +42,7 @@ async def test_processes_take_stacks_in_turns():
         assert len(node._parts[0]._stacks._waiting) <= 2
 
 
-async def test_a_process_without_a_stack_ends_alone(monkeypatch):
+async def test_stack_allocation_failure_ends_only_that_process(monkeypatch):
     def refuse(*_):
         raise OSError(12, "no more maps")
 
@@ -67,13 +67,13 @@ asyncio.run(main())
 """
 
 
-def test_a_fault_below_a_stack_ends_the_program():
+def test_host_fault_in_a_guard_page_is_a_segfault():
     """The engine takes a guest's faults for traps; any other one means what the system says."""
     done = subprocess.run([sys.executable, "-c", FAULT], stdout=subprocess.PIPE, check=False)
     assert (done.stdout, done.returncode) == (b"trapped: integer division by zero\n", -signal.SIGSEGV)
 
 
-def test_an_engine_that_is_closed_holds_no_stack():
+def test_closed_engine_frees_its_stacks():
     engine = Engine()
     engine._stacks._end(new(engine._stacks))
     engine.close()

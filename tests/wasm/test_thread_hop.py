@@ -1,4 +1,4 @@
-"""The scheduler's thresholds follow what a hop between threads costs on this machine."""
+"""The scheduler's thresholds scale with the measured cost of switching threads."""
 
 import itertools
 
@@ -14,28 +14,28 @@ def test_thresholds_are_proportional_to_a_hop():
         assert getattr(slow, name) == 2 * getattr(quick, name)
 
 
-def test_a_guest_that_computes_all_the_time_is_told_from_others_on_any_machine():
+def test_thresholds_stay_ordered_and_below_a_tick():
     for hop in (SHORTEST, LONGEST):
         thresholds = Thresholds.of(hop)
         assert thresholds.tiny < thresholds.short < thresholds.long < TICK * 1e9
 
 
 @pytest.mark.parametrize("bad", [[0], [10**10], [10**10] * 3, [0, *[10**10] * 3]])
-def test_bad_samples_do_not_count(bad):
+def test_outlier_samples_are_ignored(bad):
     assert hop_of([20_000] * 3 + bad + [20_000] * 2) == 20_000
 
 
-def test_a_machine_that_is_busy_for_all_samples_is_bounded():
+def test_hop_estimate_is_clamped():
     assert hop_of([10**9] * SAMPLES) == LONGEST
     assert hop_of([1] * SAMPLES) == SHORTEST
     assert hop_of([50_000]) == 50_000
 
 
-def test_half_of_a_round_trip_is_a_hop():
+def test_hop_is_half_a_round_trip():
     clock = itertools.count(0, 14_000)
     assert measured_hops(lambda: next(clock)) == [7_000] * SAMPLES
 
 
-def test_nobody_waits_long_for_a_measurement():
+def test_measurement_time_is_bounded():
     clock = itertools.count(0, PATIENCE)
     assert measured_hops(lambda: next(clock)) == [PATIENCE // 2]

@@ -1,4 +1,4 @@
-"""Unrolled loops: the module is valid, computes the same, and can be interrupted as before."""
+"""A module with unrolled loops stays valid, computes the same, and can still be interrupted."""
 
 import random
 
@@ -148,17 +148,17 @@ def with_code(body, size=SMALL):
     ],
     ids=["no loop", "one that fills memory", "a long one", "one with a result"],
 )
-def test_what_stays_as_it_is(body):
+def test_unsuitable_loops_are_unchanged(body):
     source = with_code(body)
     assert unroll(source) is source
 
 
-def test_a_small_module_stays_as_it_is():
+def test_small_module_is_unchanged():
     assert unroll(with_code(LOOP, size=10)) == with_code(LOOP, size=10)
     assert len(unroll(with_code(LOOP))) > len(with_code(LOOP))
 
 
-async def test_an_unrolled_loop_can_be_paused_and_ended():
+async def test_unrolled_loop_can_be_preempted_and_killed():
     source = with_code("(loop $again (br $again))")
     assert len(unroll(source)) > len(source) + 2 * unrolling.COPIES
     async with Node(runners=1, cache=False) as node:
