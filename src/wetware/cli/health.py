@@ -7,6 +7,7 @@ import json
 import re
 import time
 from collections import Counter
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
@@ -34,6 +35,12 @@ _PEER_ID: Final = re.compile(rf"{COMMON}\w{{44}}")
 def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
     """Return a problem with the fields of those that nodes report (`work/monitor/problems.py`)."""
     return {"kind": kind, "title": title, "detail": detail, "target": target, "since": 0.0}
+
+
+async def _call_monitor(call: Callable[[Monitor], Awaitable[T]], node: RemoteNode) -> T:
+    if not node.session.accounts:
+        raise UnimplementedError("the node has no accounts")
+    return await call((await node.session.accounts._as(Accounts).monitor()).monitor)  # noqa: SLF001 - a cast
 
 
 class ClusterHealth:
@@ -75,29 +82,27 @@ class ClusterHealth:
 
     # --- work
     async def ask_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
-        """Make an idempotent call to a node's `Monitor`, through another node if this one is too old."""
+        """Make an idempotent call to a node's `Monitor`."""
+        return await self._ask(partial(_call_monitor, call))
+
+    async def _ask(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
+        """Make an idempotent call to the connected node or, if that is too old, to a newer one."""
         client = self.fleet.client
 
         async def attempt(node: RemoteNode) -> T:
             recent = [row.peer for row in self.fleet.rows if row.version]
             if recent and node.peer not in recent:
                 node = await client.at(recent[0])
-            return await call(await self._monitor_of(node))
+            try:
+                return await call(node)
+            except UnimplementedError:
+                raise LocalError(
+                    f"node {self.name(node.peer)} is too old to report this: upgrade it"
+                ) from None
 
-        return await self._in_time(client.repeat(attempt))
-
-    async def _monitor_of(self, node: RemoteNode) -> Monitor:
-        try:
-            if node.session.accounts:
-                return (await node.session.accounts._as(Accounts).monitor()).monitor  # noqa: SLF001 - a cast
-        except UnimplementedError:
-            pass
-        raise LocalError(f"node {self.name(node.peer)} is too old for monitoring: upgrade it")
-
-    async def _in_time(self, call: Awaitable[T]) -> T:
         try:
             async with asyncio.timeout(self.fleet.timeout):
-                return await call
+                return await client.repeat(attempt)
         except TimeoutError:
             raise BrokenError(f"the cluster did not respond within {self.fleet.timeout:g} s") from None
 
@@ -121,7 +126,7 @@ class ClusterHealth:
     # --- the key-value store
     async def store(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
-        status = await self._in_time(self.fleet.client.repeat(lambda node: read_status(node.store)))
+        status = await self._ask(lambda node: read_status(node.store))
         for row in status.nodes:
             if row["peer"] and row["name"]:
                 self._names.setdefault(row["peer"], row["name"])
@@ -148,13 +153,12 @@ class ClusterHealth:
         The bounds differ by the round-trip time. Nodes that are too old or unreachable are omitted.
         """
 
-        async def measure(node: RemoteNode) -> tuple[float, float]:
-            monitor = await self._monitor_of(node)
+        async def measure(monitor: Monitor) -> tuple[float, float]:
             sent = time.time()
             reported = (await monitor.clock()).time
             return reported - time.time(), reported - sent
 
-        return (await self.fleet.ask_all(self.fleet.rows, measure))[0]
+        return (await self.fleet.ask_all(self.fleet.rows, partial(_call_monitor, measure)))[0]
 
     # --- everything
     async def overview(self) -> dict[str, Any]:

@@ -25,6 +25,8 @@ __all__ = ["PROCESS_ACTIONS", "ClusterViews"]
 
 PROCESS_ACTIONS: Final = ("kill", "pause", "resume")
 MAX_TEXT_LENGTH: Final = 300
+MAX_LOG_BYTES: Final = 64 * 1024
+MAX_LOG_READS: Final = 32
 MIN_SAMPLE_SECONDS: Final = 1.0
 
 
@@ -109,10 +111,18 @@ class ClusterViews:
         return {"blobs": sorted(blobs.values(), key=lambda row: (not row["name"], row["name"], row["key"]))}
 
     async def output(self, target: str) -> dict[str, Any]:
-        """Return the output that a node has captured for the process `PID@NODE`."""
+        """Return the end of the output that a node has captured for the process `PID@NODE`."""
         process = await self._fleet.named(parse_target(target))
-        streams = [(await process.log(stderr=stderr))[1] for stderr in (False, True)]
-        return {"text": "".join(stream.decode(errors="replace") for stream in streams)}
+        text = ""
+        for stderr in (False, True):
+            tail, offset = b"", 0
+            for _ in range(MAX_LOG_READS):  # bounded, because the process may write faster than this reads
+                start, chunk, ended = await process.log(stderr=stderr, offset=offset)
+                tail, offset = (tail + chunk)[-MAX_LOG_BYTES:], start + len(chunk)
+                if ended or not chunk:
+                    break
+            text += tail.decode(errors="replace")
+        return {"text": text}
 
     async def act(self, action: str, target: Target) -> None:
         """Apply one of `PROCESS_ACTIONS` to a process."""

@@ -6,6 +6,7 @@ import { problemList } from "./overview.js";
 import { badge, button, code, facts, heading, link, muted, number, paged, percent, section, size, table } from "./widgets.js";
 
 const storeRole = (node) => (node.votes ? "voter" : node.store ? "replica" : "");
+const stateBadge = ({ state }) => badge(state === "waiting" ? "" : state, state); // unlike for a job, waiting is normal
 const nodeLink = (process) => link(process.on, ["node", process.key.split("@")[1]]);
 
 function processButtons(process) {
@@ -23,7 +24,7 @@ function processTable(route, processes) {
     Process: (row) => h("span.nowrap", null, h("span.lead", null, row.lead), link(String(row.pid), ["process", row.key])),
     Node: nodeLink,
     Program: (row) => h("span.detail", null, row.command),
-    State: (row) => badge(row.state === "waiting" ? "" : row.state, row.state), // a waiting process is not a warning
+    State: stateBadge,
     "#CPU": (row) => percent(row.share),
     "#Memory": (row) => size(row.memory),
     Actions: (row) => h("div.actions.nowrap", null, processButtons(row)),
@@ -39,7 +40,7 @@ export async function process({ path: [, key] }) {
   const [state, output] = await Promise.all([request("/state"), request(`/output?${encodeURIComponent(key)}`).catch((error) => ({ error }))]);
   const found = state.processes.find((row) => row.key === key);
   return [
-    heading([link("Processes", ["processes"])], key.split("@")[0], badge(found?.state ?? "not running"), found && processButtons(found)),
+    heading([link("Processes", ["processes"])], key.split("@")[0], stateBadge(found ?? { state: "not running" }), found && processButtons(found)),
     found && facts({ Node: nodeLink(found), Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
     section("Output", output.text ? h("div.log", null, h("pre", { tabindex: 0 }, output.text)) : muted(output.error?.message ?? "No output yet.")),
   ];

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import time
 from typing import TYPE_CHECKING, Final
@@ -33,7 +34,8 @@ class IndexFollower:
         self._counters = Counters()
         self._index = WorkIndex()
         self._index.finish_loading(self._counters)
-        self._loaded = asyncio.Event()
+        self._loaded = False
+        self._attempted = asyncio.Event()
         self._error = "this node is still loading the records of work"
         self._task: asyncio.Task[None] | None = None
 
@@ -45,11 +47,13 @@ class IndexFollower:
         """
         if self._task is None:
             self._task = asyncio.create_task(self._run(), name="index of work")
-        if self._store.exists and not self._loaded.is_set():
-            try:
-                await asyncio.wait_for(self._loaded.wait(), LOAD_TIMEOUT_SECONDS)
-            except TimeoutError:
-                raise BrokenError(self._error) from None
+        if not self._store.exists:
+            return self._index
+        if not self._attempted.is_set():  # without a quorum, later requests would all wait for the timeout
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._attempted.wait(), LOAD_TIMEOUT_SECONDS)
+        if not self._loaded:
+            raise BrokenError(self._error)
         return self._index
 
     async def close(self) -> None:
@@ -65,6 +69,7 @@ class IndexFollower:
                     await self._follow(OwnRecords(self._store.service))
             except WetwareError as error:
                 self._error = f"cannot load the records of work: {error}"
+                self._attempted.set()
             except Exception:  # noqa: BLE001 - or the metrics would freeze without a message
                 _log.exception("the index of work failed and is reloaded; please report this")
             await asyncio.sleep(RETRY_INTERVAL_SECONDS)
@@ -78,7 +83,7 @@ class IndexFollower:
                 if (count := count + 1) % RECORDS_PER_TURN == 0:
                     await asyncio.sleep(0)  # a large load must not delay heartbeats
         index.finish_loading(self._counters)
-        self._index = index
-        self._loaded.set()
+        self._index, self._loaded = index, True
+        self._attempted.set()
         async for key, value, version in records.watch(since=since):
             index.apply(key, value, version, time.time())
