@@ -1,4 +1,4 @@
-"""Vats without I/O for the tests of the core: links that deliver when told, objects that answer when told."""
+"""Vats without I/O for tests of the core. The test decides when messages arrive and calls are answered."""
 
 from collections import deque
 
@@ -16,7 +16,7 @@ INTERFACE = 0xE
 
 
 def content(*caps, text=""):
-    """A message whose root has one pointer for each capability, and one more for a text."""
+    """Build a message whose root has one pointer per capability, and one more for a text."""
 
     class Root(StructBuilder):
         __slots__ = ()
@@ -87,7 +87,7 @@ class SimLink:
         return b if a.name == name else a
 
     def pump(self):
-        """Let both vats do what is due, and put what they send onto the link, message by message."""
+        """Run both vats' agendas, and queue their output on the link as separate messages."""
         for vat in self.vats:
             vat.agenda.run()
             data = self.peers[vat.name].take_bytes()
@@ -101,7 +101,7 @@ class SimLink:
                 at += size
 
     def deliver(self, name):
-        """Deliver the oldest message that the vat `name` has sent; whether there was one."""
+        """Deliver the oldest message that the vat `name` has sent; return whether there was one."""
         if not self.ways[name]:
             return False
         message = self.ways[name].popleft()

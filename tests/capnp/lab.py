@@ -12,7 +12,7 @@ KINDS = (FailedError, OverloadedError, DisconnectedError, UnimplementedError)
 
 
 class Lab(Echo_Server):
-    """An Echo that remembers what happened to it."""
+    """An Echo that records its calls."""
 
     def __init__(self):
         self.cap = None
@@ -22,7 +22,7 @@ class Lab(Echo_Server):
         self.writes = 0
         self.gate = None
 
-    # made when they are asked for: benchmarks make many of these objects
+    # created lazily, because benchmarks create many of these objects
     released_event = cached_property(lambda _: asyncio.Event())
     waiting = cached_property(lambda _: asyncio.Event())
 
@@ -108,17 +108,17 @@ class Count(Counter_Server, Lab):
 
 
 def as_echo(client):
-    """A capability of unknown interface as an Echo."""
+    """Cast an untyped capability to an Echo."""
     return client._as(Echo)
 
 
 def pair(server=None, client_server=None, **options):
-    """Two vats of one loop, connected in memory: the client's connection, the server's."""
+    """Connect two vats in memory; return the client's connection and the server's."""
     return Vat(client_server, **options).connect_memory(Vat(server, **options))
 
 
 def tables(connection):
-    """What is left in the tables of a connection."""
+    """Return the remaining entries in the tables of a connection."""
     core = connection.link.peer.connection
     return {
         name: len(getattr(core, name).entries)
@@ -128,7 +128,7 @@ def tables(connection):
 
 
 async def until(condition, what="the condition", turns=2000):
-    """Wait, turn by turn of the loop, until `condition()` holds."""
+    """Run the loop until `condition()` is true."""
     for turn in range(turns):
         if condition():
             return

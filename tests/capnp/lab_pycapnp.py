@@ -1,4 +1,4 @@
-"""The objects of `lab.capnp` on pycapnp: the oracle, as a server and as a client of ours."""
+"""The objects of `lab.capnp` on pycapnp, the reference implementation for interoperability tests."""
 
 import asyncio
 import sys
@@ -10,8 +10,7 @@ import capnp
 
 capnp.remove_import_hook()
 SCHEMA = str(Path(__file__).parent / "lab.capnp")
-# pycapnp aborts the process when one file is loaded by two paths: every test names the standard's files by
-# this one
+# pycapnp aborts if one file is loaded by two paths, so every test uses this path for the standard schemas
 lab = capnp.load(SCHEMA, imports=STANDARD)
 
 

@@ -1,4 +1,4 @@
-"""Calls between two vats: what a user of the library relies on."""
+"""Calls between two vats, through the public interface."""
 
 import asyncio
 import contextvars
@@ -24,12 +24,12 @@ from wetware.capnp.rpc.vat import Vat, local
 from wetware.errors import LocalError
 
 
-async def test_a_call_is_answered():
+async def test_call_returns_its_results():
     mine, _ = pair(Lab())
     assert (await mine.bootstrap(Echo).ping(n=41)).n == 42
 
 
-async def test_four_calls_deep_in_one_round_trip():
+async def test_four_pipelined_calls_take_one_round_trip():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     await echo.ping(n=0)
@@ -41,12 +41,12 @@ async def test_four_calls_deep_in_one_round_trip():
     assert [word for word in story if word != "finish"] == ["call"] * 4 + ["return"] * 4
 
 
-async def test_a_callback_runs_while_the_call_waits_for_it():
+async def test_callback_runs_while_its_call_is_pending():
     mine, _ = pair(Lab())
     assert (await mine.bootstrap(Echo).call_back(back=Lab(), n=1)).n == 2
 
 
-async def test_a_capability_that_comes_home_is_the_object_itself():
+async def test_capability_passed_back_to_its_host_is_the_original_object():
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     me = Lab()
@@ -59,7 +59,7 @@ async def test_a_capability_that_comes_home_is_the_object_itself():
     assert len({held, again}) == 1
 
 
-async def test_a_pipelined_capability_that_comes_home_is_the_object_itself_and_calls_keep_their_order():
+async def test_pipelined_capability_passed_back_keeps_identity_and_call_order():
     mine, _ = pair(Lab())
     me = Lab()
     call = mine.bootstrap(Echo).later(cap=me, waits=3)
@@ -74,7 +74,7 @@ async def test_a_pipelined_capability_that_comes_home_is_the_object_itself_and_c
     assert local(promised) is me
 
 
-async def test_the_last_reference_reaches_the_server():
+async def test_dropping_the_last_reference_notifies_the_server():
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     held = Lab()
@@ -86,7 +86,7 @@ async def test_the_last_reference_reaches_the_server():
     await asyncio.wait_for(event.wait(), 60)
 
 
-async def test_release_and_the_with_block_let_go_at_once():
+async def test_release_and_with_block_release_immediately():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     child = (await echo.child(name="x")).child
@@ -101,7 +101,7 @@ async def test_release_and_the_with_block_let_go_at_once():
         echo.ping(n=1)
 
 
-async def test_what_the_collector_released_is_reported():
+async def test_releases_by_the_garbage_collector_are_counted():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     ring = [(await echo.child(name="x")).child]
@@ -126,7 +126,7 @@ async def test_tables_are_empty_when_everything_is_dropped():
     await until(lambda: not tables(mine) and not tables(theirs), "empty tables")
 
 
-async def test_lists_of_structs_with_capabilities_and_any_pointers_pass():
+async def test_struct_lists_with_capabilities_and_any_pointers_round_trip():
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     me, other = Lab(), Lab()
@@ -191,16 +191,16 @@ async def test_each_kind_of_exception_arrives_as_its_type(kind, error):
         await as_echo(mine.bootstrap(Echo).held().cap).ping(n=1)
 
 
-async def test_foreign_errors_tell_only_their_type(caplog):
+async def test_foreign_exception_reveals_only_its_type(caplog):
     mine, _ = pair(Lab())
     with caplog.at_level(logging.ERROR, logger="wetware.capnp"), pytest.raises(FailedError) as caught:
         await mine.bootstrap(Echo).fail(why="/etc/secret is 42", kind=9)
     assert "ValueError" in str(caught.value)
     assert "secret" not in str(caught.value)
-    assert "/etc/secret is 42" in caplog.text  # this side's log has everything
+    assert "/etc/secret is 42" in caplog.text  # the local log has the details
 
 
-async def test_exits_in_a_handler_do_not_end_the_vat(caplog):
+async def test_system_exit_in_a_handler_does_not_stop_the_vat(caplog):
     class Bad(Lab):
         async def ping(self, *, n, context):
             if n == 1:
@@ -215,7 +215,7 @@ async def test_exits_in_a_handler_do_not_end_the_vat(caplog):
     assert (await echo.cancelled()).count == 0
 
 
-async def test_odd_error_texts_cross():
+async def test_unusual_error_texts_reach_the_caller():
     class Bad(Lab):
         async def ping(self, *, n, context):
             raise FailedError("\ud800 lone, \0 NUL " + "x" * 100_000)
@@ -259,7 +259,7 @@ async def test_cancelling_the_waiting_task_cancels_the_handler():
     assert theirs.link.peer.connection.answers.running == 0
 
 
-async def test_cancelling_reaches_through_a_proxy():
+async def test_cancellation_propagates_through_a_proxy():
     lab = Lab()
     middle, _ = pair(lab)
     mine, _ = pair(middle.bootstrap(Echo))
@@ -269,7 +269,7 @@ async def test_cancelling_reaches_through_a_proxy():
     await until(lambda: lab.stops == 1)
 
 
-async def test_a_call_and_its_cancellation_in_one_write():
+async def test_call_and_cancellation_in_the_same_write():
     lab = Lab()
     mine, _ = pair(lab)
     echo = mine.bootstrap(Echo)
@@ -282,8 +282,8 @@ async def test_a_call_and_its_cancellation_in_one_write():
     await until(lambda: lab.stops == 1000)
 
 
-async def test_a_peer_that_wants_delivery_before_cancellation_gets_both(monkeypatch):
-    """`Finish.requireEarlyCancellationWorkaround` is true unless a peer says otherwise, as some never do."""
+async def test_early_cancellation_workaround_delivers_then_cancels(monkeypatch):
+    """`Finish.requireEarlyCancellationWorkaround` defaults to true, and some peers never clear it."""
     monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
     lab = Lab()
     mine, _ = pair(lab)
@@ -294,14 +294,14 @@ async def test_a_peer_that_wants_delivery_before_cancellation_gets_both(monkeypa
     await until(lambda: lab.stops == 1)
     calls = [echo.wait() for _ in range(20)]
     for call in calls:
-        call.cancel()  # `Call` and `Finish` leave together
+        call.cancel()  # `Call` and `Finish` are written together
     await until(lambda: lab.stops == 21)
     pipelined = echo.child(name="x").child.wait()
     pipelined.cancel()
     await echo.ping(n=1)
 
 
-async def test_a_call_that_is_answered_later_can_be_cancelled_at_its_delivery(monkeypatch):
+async def test_postponed_call_can_be_cancelled_on_delivery(monkeypatch):
     monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
     kept = []
 
@@ -318,7 +318,7 @@ async def test_a_call_that_is_answered_later_can_be_cancelled_at_its_delivery(mo
     await until(lambda: all(context.done for context in kept))
 
 
-async def test_a_handler_that_swallows_its_cancellation_harms_nobody():
+async def test_handler_that_swallows_cancellation_does_not_affect_callers():
     class Stubborn(Lab):
         async def wait(self, *, context):
             try:
@@ -336,7 +336,7 @@ async def test_a_handler_that_swallows_its_cancellation_harms_nobody():
     assert (await echo.ping(n=1)).n == 2
 
 
-async def test_a_handler_that_waits_delays_nobody():
+async def test_suspended_handler_does_not_delay_other_calls():
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     waiting = [echo.wait() for _ in range(100)]
@@ -378,7 +378,7 @@ async def test_handlers_have_tasks_timeouts_groups_and_context_variables():
     assert (await echo.child(name="x").child.ping(n=1)).n == 2
 
 
-async def test_context_variables_of_a_handler_that_does_not_wait_stay_its_own():
+async def test_context_variables_of_a_synchronous_handler_do_not_leak():
     name = contextvars.ContextVar("name", default="none")
     seen = []
 
@@ -394,7 +394,7 @@ async def test_context_variables_of_a_handler_that_does_not_wait_stay_its_own():
     assert seen == ["none"] * 3
 
 
-async def test_a_tail_call_gives_the_results_of_another():
+async def test_tail_call_returns_the_results_of_another_call():
     class Forwarder(Lab):
         async def ping(self, *, n, context):
             return self.cap.ping(n=n + 100)
@@ -476,14 +476,14 @@ async def test_results_that_only_served_pipelining_are_not_imported():
         assert (await echo.child(name="a").child.child(name="b").child.ping(n=6)).n == 7
     await until(lambda: len(theirs.link.peer.connection.exports.entries) == 1)
     assert not any("release cap" in line for line in heard)
-    # kept results are imported, whoever keeps them
+    # results that are referenced are imported
     call = echo.child(name="a")
     await call.child.ping(n=1)
     assert (await (await call).child.ping(n=1)).n == 2
 
 
-async def test_a_flood_of_failures_is_counted(caplog):
-    """A peer whose calls fail on this side costs its log one traceback, and a line for each power of ten."""
+async def test_repeated_failures_are_counted_instead_of_logged(caplog):
+    """Repeated handler failures log one traceback, and one line per power of ten."""
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     with caplog.at_level(logging.ERROR, logger="wetware.capnp"):
@@ -499,8 +499,8 @@ async def test_a_flood_of_failures_is_counted(caplog):
 
 
 @pytest.mark.parametrize("turns", range(6))
-async def test_a_cancelled_call_keeps_nothing_of_its_caller(turns):
-    """Also before Python looks for rings: what a capability keeps alive may cost much, such as a process."""
+async def test_cancelled_call_releases_its_arguments(turns):
+    """This must not need the garbage collector, because a capability can keep a whole process alive."""
 
     class Waits(Lab):
         async def call_back(self, *, back, n, context):

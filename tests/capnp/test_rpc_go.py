@@ -27,7 +27,7 @@ pytestmark = [
     pytest.mark.skipif(GO is None, reason="no Go toolchain is found"),
 ]
 
-# go-capnp knows neither `sendResultsTo.yourself` nor `takeFromOtherQuestion`
+# go-capnp supports neither `sendResultsTo.yourself` nor `takeFromOtherQuestion`
 OPTIONS = Options(tail_calls=False)
 
 

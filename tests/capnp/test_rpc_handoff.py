@@ -397,3 +397,24 @@ def test_simulation_with_more_seeds():
 @pytest.mark.timeout(3600)
 def test_simulation_with_thousands_of_seeds():
     simulate([*range(100, 5000), *random.SystemRandom().sample(range(1 << 60), 500)], 300)
+
+
+def test_corrupted_handoff_messages_raise_nothing_and_leak_nothing():
+    chance, token = random.Random(0), bytes(handoff.TOKEN_BYTES)
+    encoder = Encoder(1 << 20, lambda: None, lambda: None)
+    encoder.provide(1, (0, None), token + b"b")
+    encoder.accept(2, token + b"b", b"embargo")
+    encoder.disembargo_accept((1, ()), b"embargo")
+    encoder.resolve(0, (THIRD_PARTY_HOSTED, 0, tuple(token + b"\1ab")))
+    messages = encoder.take()
+    for _ in range(300):
+        world = World("ab")
+        held = world.root("b", "a")
+        for message in map(bytearray, messages):
+            message[chance.randrange(8, len(message))] = chance.choice([0, 1, 2, 255, chance.randrange(256)])
+            world.link("a", "b").peers["a"].feed(bytes(message))
+        world.link("a", "b").cut()
+        del held
+        while world["a"].timers:
+            world["a"].timers[0].fire()
+        assert world.leftovers() == {}

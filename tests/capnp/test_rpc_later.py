@@ -1,4 +1,4 @@
-"""Handlers that keep their call's context and answer when there is something (`hooks.LATER`)."""
+"""Handlers that return `hooks.LATER`, and answer through the call's context afterwards."""
 
 import asyncio
 
@@ -11,8 +11,8 @@ from wetware.capnp.rpc.exceptions import CallError, FailedError
 from wetware.capnp.runtime import outcome
 
 
-class Patient(Lab):
-    """Answers a ping when it is told to."""
+class Postponing(Lab):
+    """Postpones pings until `answer` is called."""
 
     def __init__(self):
         super().__init__()
@@ -31,21 +31,21 @@ class Patient(Lab):
         context.finish(outcome(Echo.PingResults.Builder, fields), None)
 
 
-async def test_a_call_is_answered_when_there_is_something():
-    server = Patient()
+async def test_postponed_call_is_answered_through_its_context():
+    server = Postponing()
     mine, _ = pair(server)
     echo = mine.bootstrap(Echo)
     calls = [echo.ping(n=n) for n in range(3)]
     await until(lambda: len(server.calls) == 3)
-    server.calls.reverse()  # in whatever order
+    server.calls.reverse()  # the order does not matter
     assert not any(call.done for call in calls)
     for n in (20, 10, 0):
         server.answer(n=n)
     assert [(await call).n for call in calls] == [0, 10, 20]
 
 
-async def test_it_fails_with_what_it_is_given():
-    server = Patient()
+async def test_postponed_call_fails_with_the_given_error():
+    server = Postponing()
     mine, _ = pair(server)
     call = mine.bootstrap(Echo).ping(n=1)
     await until(lambda: server.calls)
@@ -54,8 +54,8 @@ async def test_it_fails_with_what_it_is_given():
         await call
 
 
-async def test_one_that_was_given_up_is_done_and_is_not_answered():
-    server = Patient()
+async def test_cancelled_postponed_call_is_done_and_ignores_its_answer():
+    server = Postponing()
     mine, _ = pair(server)
     call = mine.bootstrap(Echo).ping(n=1)
     await until(lambda: server.calls)
@@ -63,14 +63,14 @@ async def test_one_that_was_given_up_is_done_and_is_not_answered():
     assert not context.done
     call.cancel()
     await until(lambda: context.done)
-    server.answer(n=5)  # without effect
+    server.answer(n=5)  # no effect
     await asyncio.sleep(0)
     with pytest.raises(CallError):
         await call
 
 
-async def test_what_is_pipelined_on_it_waits_for_it():
-    server = Patient()
+async def test_pipelined_calls_wait_for_a_postponed_call():
+    server = Postponing()
     mine, _ = pair(server)
     call = mine.bootstrap(Echo).child(name="x").child.ping(n=1)
     await until(lambda: server.calls)

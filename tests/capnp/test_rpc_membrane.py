@@ -1,4 +1,4 @@
-"""Membranes: what crosses is followed, decided, counted, ended; identity and order hold on both sides."""
+"""Membranes: wrapping, checks, counting and revocation, with identity and order preserved on both sides."""
 
 import asyncio
 
@@ -14,12 +14,12 @@ PING, CHILD, GIVE = (Echo._id, 0), (Echo._id, 2), (Echo._id, 9)
 
 
 async def echo_of(server):
-    """A client of a local object."""
+    """Return a client of a local object."""
     return as_echo((await pair(Lab())[0].bootstrap(Echo).give(cap=server)).cap)
 
 
 @pytest.mark.parametrize("done", [None, lambda _crossing, _error: None], ids=["unobserved", "observed"])
-async def test_only_the_methods_of_the_list_cross(done):
+async def test_only_allowed_methods_cross(done):
     membrane = Membrane(only({PING, CHILD}), done=done)
     echo = membrane.wrap(await echo_of(Count()))
     assert (await echo.ping(n=1)).n == 2
@@ -27,7 +27,7 @@ async def test_only_the_methods_of_the_list_cross(done):
         await echo.blob(data=b"x")
     with pytest.raises(FailedError, match="permit"):
         await echo._as(Counter).next()
-    # the child came through, so the same holds for it, pipelined or not
+    # the child is wrapped too, whether it is pipelined or not
     with pytest.raises(FailedError, match="permit"):
         await echo.child(name="x").child.blob(data=b"x")
     child = (await echo.child(name="x")).child
@@ -50,7 +50,7 @@ async def test_arguments_are_checked_without_a_copy():
         await echo.ping(n=11)
 
 
-async def test_a_check_that_fails_refuses():
+async def test_check_that_raises_denies_the_call():
     membrane = Membrane(lambda crossing: 1 / 0)
     echo = membrane.wrap(await echo_of(Lab()))
     with pytest.raises(FailedError, match="refused"):
@@ -78,7 +78,7 @@ async def test_crossings_are_counted_and_logged_in_both_directions():
     ]
 
 
-async def test_out_and_back_is_itself_and_twice_is_once():
+async def test_crossing_back_unwraps_and_crossing_twice_wraps_once():
     inside = Lab()
     real = await echo_of(inside)
     membrane = Membrane()
@@ -86,10 +86,10 @@ async def test_out_and_back_is_itself_and_twice_is_once():
     assert wrapped != real
     assert membrane.wrap(wrapped) == wrapped
     assert membrane.wrap(real) == wrapped
-    # what the inside holds of itself is itself again
+    # the inside gets its own object back unwrapped
     await wrapped.hold(cap=wrapped)
     assert local(as_echo(inside.cap)) is inside
-    # what the outside gave comes back to it unwrapped, and the inside saw a wrapper
+    # the outside gets its capability back unwrapped, while the inside saw a wrapper
     mine = Lab()
     await wrapped.hold(cap=mine)
     assert local(as_echo(inside.cap)) is None
@@ -119,7 +119,7 @@ async def test_identity_holds_across_a_connection():
     await until(lambda: not tables(mine) and not tables(theirs), "empty tables")
 
 
-async def test_revoking_ends_everything_at_once():
+async def test_revocation_ends_all_calls_and_capabilities_immediately():
     membrane = Membrane()
     lab = Lab()
     event = lab.released_event
@@ -139,11 +139,12 @@ async def test_revoking_ends_everything_at_once():
         await asyncio.sleep(0)
     assert lab.stops == 1
     del lab
-    await asyncio.wait_for(event.wait(), 60)  # what was wrapped is let go, though the wrapper is still held
+    # the wrapped object is released, although the wrapper is still held
+    await asyncio.wait_for(event.wait(), 60)
     assert echo
 
 
-async def test_what_the_inside_was_given_is_revoked_too():
+async def test_capabilities_passed_inward_are_revoked_too():
     membrane = Membrane()
     inside = Lab()
     await membrane.wrap(await echo_of(inside)).hold(cap=Lab())

@@ -1,4 +1,4 @@
-"""Calls leave nothing behind: the same objects, the same memory, after many as after some."""
+"""Calls do not leak: object counts and memory stay constant over many calls."""
 
 import gc
 import os
@@ -12,12 +12,12 @@ from wetware.capnp.rpc.exceptions import FailedError
 
 
 def resident():
-    """Bytes of this process in memory."""
+    """Return the resident memory of this process, in bytes."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
 async def batch(echo, me, count):
-    """Calls of every kind, `count` in all, 100 of them in flight."""
+    """Make `count` calls of all kinds, 100 at a time."""
     for _ in range(count // 100):
         calls = [echo.ping(n=n) for n in range(70)]
         calls += [echo.child(name="x").child.ping(n=n) for n in range(5)]
@@ -50,16 +50,16 @@ async def run(warm, measured):
 
 
 @pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="resident memory is read from /proc")
-async def test_five_thousand_calls_leave_nothing():
+async def test_five_thousand_calls_do_not_leak():
     objects, memory = await run(1_000, 5_000)
     assert objects < 200
-    assert memory < 6 << 20  # a kilobyte for each would be 5 MB
+    assert memory < 6 << 20  # a leak of one kilobyte per call would be 5 MB
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not Path("/proc/self/statm").exists(), reason="resident memory is read from /proc")
-async def test_a_million_calls_leave_nothing():
+async def test_a_million_calls_do_not_leak():
     objects, memory = await run(100_000, 1_000_000)
     assert objects < 200
     assert memory < 4 << 20

@@ -1,4 +1,4 @@
-"""Streaming calls: a window, order, errors, and the end."""
+"""Streaming calls: flow control, order, errors and completion."""
 
 import asyncio
 
@@ -12,7 +12,7 @@ from wetware.capnp.rpc.stream import WINDOW, drained, set_window
 from wetware.errors import LocalError
 
 
-async def test_everything_arrives():
+async def test_all_streamed_bytes_arrive():
     lab = Lab()
     mine, _ = pair(lab)
     echo = mine.bootstrap(Echo)
@@ -24,7 +24,7 @@ async def test_everything_arrives():
     assert (done.calls, done.bytes) == (200, 2_000_000)
 
 
-async def test_no_more_than_the_window_is_under_way():
+async def test_bytes_in_flight_stay_within_the_window():
     lab = Lab()
     lab.gate = asyncio.Event()
     mine, theirs = pair(lab)
@@ -80,7 +80,7 @@ async def test_one_stream_does_not_wait_for_another():
     await stuck
 
 
-async def test_the_first_error_is_raised_by_what_follows_and_by_the_end():
+async def test_first_error_is_raised_by_later_calls_and_by_drained():
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     await echo.write(data=b"fail")
@@ -98,7 +98,7 @@ async def test_the_first_error_is_raised_by_what_follows_and_by_the_end():
 
 
 class Journal(Lab):
-    """Notes when each call begins and ends."""
+    """Records the start and end of each call."""
 
     def __init__(self):
         super().__init__()
@@ -129,7 +129,7 @@ async def test_an_object_handles_one_streaming_call_at_a_time():
     assert journal.notes == ["a begins", "a ends", "b begins", "b ends", "c begins", "c ends", "done"]
 
 
-async def test_after_a_failed_streaming_call_the_object_does_nothing_more():
+async def test_failed_streaming_call_fails_all_later_calls():
     journal = Journal()
     echo = pair(journal)[0].bootstrap(Echo)
     calls = [echo.write(data=name) for name in (b"a", b"bad", b"c")]
@@ -142,7 +142,7 @@ async def test_after_a_failed_streaming_call_the_object_does_nothing_more():
     assert len(calls) == 3
 
 
-async def test_a_cancelled_streaming_call_lets_the_next_ones_begin():
+async def test_cancelled_streaming_call_unblocks_the_next_ones():
     journal = Journal()
     hook = pair(journal)[0].bootstrap(Echo)._hook
     params = Echo.WriteParams.new(data=b"long")._m
@@ -155,7 +155,7 @@ async def test_a_cancelled_streaming_call_lets_the_next_ones_begin():
     assert journal.notes == ["long begins", "long ends", "done"]
 
 
-async def test_an_object_can_take_streaming_calls_side_by_side():
+async def test_object_can_opt_into_concurrent_streaming_calls():
     class Free(Journal):
         SERIAL_STREAMS = False
 

@@ -1,4 +1,4 @@
-"""Sturdy references: sealed tokens, restored, revoked, expired, never shown."""
+"""Sturdy references: sealing, restoring, revocation, expiry and secrecy."""
 
 import secrets
 
@@ -14,7 +14,7 @@ from wetware.errors import LimitError, LocalError
 KEY = bytes(range(32))
 
 
-def test_a_seal_opens_only_what_it_sealed():
+def test_sealer_opens_only_its_own_tokens():
     sealer = Sealer(KEY)
     token = sealer.seal(b"inbox/7")
     assert sealer.open(token) == b"inbox/7"
@@ -30,7 +30,7 @@ def test_a_seal_opens_only_what_it_sealed():
     assert sealer.open(sealer.seal(b"")) == b""
 
 
-def test_keys_are_changed_without_losing_tokens():
+def test_key_rotation_keeps_tokens_valid():
     token = Sealer(KEY).seal(b"x" * 1000)
     newer = Sealer(secrets.token_bytes(32), older=(KEY,))
     assert newer.open(token) == b"x" * 1000
@@ -38,7 +38,7 @@ def test_keys_are_changed_without_losing_tokens():
         Sealer(b"short")
 
 
-def test_secrets_look_secret():
+def test_tokens_and_keys_are_not_shown():
     ref = SturdyRef(secrets.token_bytes(60))
     for text in (repr(ref), str(ref), f"{ref}", repr([ref]), repr(Sealer(KEY))):
         assert "secret" in text
@@ -49,7 +49,7 @@ def test_secrets_look_secret():
     assert len({ref, SturdyRef(ref.reveal())}) == 1
 
 
-async def test_saved_by_name_it_outlives_the_process():
+async def test_named_token_survives_a_restart():
     lab = Lab()
     first = SturdyRefs(Sealer(KEY), {b"lab": lab}.get)
     token = first.save(b"lab").reveal()
@@ -62,7 +62,7 @@ async def test_saved_by_name_it_outlives_the_process():
         SturdyRefs(Sealer(KEY), {}.get).restore(SturdyRef(token))
 
 
-async def test_saved_live_it_is_held_until_it_is_revoked():
+async def test_live_capability_is_held_until_revoked():
     lab = Lab()
     event = lab.released_event
     refs = SturdyRefs(Sealer(KEY))
@@ -76,7 +76,7 @@ async def test_saved_live_it_is_held_until_it_is_revoked():
     await event.wait()
 
 
-async def test_revoking_a_name_revokes_one_token_of_it():
+async def test_revoking_a_named_token_leaves_other_tokens_valid():
     lab = Lab()
     refs = SturdyRefs(Sealer(KEY), {b"lab": lab}.get)
     one, other = refs.save(b"lab"), refs.save(b"lab")
@@ -84,14 +84,14 @@ async def test_revoking_a_name_revokes_one_token_of_it():
     with pytest.raises(FailedError):
         refs.restore(one)
     assert refs.restore(other)
-    # what is revoked survives a restart with its list
+    # revocations survive a restart if their list is restored
     again = SturdyRefs(Sealer(KEY), {b"lab": lab}.get)
     again.revoked |= refs.revoked
     with pytest.raises(FailedError):
         again.restore(one)
 
 
-async def test_expired_tokens_are_refused_in_the_same_words():
+async def test_expired_token_gets_the_same_error_as_an_invalid_one():
     lab = Lab()
     refs = SturdyRefs(Sealer(KEY), {b"lab": lab}.get)
     ref = refs.save(b"lab", expires=100.0)

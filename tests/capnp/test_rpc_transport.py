@@ -1,4 +1,4 @@
-"""Connections over sockets: every transport, and peers that stop, lie, dawdle or do not read."""
+"""Connections over sockets: all transports, and peers that are silent, slow, malformed or not reading."""
 
 import asyncio
 import contextlib
@@ -58,7 +58,7 @@ def certificate(tmp_path_factory):
 
 @contextlib.asynccontextmanager
 async def connected(kind, lab, tmp_path, certificate=None, options=None, server_options=None):
-    """A vat that serves `lab`, and a connection to it."""
+    """Yield a connection to a vat that serves `lab`."""
     async with Vat(lab, options=server_options or options) as server, Vat(options=options) as vat:
         if kind == "tcp":
             listener = await server.listen_tcp()
@@ -85,7 +85,7 @@ async def connected(kind, lab, tmp_path, certificate=None, options=None, server_
 
 
 @pytest.mark.parametrize("kind", ["tcp", "unix", "tls", "socketpair", "memory"])
-async def test_every_transport(kind, tmp_path, certificate):
+async def test_calls_work_over_every_transport(kind, tmp_path, certificate):
     lab = Lab()
     async with connected(kind, lab, tmp_path, certificate) as (mine, theirs):
         echo = mine.bootstrap(Echo)
@@ -104,7 +104,7 @@ async def test_every_transport(kind, tmp_path, certificate):
 
 
 @pytest.mark.parametrize("kind", ["tcp", "unix", "tls", "memory"])
-async def test_a_close_loses_no_answer_that_is_there(kind, tmp_path, certificate):
+async def test_close_delivers_finished_answers(kind, tmp_path, certificate):
     big = bytes(3 << 20)
     async with connected(kind, Lab(), tmp_path, certificate) as (mine, theirs):
         echo = mine.bootstrap(Echo)
@@ -118,20 +118,20 @@ async def test_a_close_loses_no_answer_that_is_there(kind, tmp_path, certificate
 
 
 @pytest.mark.parametrize("kind", ["tcp", "tls"])
-async def test_closing_twice_is_closing_once(kind, tmp_path, certificate):
-    """Whoever watches the connection may look at it in between."""
+async def test_close_is_idempotent(kind, tmp_path, certificate):
+    """The keep-alive timer may fire between the two calls."""
     async with connected(kind, Lab(), tmp_path, certificate) as (mine, theirs):
         mine.link.shut()
         mine.link.shut()
-        mine.link._look(0.1)
+        mine.link._check_peer(0.1)
         mine.link.pause_writing()
         assert not mine.link.peer.encoder.probe()
         await mine.close()
         await theirs.closed()
 
 
-async def test_connecting_looks_at_no_other_connection(tmp_path):
-    """So a thousand more take as long as the first thousand."""
+async def test_connecting_does_not_iterate_over_other_connections(tmp_path):
+    """Otherwise the cost of connecting would grow with the number of connections."""
 
     class Held(set):
         def __iter__(self):
@@ -146,8 +146,8 @@ async def test_connecting_looks_at_no_other_connection(tmp_path):
         vat.connections = set()
 
 
-async def test_nothing_is_written_while_a_peer_takes_its_time_to_close(tmp_path):
-    """A question whether it lives, above all, which is due while this side waits."""
+async def test_nothing_is_written_while_waiting_for_the_peer_to_close(tmp_path):
+    """In particular no keep-alive ping, which becomes due while this side waits."""
     ended, close = asyncio.Event(), asyncio.Event()
 
     async def slow(reader, writer):
@@ -179,7 +179,7 @@ async def test_many_calls_are_one_write(tmp_path):
         assert sum(writes) >= 100
 
 
-async def test_a_call_that_follows_another_takes_one_turn_of_each_end(tmp_path, monkeypatch):
+async def test_sequential_calls_take_one_loop_iteration_per_end(tmp_path, monkeypatch):
     async with connected("unix", Lab(), tmp_path) as (mine, _):
         echo = mine.bootstrap(Echo)
         await echo.ping(n=1)
@@ -188,7 +188,7 @@ async def test_a_call_that_follows_another_takes_one_turn_of_each_end(tmp_path, 
         monkeypatch.setattr(selector, "select", lambda timeout: (turns.append(1), select(timeout))[1])
         for n in range(50):
             assert (await echo.ping(n=n)).n == n + 1
-        assert len(turns) <= 105  # both ends are here
+        assert len(turns) <= 105  # both ends run on this loop
 
 
 @pytest.mark.interpreted  # replaces a method
@@ -212,8 +212,8 @@ async def test_a_call_can_be_written_before_the_turn_ends(tmp_path):
 
 
 @contextlib.asynccontextmanager
-async def doling(port):
-    """A relay over TCP: its port, and where the bytes of the far end wait until the test passes them on."""
+async def holding_relay(port):
+    """Start a TCP relay that holds the server's bytes until the test passes them on."""
     waiting, near = bytearray(), []
 
     async def connected(reader, writer):
@@ -232,36 +232,36 @@ async def doling(port):
         await asyncio.gather(call(), answer())
         writer.close()
 
-    def dole(size):
+    def pass_on(size):
         near[0].write(bytes(waiting[:size]))
         del waiting[:size]
 
     async with await asyncio.start_server(connected, "127.0.0.1") as relay:
-        yield relay.sockets[0].getsockname()[1], waiting, dole
+        yield relay.sockets[0].getsockname()[1], waiting, pass_on
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems do not gather")
-async def test_many_answers_in_tiny_pieces_are_gathered_and_none_is_held_back():
+async def test_tiny_answers_are_coalesced_and_none_is_held_back():
     async with Vat(Lab()) as server, Vat() as vat:
         listener = await server.listen_tcp()
-        async with doling(listener.port) as (port, waiting, dole):
+        async with holding_relay(listener.port) as (port, waiting, pass_on):
             connection = await vat.connect_tcp("127.0.0.1", port)
             sock = connection.extra("socket")
             gathered = []
 
             async def answer(calls):
-                """Pass the answers on one by one; how many bytes the system gathers after each."""
+                """Pass the answers on one by one; return the kernel's low-water mark after each."""
                 await until(lambda: len(waiting) >= size * len(calls), "the answers are there")
                 gathered.clear()
                 for call in calls:
-                    dole(size)
+                    pass_on(size)
                     await until(lambda call=call: call.done, "the answer came alone")
                     gathered.append(sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT))
 
             echo = connection.bootstrap(Echo)
             first = echo.ping(n=0)
             await until(lambda: len(waiting) > 100, "the first answers are there")
-            dole(96)
+            pass_on(96)
             size = len(waiting)
             await answer([first])
             await answer([echo.ping(n=n) for n in range(80)])
@@ -269,7 +269,7 @@ async def test_many_answers_in_tiny_pieces_are_gathered_and_none_is_held_back():
             await answer([echo.ping(n=n) for n in range(300)])
             assert 4096 in gathered[:190]
             assert set(gathered[205:]) == {1}
-            # a call in between: what follows it is told of at once
+            # after another call, coalescing is off
             calls = [echo.ping(n=n) for n in range(300)]
             await answer(calls[:10])
             assert 4096 in gathered
@@ -282,8 +282,8 @@ async def test_many_answers_in_tiny_pieces_are_gathered_and_none_is_held_back():
             await connection.close()
 
 
-async def test_nothing_waits_until_the_peer_has_acknowledged():
-    """Also over a socket that does not know its protocol's number: asyncio leaves those as they are."""
+async def test_tcp_nodelay_is_set():
+    """Also on a socket without an explicit protocol number, which asyncio does not configure."""
     async with Vat(Lab()) as server, Vat() as vat:
         listener = await server.listen_tcp()
         with socket.socket() as mine:
@@ -294,7 +294,7 @@ async def test_nothing_waits_until_the_peer_has_acknowledged():
             assert mine.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
 
 
-async def test_both_ends_offer(tmp_path):
+async def test_both_ends_can_offer_a_bootstrap_capability(tmp_path):
     async with Vat(Lab()) as server, Vat(Lab()) as vat:
         await server.listen_unix(str(tmp_path / "s"))
         mine = await vat.connect_unix(str(tmp_path / "s"))
@@ -320,7 +320,7 @@ async def test_an_offer_may_depend_on_the_connection(tmp_path):
         assert seen[0] is not None
 
 
-async def test_errors_of_opening_are_ours(tmp_path):
+async def test_connect_and_listen_raise_wetware_errors(tmp_path):
     vat = Vat()
     with pytest.raises(BrokenError, match="cannot connect"):
         await vat.connect_unix(str(tmp_path / "nobody"))
@@ -346,11 +346,11 @@ async def test_connections_beyond_the_limit_are_closed_at_once(tmp_path):
         assert (await fourth.bootstrap(Echo).ping(n=1)).n == 2
 
 
-# --- peers that are not there
+# --- unresponsive peers
 
 
 class Raw:
-    """A peer that does only what the test says."""
+    """A raw socket peer that the test controls."""
 
     def __init__(self, path):
         self.path = path
@@ -373,7 +373,7 @@ async def serving(lab, tmp_path, options=QUICK):
 
 
 def conversation(calls, *, method=0, data=b"", n=1):
-    """The bytes of a client: bootstrap, then calls."""
+    """Return the bytes that a client sends: a bootstrap, then calls."""
     peer = Peer(Agenda())
     root = peer.connection.bootstrap()
     keep = []
@@ -383,7 +383,7 @@ def conversation(calls, *, method=0, data=b"", n=1):
     return peer.take_bytes()
 
 
-async def test_a_peer_that_falls_silent_is_noticed(tmp_path):
+async def test_silent_peer_is_disconnected(tmp_path):
     lab = Lab()
     async with serving(lab, tmp_path) as server, Raw(str(tmp_path / "s")) as raw:
         raw.writer.write(conversation(1, method=8))
@@ -414,7 +414,7 @@ async def test_a_peer_that_does_not_complete_its_message_is_cut_off(tmp_path):
         assert not server.connections
 
 
-async def test_a_peer_that_never_reads_is_paused_then_cut_off_and_costs_a_bounded_amount(tmp_path):
+async def test_peer_that_never_reads_is_paused_then_disconnected_with_bounded_memory(tmp_path):
     options = Options(
         keep_alive=0.2,
         patience=0.4,
@@ -434,7 +434,7 @@ async def test_a_peer_that_never_reads_is_paused_then_cut_off_and_costs_a_bounde
         assert 0 < held < 2 << 20
 
 
-async def test_two_vats_with_much_for_each_other_do_not_both_stop_reading(tmp_path):
+async def test_two_vats_with_large_outputs_do_not_deadlock(tmp_path):
     options = Options(limits=Limits(pause_bytes=1 << 18))
     async with Vat(Lab(), options=options) as server, Vat(Lab(), options=options) as vat:
         await server.listen_unix(str(tmp_path / "s"))
@@ -449,7 +449,7 @@ async def test_two_vats_with_much_for_each_other_do_not_both_stop_reading(tmp_pa
                 assert len((await call).data) == len(data)
 
 
-async def test_half_open_connections_go(tmp_path):
+async def test_half_open_connections_are_closed(tmp_path):
     async with serving(Lab(), tmp_path) as server:
         raws = [Raw(str(tmp_path / "s")) for _ in range(50)]
         for raw in raws:
@@ -493,7 +493,7 @@ async def test_one_connection_cannot_starve_another(tmp_path):
         assert len(await reading) > 5000
 
 
-async def test_a_caller_is_told_when_the_peer_does_not_read(tmp_path):
+async def test_call_fails_if_the_peer_does_not_read(tmp_path):
     limits = Limits(send_bytes=1 << 20, message_bytes=1 << 20)
 
     silent = socket.socket(socket.AF_UNIX)
@@ -511,7 +511,7 @@ async def test_a_caller_is_told_when_the_peer_does_not_read(tmp_path):
 
 
 class ForeignTransport:
-    """A transport that is none of asyncio's classes, as those of other loops are."""
+    """A transport that extends no asyncio class, like those of other event loops."""
 
     def __init__(self, inner):
         self._inner = inner
@@ -520,7 +520,7 @@ class ForeignTransport:
         return getattr(self._inner, name)
 
 
-async def test_a_transport_may_be_of_another_loops_making(tmp_path):
+async def test_transport_of_another_event_loop_is_accepted(tmp_path):
     assert not issubclass(ForeignTransport, asyncio.BaseTransport)
 
     async def opening(make):
@@ -542,7 +542,7 @@ async def test_a_transport_may_be_of_another_loops_making(tmp_path):
 # --- pipes
 
 
-async def test_a_pipe_is_moved_by_hand():
+async def test_pipe_works_when_its_owner_moves_the_bytes():
     vat, guest = Vat(Lab()), Vat()
     there_out, here_out, changes = bytearray(), bytearray(), []
 
@@ -567,7 +567,7 @@ async def test_a_pipe_is_moved_by_hand():
     while not call.done:
         await asyncio.sleep(0)
         move(there_out, pipe)
-        move(here_out, other, 100)  # in pieces
+        move(here_out, other, 100)  # in small chunks
     assert (await call).n == 2
     assert not changes
     await there.close()
@@ -579,7 +579,7 @@ async def test_a_pipe_is_moved_by_hand():
     await until(lambda: not vat.connections)
 
 
-async def test_a_pipe_whose_bytes_nobody_takes_fills_up_and_no_further():
+async def test_undrained_pipe_fills_only_to_its_limit():
     limits = Limits(pause_bytes=1 << 16, send_bytes=1 << 18, message_bytes=1 << 20)
     vat = Vat(Lab(), options=Options(limits=limits))
     out, room = bytearray(), [0]
@@ -598,7 +598,7 @@ async def test_a_pipe_whose_bytes_nobody_takes_fills_up_and_no_further():
     assert at < len(data)
     assert 1 << 16 < pipe.waiting < 1 << 17
     assert 1 << 18 < connection.link.peer.held < (1 << 18) + (1 << 14)
-    # relieved, it goes on where it stopped
+    # after `relieve`, it resumes where it stopped
     at += 4096
     while at < len(data) or pipe.waiting or connection.link.peer.held:
         room[0] = 2
@@ -611,7 +611,7 @@ async def test_a_pipe_whose_bytes_nobody_takes_fills_up_and_no_further():
     assert not connection.is_closed
 
 
-async def test_the_last_bytes_of_a_pipe_are_handed_on_though_nobody_takes_more():
+async def test_full_pipe_still_delivers_its_last_bytes():
     vat, guest = Vat(Lab()), Vat()
     out, sent = bytearray(), bytearray()
 

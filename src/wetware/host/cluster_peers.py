@@ -24,12 +24,12 @@ PEERING = "peering"
 
 
 class ClusterPeers:
-    """The other nodes, over the connections that all parts of a node share.
+    """Reaches the other nodes, over the connections that all parts of a node share.
 
     Args:
         me: this node.
-        peers: the connections of this node.
-        members: gives all nodes that this one knows.
+        peers: this node's connections.
+        members: returns all known nodes.
     """
 
     def __init__(self, me: PeerId, peers: Peers, members: Callable[[], Iterable[PeerId]]) -> None:
@@ -38,20 +38,20 @@ class ClusterPeers:
         self._members = members
 
     def others(self) -> list[PeerId]:
-        """The other nodes."""
+        """Return the ids of the other nodes."""
         return [peer for peer in self._members() if peer != self.me]
 
     async def peering(self, peer: PeerId) -> Peering:
-        """The `Peering` that another node gives to this one.
+        """Return the `Peering` that another node gives to this one.
 
         Raises:
             UnreachableError: the node cannot be reached; the message says what was tried.
-            RemoteError: the node's policy does not let this one in as a node of its cluster.
+            RemoteError: the node's policy does not grant `peering` to this one.
         """
         return Peering(await self._extra(peer, PEERING))
 
     async def relay(self, peer: PeerId) -> Relay:
-        """The `Relay` by which this node subscribes to topics of another one. Raises as `peering`."""
+        """Return the `Relay` for subscribing to another node's topics. Raises like `peering`."""
         return Relay(await self._extra(peer, RELAY))
 
     async def _extra(self, peer: PeerId, name: str) -> Hook | None:
@@ -59,4 +59,4 @@ class ClusterPeers:
         for extra in session.extra:
             if extra.name == name:
                 return hook_of(extra.client)
-        raise RemoteError(f"{peer} does not take {self.me} for a node: its policy has to grant it {name!r}")
+        raise RemoteError(f"{peer} does not accept {self.me} as a node: its policy has to grant it {name!r}")

@@ -1,13 +1,12 @@
 """The capability that a node gives to each other node of its cluster: `peering.capnp:Peering`.
 
-Rules that hold here:
+Invariants:
 
-1. A peering belongs to the node that has logged in for it: statements about processes count for that node's
-   own processes alone.
-2. An account that the other node introduces gets what the policy here grants to that account, and nothing of
-   the node that introduces it (test_a_denied_account).
+1. A peering belongs to the node that logged in for it, and accepts claims only about that node's processes.
+2. An account that the other node vouches for gets what the local policy grants to that account, and none of
+   that node's own rights.
 
-The named tests are in `tests/host/test_remote_nodes.py`.
+Tests: `tests/host/test_remote_nodes.py`.
 """
 
 from __future__ import annotations
@@ -34,13 +33,12 @@ __all__ = ["PeeringServer"]
 
 
 class PeeringServer(Peering_Server):
-    """The peering of one other node.
+    """Serves one other node.
 
     Args:
         guests: the capability side of this node's executor.
         peer: the other node.
-        session_for: gives the session of an account as the policy has it; raises where the account may not
-            log in.
+        session_for: returns an account's session according to the policy; raises if it may not log in.
     """
 
     __slots__ = ("_guests", "_peer", "_session_for")

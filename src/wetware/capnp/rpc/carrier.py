@@ -1,8 +1,8 @@
-"""The task that a handler gets when it suspends, and what becomes of a call when its handler has ended.
+"""Gives a handler a task when it suspends, and settles its call when it ends.
 
-The rules are those of `runner`, which starts the handlers.
+The invariants are in `runner`, which starts the handlers.
 
-Source of the hooks used to run code as a task:
+The hooks for running code as a task are documented at
 https://docs.python.org/3/library/asyncio-extending.html#task-lifetime-support.
 """
 
@@ -36,8 +36,8 @@ class Carrier:
     """A spare task, in which the next handler is started.
 
     Args:
-        loop: the loop.
-        failures: what is told of handlers that fail.
+        loop: the event loop.
+        failures: the log for handlers that fail.
     """
 
     __slots__ = (
@@ -62,10 +62,10 @@ class Carrier:
         self.first: Any = None
         self.call: LocalCall | None = None
         self.started = False
-        self.streaming: StreamingOrder | None = None  # where the call is one that others wait for
+        self.streaming: StreamingOrder | None = None  # set if other calls wait for this one
         self.task = asyncio.Task(self._run(), loop=loop, context=self.context)
         self.task.add_done_callback(self._ended)
-        # it may stand ready when the loop is closed
+        # the spare task may still be pending when the loop closes
         self.task._log_destroy_pending = False  # type: ignore[attr-defined]  # noqa: SLF001 - as asyncio does
 
     def _ended(self, _task: asyncio.Task[None]) -> None:
@@ -96,7 +96,7 @@ class Carrier:
             return
         try:
             result = await _resume(handler, self.first, error)
-        except GeneratorExit:  # the loop was closed under it
+        except GeneratorExit:  # the loop was closed while the handler ran
             raise
         except BaseException as failure:  # noqa: BLE001 - rule 3
             self._failed(call, failure)
@@ -108,7 +108,7 @@ class Carrier:
             error = None  # as in `_resume`
 
     def _failed(self, call: LocalCall, failure: BaseException) -> None:
-        """The handler has ended with an exception; later calls get it too, unless this one was cancelled."""
+        """Fail the call. A streaming call also fails later calls, unless it was cancelled."""
         cancelled = call.done
         failed(call, failure, self._failures)
         if self.streaming is not None:
@@ -130,8 +130,8 @@ def _resume(
 ) -> Generator[Any, None, Any]:
     """Continue a coroutine that was started outside this task and waits for `waits_for`.
 
-    An error keeps the frames that it was raised through, and they what the caller handed over: no frame may
-    keep the error, or that ring is let go of at the next garbage collection only.
+    An exception references its traceback's frames, which reference the call's arguments. No frame may keep
+    the exception, or that cycle would keep the arguments alive until the next garbage collection.
     """
     thrown_in: BaseException | None = None
     try:
@@ -154,7 +154,7 @@ def _resume(
 
 
 def finished(call: LocalCall, result: Any) -> None:
-    """A handler has ended with a result."""
+    """Settle a call whose handler has returned."""
     if result is None:
         if not call.is_linked:
             call.finish(_EMPTY, None)
@@ -170,12 +170,12 @@ def finished(call: LocalCall, result: Any) -> None:
 
 
 def failed(call: LocalCall, error: BaseException, failures: FailureLog) -> None:
-    """A handler has ended with an exception."""
+    """Settle a call whose handler has raised."""
     if isinstance(error, asyncio.CancelledError):
         call.finish(None, CallCancelledError("the callee cancelled the call"))
         return
     if not isinstance(error, WetwareError | NotImplementedError):
         server = call.cap.server if call.cap is not None else None
         failures.tell(f"a handler of {type(server).__qualname__}", error)
-    # the caller gets the same error wherever he is, and not the frames that this one holds
+    # local and remote callers get the same error, without this one's traceback
     call.finish(None, call_error(*for_peer(error)))

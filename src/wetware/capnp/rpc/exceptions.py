@@ -1,12 +1,10 @@
-"""The errors of calls and connections: the four kinds of the protocol, and what a broken peer is.
+"""The errors of calls and connections.
 
-Rules that hold here:
-
-1. A call fails with a `CallError`; its `kind` is one of the protocol's four (rpc.capnp, `Exception.Type`).
-2. The type says whose fault it is, so the kinds also belong to the house's family: `overloaded` is a
-   `LimitError`, `disconnected` a `BrokenError`, the others a `RemoteError`.
-3. What crosses to a peer is a kind and one line of text (`for_peer`). The text of an error that is not ours
-   stays here: it may name files or hold secrets, so the peer learns its type only.
+1. A call fails with a `CallError`, whose `kind` is one of the protocol's four (rpc.capnp, `Exception.Type`).
+2. Each kind also belongs to wetware's hierarchy: `overloaded` is a `LimitError`, `disconnected` a
+   `BrokenError`, and the others are `RemoteError`s.
+3. A peer receives only a kind and one line of text (`for_peer`). For an exception that is not a
+   `WetwareError` it gets only the type, because the message may contain paths or secrets.
 """
 
 from __future__ import annotations
@@ -43,7 +41,7 @@ KINDS: Final = ("failed", "overloaded", "disconnected", "unimplemented")
 """The kinds of exception, in the order of their numbers on the wire."""
 
 MAX_REASON: Final = 1000
-"""Characters of a reason that are sent or kept."""
+"""The maximum length of a reason, in characters."""
 
 
 class CallError(RemoteError):
@@ -51,7 +49,7 @@ class CallError(RemoteError):
 
     Attributes:
         kind: one of `KINDS`.
-        reason: what the callee says happened.
+        reason: the callee's error message.
     """
 
     kind: ClassVar[str] = "failed"
@@ -66,7 +64,7 @@ class FailedError(CallError):
 
 
 class OverloadedError(CallError, LimitError):
-    """The callee, or the way to it, is out of some resource for now; retry much later, or ask for less."""
+    """The callee, or a connection to it, is temporarily out of a resource. Back off, or request less."""
 
     kind = "overloaded"
 
@@ -78,13 +76,13 @@ class OverloadedError(CallError, LimitError):
 
 
 class DisconnectedError(CallError, BrokenError):
-    """The connection to the callee, or the callee itself, is gone; make everything anew."""
+    """The callee, or the connection to it, is gone. Reconnect and obtain the capability again."""
 
     kind = "disconnected"
 
 
 class UnansweredError(DisconnectedError, OutcomeUnknownError):
-    """The connection ended between a call and its answer: the call may have happened."""
+    """The connection ended before the answer arrived, so the call may have taken effect."""
 
 
 class UnimplementedError(CallError):
@@ -94,11 +92,11 @@ class UnimplementedError(CallError):
 
 
 class CallCancelledError(CallError, ClosedError):
-    """This side cancelled the call before its results were there."""
+    """This side cancelled the call before its results arrived."""
 
 
 class ProtocolError(RemoteError):
-    """The peer sent what the protocol does not allow; the connection is aborted."""
+    """The peer violated the protocol; the connection is aborted."""
 
 
 class PeerAbortedError(DisconnectedError):
@@ -109,16 +107,16 @@ _BY_KIND: Final = (FailedError, OverloadedError, DisconnectedError, Unimplemente
 
 
 def call_error(kind: int, reason: str) -> CallError:
-    """The error for an exception read off the wire; an unknown kind counts as `failed`."""
+    """Return the error for a received exception. An unknown kind counts as `failed`."""
     cls = _BY_KIND[kind] if kind < len(_BY_KIND) else FailedError
     return cls(reason[:MAX_REASON])
 
 
 def for_peer(error: BaseException) -> tuple[int, str]:
-    """The kind (its number) and the text that a peer is told about `error`.
+    """Return the kind number and the text to send to a peer for `error`.
 
-    Never a traceback, and nothing of an error that is not ours but its type
-    (`tests/capnp/test_rpc_calls.py::test_foreign_errors_tell_only_their_type`).
+    The text never has a traceback, and names only the type of a foreign exception
+    (`tests/capnp/test_rpc_calls.py`).
     """
     if isinstance(error, CallError):
         return KINDS.index(error.kind), _clean(error.reason)
@@ -135,6 +133,6 @@ def for_peer(error: BaseException) -> tuple[int, str]:
 
 
 def _clean(text: str) -> str:
-    """Text that every peer can read: no lone surrogates, no NUL, one bounded line."""
+    """Return one bounded line without lone surrogates or NUL, which every peer can decode."""
     text = text[:MAX_REASON].replace("\0", "?")
     return text.encode("utf-8", "backslashreplace").decode()

@@ -1,11 +1,9 @@
-"""Logs failures of this side's code that a peer can cause as often as it likes.
-
-Rules that hold here:
+"""Rate-limited logging of local failures that a peer can trigger repeatedly.
 
 1. The first failure of a kind is logged with its traceback. Later ones are counted, and the count is logged
-   each time it has grown tenfold (test_a_flood_of_failures_is_counted).
-2. A kind is an error's type and the line that raised it: neither depends on what the peer says. `MOST` kinds
-   are kept; beyond that, the oldest is forgotten.
+   at each power of ten.
+2. A kind is an exception's type and the line that raised it, neither of which the peer controls. Beyond
+   `MAX_KINDS`, the oldest kind is forgotten.
 """
 
 from __future__ import annotations
@@ -17,11 +15,11 @@ if TYPE_CHECKING:
 
 __all__ = ["FailureLog"]
 
-MOST: Final = 1000
+MAX_KINDS: Final = 1000
 
 
 class FailureLog:
-    """The failures that one logger is told of.
+    """Counts failures and reports them to one logger.
 
     Args:
         log: the logger.
@@ -32,11 +30,11 @@ class FailureLog:
         self._counts: dict[tuple[str, type, object, int], int] = {}
 
     def tell(self, what: str, error: BaseException) -> None:
-        """Count a failure, and log it if it is news.
+        """Count a failure, and log it if it is the first of its kind or a power of ten.
 
         Args:
-            what: what has failed, in words that do not depend on the peer.
-            error: how.
+            what: the failed operation, in words that the peer does not control.
+            error: the exception.
         """
         frame = error.__traceback__
         while frame is not None and frame.tb_next is not None:
@@ -44,7 +42,7 @@ class FailureLog:
         place = (None, 0) if frame is None else (frame.tb_frame.f_code, frame.tb_lineno)
         counts, kind = self._counts, (what, type(error), *place)
         count = counts.get(kind, 0) + 1
-        if count == 1 and len(counts) >= MOST:
+        if count == 1 and len(counts) >= MAX_KINDS:
             del counts[next(iter(counts))]
         counts[kind] = count
         if count == 1:

@@ -1,24 +1,23 @@
-"""Membranes: a boundary around capabilities of any interface, which sees and decides every call across it.
+"""Membranes: a boundary around capabilities of any interface, which checks every call that crosses it.
 
     membrane = Membrane(only(methods(Echo, "ping")))
-    lesser = membrane.wrap(echo)            # hand this out; `membrane.revoke()` ends all that came through it
+    limited = membrane.wrap(echo)  # hand this out; `membrane.revoke()` ends it and all that it returned
 
-Rules that hold here:
+Invariants:
 
-1. What passes through is followed: capabilities in params and results are wrapped too, in both directions,
-   so that nothing reached through a membrane is outside its power.
-2. A capability that crosses out and back is itself again, and one that crosses twice is wrapped once:
-   identity holds on either side.
-3. Nothing of an interface's schema is needed: a call is numbers, params and a table of capabilities.
-4. Calls keep their order: a wrapper adds no queue.
-5. Revoking ends everything at once: later calls fail as `disconnected`, calls under way fail and are
-   cancelled inside, and what was wrapped is let go.
-6. A check that raises something which is not ours refuses the call: a broken policy grants nothing. One that
-   returns results has answered the call itself: it does not cross.
-7. A check may take its time: it returns something to be awaited, and later calls may overtake this one. The
-   time in which such calls wait is counted (`deciding`), so that it can be left out of limits.
+1. Capabilities in params and results are wrapped too, in both directions, so nothing escapes the membrane.
+2. Identity is preserved on both sides: a capability that crosses out and back is unwrapped, and one that
+   crosses twice has one wrapper.
+3. No schema is needed: a call consists of two ids, params and a capability table.
+4. Calls keep their order, since a wrapper adds no queue.
+5. Revocation is immediate: later calls fail as `disconnected`, calls in flight fail and are cancelled inside,
+   and the wrapped capabilities are released.
+6. A check that raises an unexpected exception denies the call, so a buggy policy grants nothing. A check that
+   returns results answers the call itself, and the call does not cross.
+7. A check may return an awaitable, and later calls may then overtake this one. The waiting time is measured
+   (`deciding`), so that it can be excluded from time limits.
 
-Source of the model: M. S. Miller, *Robust Composition* (2006), chapter 9.
+The model is from M. S. Miller, *Robust Composition* (2006), chapter 9.
 """
 
 from __future__ import annotations
@@ -31,7 +30,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, overload
 
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.client import Client, hook_of
-from wetware.capnp.rpc import runner as _runner  # it makes capabilities of objects of ours, too
+
+# importing it also lets server objects be used as capabilities
+from wetware.capnp.rpc import runner as _runner
 from wetware.capnp.rpc.core.capability import (
     Answer,
     BrokenCap,
@@ -63,11 +64,12 @@ class Crossing:
     """A call at the membrane.
 
     Attributes:
-        interface_id: the interface of the method.
-        method_id: its number there.
+        interface_id: the method's interface.
+        method_id: the method's ordinal in that interface.
         content: the params; read them with `params`.
-        inward: whether the call goes to what was wrapped, not from it to something it was given.
-        results: the results, once there are any.
+        inward: True for a call to a wrapped object, False for a call from it to a capability that it was
+            given.
+        results: the results, once they have arrived.
     """
 
     __slots__ = ("content", "interface_id", "inward", "method_id", "results")
@@ -86,17 +88,18 @@ class Crossing:
 
 
 Check = Callable[[Crossing], "Content | Awaitable[Content | None] | None"]
-"""Sees a call before it crosses; raises to refuse it, a `CallError` where the caller should know why.
+"""Inspects a call before it crosses.
 
-It returns None to let the call cross, or the results that the caller gets in place of that; or something to
-be awaited, which gives one of the two.
+It raises to deny the call: a `CallError` if the caller should see the reason. It returns None to allow the
+call, results to answer it instead, or an awaitable that yields either.
 """
 
 
 def methods(kind: type[Client], *names: str) -> set[tuple[int, int]]:
-    """Methods of an interface by the names that its schema gives them: `only(methods(CapStore, "get"))`.
+    """Look up methods of an interface by their schema names: `only(methods(CapStore, "get"))`.
 
-    Raises `LocalError` for a name that it does not have.
+    Raises:
+        LocalError: the interface has no method of such a name.
     """
     known = {info.name: key for key, info in kind.METHODS.items()}
     unknown = sorted(set(names) - set(known))
@@ -108,7 +111,7 @@ def methods(kind: type[Client], *names: str) -> set[tuple[int, int]]:
 
 
 class _Only:
-    """A check by name alone: a membrane with nothing else to do asks it without describing the call."""
+    """An allow list of methods. A membrane without an observer applies it without creating a `Crossing`."""
 
     __slots__ = ("allowed",)
 
@@ -125,23 +128,23 @@ def _not_permitted() -> FailedError:
 
 
 def only(methods: set[tuple[int, int]]) -> Check:
-    """A check that lets these methods (interface, number) in, and everything out."""
+    """Return a check that allows these (interface id, method id) pairs inward, and every call outward."""
     return _Only(methods)
 
 
 class Membrane:
-    """A boundary around capabilities: whatever passes through a wrapped one is wrapped too.
+    """A boundary around capabilities: any capability that passes through a wrapped one is wrapped too.
 
     Args:
-        check: decides each call; None lets every call pass.
-        done: told of each answer: the crossing, and the error or None.
-        patient: whether checks may take their time, which counts towards no limit of those who call.
+        check: decides each call; None allows all.
+        done: called for each answer, with the crossing and the error or None.
+        patient: whether the time spent waiting for checks is excluded from the callers' time limits.
 
     Attributes:
         calls: the number of calls.
-        deciding: the time in which checks were awaited.
-        revoked: the error of all calls, once it was revoked.
-        under_way: the answers that are still to come.
+        deciding: the time spent waiting for checks.
+        revoked: the error of all calls, after revocation.
+        under_way: the answers of the calls in flight.
     """
 
     __slots__ = (
@@ -180,25 +183,25 @@ class Membrane:
     @overload
     def wrap(self, capability: Server) -> Client: ...
     def wrap(self, capability: Client | Server) -> Client:
-        """The outside's view of a capability of the inside, as a client of the same kind.
+        """Wrap a capability for use outside, and return a client of the same type.
 
-        A capability that came from outside is given back as it was.
+        A capability that came from outside is unwrapped instead.
         """
         kind = type(capability) if isinstance(capability, Client) else capability._client  # noqa: SLF001 - its kind
         hook = hook_of(capability)
         return kind(None if hook is None else self.wrap_hook(hook))
 
     def wrap_hook(self, hook: hooks.Hook) -> Cap:
-        """As `wrap`, for a hook."""
+        """Like `wrap`, for a hook."""
         end = hook.resolved()
         if not isinstance(end, Cap):
             raise LocalError(f"cannot wrap a capability of the type {type(end).__name__}")
         return self.cross(end, inward=True)
 
     def cross(self, cap: Cap, *, inward: bool) -> Cap:
-        """The capability that the other side sees for `cap`; calls to it go `inward`, or outward."""
+        """Return `cap` as the other side sees it. `inward` is the direction of calls on the result."""
         if isinstance(cap, _Wrapper) and cap.membrane is self:
-            # wrapped already; or, coming from the other side, itself again
+            # already wrapped, or returning to its own side
             return cap if cap.inward == inward else cap.inner.resolved()
         if self.revoked is not None:
             return BrokenCap(self.revoked)
@@ -217,7 +220,7 @@ class Membrane:
         return len(self._wrappers)
 
     def cross_all(self, content: Content, *, inward: bool) -> Content:
-        """A content as it looks from the other side; calls to what it names then go `inward`, or outward."""
+        """Return the content with all of its capabilities crossed, as in `cross`."""
         caps = content.caps
         if not caps:
             return content
@@ -260,7 +263,7 @@ class Membrane:
         hints: int,
         inward: bool,
     ) -> Answer:
-        """Let a call cross."""
+        """Forward a call that was allowed."""
         if content.caps:
             content = self.cross_all(content, inward=not inward)
         inner = cap.send(interface_id, method_id, content, hints)
@@ -273,10 +276,7 @@ class Membrane:
         return answer
 
     def _decided(self, crossing: Crossing) -> Answer | Awaitable[Content | None] | None:
-        """The answer to a call that the check refuses, or answers itself; None for one that crosses.
-
-        Or something to be awaited, where the check takes its time.
-        """
+        """Run the check. Return None to allow the call, or else an answer or an awaitable decision."""
         if self._check is not None:
             try:
                 results = self._check(crossing)
@@ -305,17 +305,17 @@ class Membrane:
             answer.cut(error)
 
     def expire(self, seconds: float) -> None:
-        """Revoke after this time, measured by the running loop."""
+        """Revoke the membrane after this many seconds."""
         asyncio.get_running_loop().call_later(seconds, self.revoke, "the capability has expired")
 
 
 def deciding(capabilities: Iterable[object]) -> list[Stopwatch]:
-    """The time in which calls to these capabilities have waited for checks: a stopwatch for each membrane."""
+    """Return the `deciding` stopwatches of the `patient` membranes around these capabilities."""
     watches: dict[int, Stopwatch] = {}
     for capability in capabilities:
         hook = hook_of(capability) if isinstance(capability, Client) else None
         cap = None if hook is None else hook.resolved()
-        while isinstance(cap, _Wrapper):  # one may be wrapped several times
+        while isinstance(cap, _Wrapper):  # membranes can be nested
             if cap.membrane.patient:
                 watches[id(cap.membrane)] = cap.membrane.deciding
             cap = cap.inner
@@ -335,7 +335,7 @@ def innermost(cap: Cap) -> Cap:
 
 
 def refusal(error: Exception) -> WetwareError:
-    """The error for the caller when a check has raised; one that is not ours is logged."""
+    """Return the caller's error for an exception from a check. An unexpected exception is logged."""
     if isinstance(error, WetwareError):
         return error
     _runner.Runner.current().failures.tell("a membrane's check", error)
@@ -386,7 +386,7 @@ class _Crossed(Answer):
     __slots__ = ("_crossing", "_inward", "_membrane", "_within")
 
     def __init__(self, membrane: Membrane, crossing: Crossing | None, within: Answer, inward: bool) -> None:
-        # as the base, in one pass
+        # the base initializer, inlined for speed
         self.content = self.failure = self._listeners = self._followers = self._inner = self._pipes = None
         self.done = False
         self._membrane = membrane
@@ -395,7 +395,7 @@ class _Crossed(Answer):
         self._within: Answer | None = within
 
     def arrived(self, answer: hooks.Answer) -> None:
-        """The call inside has been answered."""
+        """Settle with the outcome of the forwarded call."""
         within = self._within
         if self.done or within is None:
             return
@@ -410,7 +410,7 @@ class _Crossed(Answer):
             membrane.ended(self._crossing, error)
 
     def cut(self, error: BaseException) -> None:
-        """The membrane was revoked."""
+        """Fail and cancel the call, because the membrane was revoked."""
         inner, self._within = self._within, None
         self._membrane.under_way.discard(self)
         self.settle(None, error)
@@ -419,7 +419,7 @@ class _Crossed(Answer):
         if inner is not None:
             inner.cancel()
 
-    def _make(self, path: Path) -> Cap:
+    def _create_pipe(self, path: Path) -> Cap:
         inner = self._within
         if inner is None:
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
@@ -431,14 +431,14 @@ class _Crossed(Answer):
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
         return self._membrane.cross(inner.pipeline(path).resolved(), inward=self._inward)
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         if self._within is not None:
             self._within.cancel(after_delivery=after_delivery)
         return None
 
 
 class _Undecided(QueuedAnswer):
-    """The answer to a call whose check takes its time."""
+    """The answer to a call whose check is still being awaited."""
 
     __slots__ = ("_cap", "_crossing", "_deciding", "_hints", "_membrane")
 
@@ -489,7 +489,7 @@ class _Undecided(QueuedAnswer):
             self.link(inner)
 
     def cut(self, error: BaseException) -> None:
-        """The membrane was revoked."""
+        """Fail the call and cancel its check, because the membrane was revoked."""
         self._membrane.under_way.discard(self)
         self.settle(None, error)
         self._deciding.cancel()

@@ -1,12 +1,12 @@
-"""Connections inside one process: a pair of ends on one loop, and a pipe that anything can drive.
+"""In-process connections: a pair of links on one loop, and a pipe whose bytes the caller moves.
 
-Rules that hold here:
+Invariants:
 
-1. What one end sends is handled by the other in a later turn of the loop, in order, as over a network.
-2. A `Pipe` is no transport: its user is handed what the core wants to send, and gives what it received. A
-   guest's connection is one.
-3. A pipe whose user takes nothing fills up to its limits and no further: calls fail with `overloaded`, and
-   `give` takes no more.
+1. The other end handles sent messages in order, in a later turn of the loop, as over a network.
+2. A `Pipe` has no transport: its owner receives the outgoing bytes and supplies the incoming ones. Guests'
+   connections are pipes.
+3. If the owner takes no bytes, a pipe fills only up to its limits: calls then fail with `overloaded`, and
+   `give` accepts no more.
 """
 
 
@@ -93,11 +93,11 @@ class Pipe(Link):
 
     Args:
         runner: the loop's runner.
-        bootstrap: gives the capability that the peer may ask for.
-        options: how the connection is kept; a pipe has no watch.
-        put: takes bytes for the peer, all of them; whether it takes more now. After False it gets none until
-            `relieve`, but for the last ones.
-        changed: called when `open_to_read`, `at_end` or, while `put` takes none, `waiting` has changed.
+        bootstrap: returns the bootstrap capability for the peer.
+        options: the connection's options; a pipe has no keep-alive.
+        put: takes all the given bytes for the peer, and returns whether it accepts more. After False it gets
+            only the final bytes, until `relieve` is called.
+        changed: called when `open_to_read` or `at_end` changes, or `waiting` changes while `put` is full.
     """
 
     def __init__(
@@ -117,9 +117,9 @@ class Pipe(Link):
         self._open = True
 
     def give(self, data: bytes) -> bool:
-        """Bytes from the peer; whether more may be given now.
+        """Receive bytes from the peer; return whether more are accepted now.
 
-        When False was returned, wait for `changed` before giving more.
+        After False, wait for `changed` before giving more.
         """
         if not self._shut:
             self._take(self.peer.feed, data)
@@ -127,21 +127,21 @@ class Pipe(Link):
 
     @property
     def open_to_read(self) -> bool:
-        """Whether bytes may be given now."""
+        """Whether `give` accepts bytes now."""
         return not self._shut and self.wants_more
 
     @property
     def waiting(self) -> int:
-        """Bytes that are kept for the peer."""
+        """The number of bytes queued for the peer."""
         return self.peer.encoder.queued
 
     @property
     def at_end(self) -> bool:
-        """Whether nothing will come any more."""
+        """Whether the pipe has ended."""
         return self._shut
 
     def relieve(self) -> None:
-        """Read on: there is room for more bytes of the peer."""
+        """Resume sending: `put` accepts bytes again."""
         self._full = False
         self.peer.encoder.probe = None
         if self._held:
@@ -167,7 +167,7 @@ class Pipe(Link):
             self._changed()
 
     def shut(self) -> None:
-        """Nothing is read any more; what is kept goes where the peer finds it, if it still reads."""
+        """Stop reading, and pass the queued bytes to `put`."""
         if not self._shut:
             self._shut = True
             if self._held:
@@ -177,7 +177,7 @@ class Pipe(Link):
             self._changed()
 
     def end(self, why: str = "the peer has closed the connection") -> None:
-        """The peer gives no more bytes."""
+        """Handle the end of the peer's stream."""
         if not self.closed.done():
             self.ended(why)
 
@@ -190,6 +190,6 @@ class Pipe(Link):
         self.end(why)
 
     async def close(self) -> None:
-        """End the connection; what was sent before is handed on."""
+        """End the connection after passing on the queued bytes."""
         self.flush()
         self.end("this side has closed the connection")

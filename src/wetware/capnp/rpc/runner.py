@@ -1,19 +1,18 @@
-"""Runs the handlers of a loop's objects.
+"""Runs the method handlers of the objects on one event loop.
 
-Rules that hold here:
+Invariants:
 
-1. Each call is on its own: a handler that waits delays nobody, unless it is a streaming one (see
-   `streaming_order`). Calls of one object begin in the order in which they were sent.
-2. A handler that does not wait costs no task and no turn of the loop: its coroutine is begun at once,
-   inside a task that stands ready for it. When it suspends, that task becomes the handler's, and the next
-   call gets another one. So `asyncio.current_task`, timeouts, task groups and context variables are what
-   they always are.
-3. Nothing that a handler raises leaves here, `SystemExit` and `KeyboardInterrupt` included: the caller gets
-   an exception of the protocol, the log gets the traceback, once for each kind (`failures.py`).
-4. A cancelled call cancels its handler's task. What a handler does with `CancelledError` changes nothing
-   for the caller, who has had his answer.
+1. Calls of one object start in the order of sending. A suspended handler delays no other call, unless it is a
+   streaming one (see `streaming_order`).
+2. A handler that does not suspend costs no task and no loop iteration: its coroutine starts immediately,
+   inside a spare task. If it suspends, it keeps that task, and the next call gets a new spare. So
+   `asyncio.current_task`, timeouts, task groups and context variables work as usual.
+3. No exception escapes from a handler, not even `SystemExit` or `KeyboardInterrupt`. The caller gets a
+   protocol exception, and the traceback is logged once per kind (`failures.py`).
+4. Cancelling a call cancels its handler's task. The call is settled by then, so the handler's reaction to
+   `CancelledError` does not affect the caller.
 
-Source of the hooks used to run code as a task:
+The hooks for running code as a task are documented at
 https://docs.python.org/3/library/asyncio-extending.html#task-lifetime-support.
 """
 
@@ -51,11 +50,11 @@ class Runner:
     """The host of the objects that live on one event loop.
 
     Attributes:
-        agenda: what the loop's capabilities still have to do.
-        buffer: what the loop's connections read into; nothing in it outlives the step that reads.
-        failures: what has failed on this side.
-        loop: the loop.
-        turns: when it does what, for its connections.
+        agenda: the callback queue of the loop's capabilities.
+        buffer: the read buffer that the loop's connections share; valid only during one read.
+        failures: the log of handler failures.
+        loop: the event loop.
+        turns: batches the connections' writes.
     """
 
     __slots__ = (
@@ -84,7 +83,7 @@ class Runner:
 
     @staticmethod
     def current() -> Runner:
-        """The runner of the running loop."""
+        """Return the runner of the running loop."""
         loop = asyncio.get_running_loop()
         runner = _last[0]
         if runner is None or runner.loop is not loop:
@@ -96,7 +95,7 @@ class Runner:
 
     @property
     def is_here(self) -> bool:
-        """Whether its loop runs in this thread; which loop runs costs a system call to know."""
+        """Whether its loop runs in this thread. Avoids `get_running_loop`, which makes a system call."""
         return self._ident == threading.get_ident() and self.loop.is_running()
 
     def _wake(self) -> None:
@@ -110,7 +109,7 @@ class Runner:
             else:
                 self.loop.call_soon_threadsafe(self._run)
         except RuntimeError:
-            # the loop is closed: nothing of it is left to be told
+            # the loop is closed, so the callbacks no longer matter
             self._scheduled = False
 
     def _run(self) -> None:
@@ -119,10 +118,10 @@ class Runner:
             self._wake()
 
     def start(self, call: LocalCall) -> None:
-        """Start the handler of `call`; it ends here if it does not suspend."""
+        """Start the handler of `call`, and finish the call if the handler does not suspend."""
         cap, params = call.cap, call.params
         if cap is None or params is None:
-            return  # cancelled before it began
+            return  # cancelled before it started
         if cap.streaming is not None and not cap.streaming.admits(call):
             return
         server = cap.server
@@ -175,7 +174,7 @@ class Runner:
                 _enter(loop, outer)
 
     def dropped(self, server: Any) -> None:
-        """Tell `server` that its last reference is gone."""
+        """Notify `server` that its last reference is gone."""
         try:
             server.released()
         except Exception as error:  # noqa: BLE001 - it is logged, and its peer gone
@@ -194,7 +193,7 @@ def _unknown(server: Any, call: LocalCall) -> UnimplementedError:
 
 
 def hook_for(server: hooks.ServerBase) -> LocalCap:
-    """The capability of an object of this process; one per object while it is held."""
+    """Return the capability of a local object; the same one for as long as it is referenced."""
     runner = _last[0]
     if runner is None or not runner.is_here:
         runner = Runner.current()
@@ -207,13 +206,13 @@ def hook_for(server: hooks.ServerBase) -> LocalCap:
 
 
 def server_of(hook: hooks.Hook | None) -> Any:
-    """The object behind a capability that is hosted in this process and not wrapped; None for any other."""
+    """Return the object behind a local, unwrapped capability; None for any other capability."""
     end = hook.resolved() if hook is not None else None
     return end.server if isinstance(end, LocalCap) else None
 
 
 def _write_before_waiting(_answer: hooks.Answer) -> None:
-    """Write the call before its task waits, if nothing else is to be written with it."""
+    """Flush a call before its task suspends, unless other writes could be batched with it."""
     runner = _last[0]
     if runner is not None and runner._ident == threading.get_ident():  # noqa: SLF001 - of this file
         runner.turns.flush_if_idle()

@@ -1,16 +1,15 @@
-"""A connected socket as a transport: one system call to read, one to write, and few steps between.
+"""A low-overhead transport for a connected socket: one system call per read or write.
 
-asyncio's own takes twice the steps for a small message, all of them interpreted.
+asyncio's own transport takes twice as many steps for a small message, all of them interpreted.
 
-Rules that hold here:
+Invariants:
 
-1. To its protocol it is what a transport of asyncio is: what fails in the protocol ends the connection, and
-   `connection_lost` comes in a turn of its own, last, and once (test_a_protocol_that_fails).
-2. What the system does not take at once is copied, waits, and is sent in its order
-   (test_more_than_the_system_takes).
-3. A socket has one owner: `take_over` lets the transport that it had end without a word to anybody.
+1. It behaves like an asyncio transport: an exception in the protocol ends the connection, and
+   `connection_lost` is called once, last, in its own loop iteration.
+2. Bytes that the kernel does not accept immediately are copied, buffered, and sent in order.
+3. A socket has one owner: `take_over` closes the previous transport without notifying its protocol.
 
-The named tests are in `tests/capnp/test_socket_transport.py`.
+Tests: `tests/capnp/test_socket_transport.py`.
 """
 
 from __future__ import annotations
@@ -24,24 +23,24 @@ from typing import Any, Final
 
 __all__ = ["SocketTransport", "take_over"]
 
-_HIGH: Final = 64 << 10
-"""Bytes that wait before the protocol is asked to pause, unless it says otherwise."""
+_HIGH_WATER_BYTES: Final = 64 << 10
+"""The default high-water mark of the write buffer, in bytes."""
 
 
 class SocketTransport:
-    """The transport of a stream socket. It derives from no class of asyncio's, so that it can be native code.
+    """The transport of a stream socket. It extends no asyncio class, so that it can be compiled.
 
     Args:
-        sock: connected; the transport closes it.
+        sock: a connected socket, which the transport closes.
 
     Attributes:
-        extra: what `get_extra_info` tells besides `socket`.
+        extra: the values of `get_extra_info`, in addition to `socket`.
     """
 
     def __init__(self, sock: socket.socket) -> None:
         sock.setblocking(False)
         self.extra: dict[str, Any] = {"sockname": sock.getsockname()}
-        with suppress(OSError):  # it may be gone already
+        with suppress(OSError):  # the peer may have disconnected already
             self.extra["peername"] = sock.getpeername()
         self._loop = asyncio.get_running_loop()
         self._sock = sock
@@ -55,31 +54,31 @@ class SocketTransport:
         self._early: bytes | None = None
         self._waiting: deque[memoryview] = deque()
         self._size = 0
-        self._high, self._low = _HIGH, _HIGH // 4
+        self._high, self._low = _HIGH_WATER_BYTES, _HIGH_WATER_BYTES // 4
         self._full = False
         self._closing = False
         self._lost = False
         self._ends = False
 
-    # --- what asyncio's transports have
+    # --- the interface of asyncio's transports
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        """`socket`, `peername`, `sockname`, and what was said of it."""
+        """Return `socket`, `peername`, `sockname`, or an entry of `extra`."""
         return self._sock if name == "socket" else self.extra.get(name, default)
 
     def set_protocol(self, protocol: Any) -> None:
-        """Say who listens, a `BufferedProtocol`."""
+        """Set the protocol, a `BufferedProtocol`."""
         self._protocol = protocol
         self._get_buffer = protocol.get_buffer
         self._buffer_updated = protocol.buffer_updated
         if self._early is not None:
-            self._loop.call_soon(self._begin)
+            self._loop.call_soon(self._start_reading)
 
     def hand_on(self, received: bytes) -> None:
-        """Wait for the next protocol, to which belongs what the present one has received."""
+        """Wait for the next protocol, and deliver `received` to it first."""
         self.pause_reading()
         self._early = received
 
-    def _begin(self) -> None:
+    def _start_reading(self) -> None:
         early, self._early = self._early, None
         try:
             while early and not self._lost:
@@ -93,41 +92,41 @@ class SocketTransport:
         self.resume_reading()
 
     def get_protocol(self) -> Any:
-        """The protocol that listens."""
+        """Return the current protocol."""
         return self._protocol
 
     def is_reading(self) -> bool:
-        """Whether what comes is handed on."""
+        """Return whether reading is active."""
         return self._reading
 
     def pause_reading(self) -> None:
-        """Leave what comes to the system."""
+        """Stop reading from the socket."""
         if self._reading:
             self._reading = False
             self._loop.remove_reader(self._descriptor)
 
     def resume_reading(self) -> None:
-        """Hand on what comes."""
+        """Resume reading from the socket."""
         if not (self._reading or self._closing) and self._early is None:
             self._reading = True
             self._loop.add_reader(self._descriptor, self._readable)
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """How many bytes may wait before the protocol is asked to pause, and how few before it may go on."""
+        """Set the high-water and low-water marks for write flow control."""
         if high is None:
-            high = _HIGH if low is None else 4 * low
+            high = _HIGH_WATER_BYTES if low is None else 4 * low
         self._high, self._low = high, high // 4 if low is None else low
 
     def get_write_buffer_size(self) -> int:
-        """Bytes that the system has not taken yet."""
+        """Return the number of buffered bytes."""
         return self._size
 
     def can_write_eof(self) -> bool:
-        """True: a socket can be half-closed."""
+        """Return True: a socket can be half-closed."""
         return True
 
     def is_closing(self) -> bool:
-        """Whether it was closed."""
+        """Return whether the transport is closing or closed."""
         return self._closing
 
     # --- reading
@@ -156,7 +155,7 @@ class SocketTransport:
 
     # --- writing
     def write(self, data: Any) -> None:
-        """Send bytes, or let them wait."""
+        """Send bytes, and buffer those that the kernel does not accept."""
         if self._closing or self._ends:
             return
         sent = 0
@@ -178,7 +177,7 @@ class SocketTransport:
         self._size += len(rest)
         if self._size > self._high and not self._full:
             self._full = True
-            self._tell(self._protocol.pause_writing)
+            self._notify_protocol(self._protocol.pause_writing)
 
     def _writable(self) -> None:
         waiting = self._waiting
@@ -198,7 +197,7 @@ class SocketTransport:
             return
         if self._full and self._size <= self._low:
             self._full = False
-            self._tell(self._protocol.resume_writing)
+            self._notify_protocol(self._protocol.resume_writing)
         if not waiting and not self._lost:
             self._loop.remove_writer(self._descriptor)
             if self._closing:
@@ -206,22 +205,22 @@ class SocketTransport:
             elif self._ends:
                 self._shut()
 
-    def _tell(self, what: Any) -> None:
+    def _notify_protocol(self, what: Any) -> None:
         try:
             what()
         except Exception as error:  # noqa: BLE001 - rule 1
             self._failed(error)
 
-    # --- the end
+    # --- closing
     def write_eof(self) -> None:
-        """Say that this was all, once it is sent; what comes is still read."""
+        """Close the write side once the buffer is flushed. Reading continues."""
         if not (self._ends or self._closing):
             self._ends = True
             if not self._waiting:
                 self._shut()
 
     def _shut(self) -> None:
-        with suppress(OSError):  # the other end has gone
+        with suppress(OSError):  # the peer has disconnected
             self._sock.shutdown(socket.SHUT_WR)
 
     def close(self) -> None:
@@ -256,9 +255,9 @@ class SocketTransport:
             self._waiting.clear()
             self._size = 0
             self._loop.remove_writer(self._descriptor)
-        self._loop.call_soon(self._gone, error)
+        self._loop.call_soon(self._connection_lost, error)
 
-    def _gone(self, error: Exception | None) -> None:
+    def _connection_lost(self, error: Exception | None) -> None:
         protocol, self._protocol = self._protocol, None
         self._get_buffer = self._buffer_updated = None
         try:
@@ -269,10 +268,9 @@ class SocketTransport:
 
 
 def take_over(transport: Any) -> Any:
-    """The socket of a transport of asyncio's under a `SocketTransport`, which does not read yet.
+    """Move the socket of an asyncio transport to a `SocketTransport`, which does not read yet.
 
-    It is the transport itself where that has something to send still, or is more than a socket (TLS, a
-    guest's channel).
+    Return the transport unchanged if it has unsent bytes, or is not a plain socket (TLS, a guest's channel).
     """
     if isinstance(transport, SocketTransport):
         return transport

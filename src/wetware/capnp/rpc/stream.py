@@ -1,15 +1,15 @@
-"""Streaming calls: a window of bytes under way for each capability that is streamed to.
+"""Flow control for streaming calls: a window of bytes in flight per capability.
 
-Rules that hold here:
+Invariants:
 
-1. A streaming call is sent at once; awaiting it waits until no more than the window is under way, not until
+1. A streaming call is sent immediately. Awaiting it waits until the bytes in flight fit the window, not until
    the callee has handled it.
-2. The first error of a stream is raised by every later call of it, and by `drained`.
-3. The window belongs to the capability: two clients of one capability share it, streams to different ones
-   do not wait for each other.
+2. The first error of a stream is raised by every later call, and by `drained`.
+3. The window belongs to the capability: two clients of one capability share it, and streams to different
+   capabilities are independent.
 
 Source: https://capnproto.org/language.html#streaming-methods (the schema's `-> stream`) and the C++
-implementation's flow control, whose window is fixed too.
+implementation's flow control, whose window is also fixed.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 __all__ = ["WINDOW", "Streamed", "drained", "room_for", "set_window", "start_stream"]
 
 WINDOW: Final = 256 << 10
-"""Bytes that may be under way to one capability unless `set_window` says otherwise."""
+"""The default window in bytes; see `set_window`."""
 
 
 class _Flow:
@@ -80,7 +80,7 @@ def _flow(hook: hooks.Hook) -> _Flow:
 
 
 class Streamed(Awaitable[None]):
-    """A streaming call in flight: await it for room in the window."""
+    """A streaming call in flight. Await it to wait for space in the window."""
 
     __slots__ = ("_flow",)
 
@@ -110,7 +110,7 @@ def set_window(client: Client, window: int) -> None:
 
 
 def room_for(client: Client) -> Streamed:
-    """The window of the client's capability, without a call: await it for room, repeatedly.
+    """Return a reusable awaitable that waits for space in the capability's window.
 
     Raises:
         LocalError: the client is null.

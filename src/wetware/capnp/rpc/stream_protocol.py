@@ -1,4 +1,4 @@
-"""The methods that asyncio's transports call, for classes that can be native code."""
+"""Adapts compiled classes to asyncio's protocol interface."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ __all__ = ["StreamProtocol"]
 
 
 class StreamProtocol(asyncio.BufferedProtocol):
-    """The protocol of a link (`transport.StreamLink`, or whatever has these methods), which are its own.
+    """A protocol that delegates to the methods of a link, such as `transport.StreamLink`.
 
-    asyncio reads into a buffer only for classes that derive from its own, and native classes cannot
-    (`compiled_modules.py`). With the methods kept here a call of one takes no step more.
+    asyncio reads into a buffer only for subclasses of `BufferedProtocol`, which compiled classes cannot
+    extend (`compiled_modules.py`). Storing the link's bound methods avoids an extra call.
     """
 
     __slots__ = (

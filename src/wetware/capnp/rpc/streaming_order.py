@@ -1,13 +1,12 @@
 """The callee's side of streaming: an object handles one streaming call at a time.
 
-Rules that hold here:
+Invariants:
 
-1. While a streaming call of an object runs, every other call of that object waits, in the order of sending.
-   So a method that ends a stream, such as `done`, begins when all of it was handled.
-2. After a streaming call has failed, every later call of the object fails with the same error: whoever
-   streams does not look at each answer.
-3. An object whose class sets `SERIAL_STREAMS = False` is excepted: its streaming calls are calls like any
-   other.
+1. While a streaming call runs, all other calls of its object wait, in the order of sending. So a method that
+   ends a stream, such as `done`, starts after the whole stream was handled.
+2. After a streaming call fails, every later call of the object fails with the same error, because the caller
+   does not check each answer.
+3. Neither applies to a class that sets `SERIAL_STREAMS = False`.
 
 Source: https://capnproto.org/language.html#streaming-methods, and the C++ implementation's local clients.
 """
@@ -24,7 +23,7 @@ __all__ = ["StreamingOrder", "is_serial", "order_of"]
 
 
 def is_serial(call: LocalCall) -> bool:
-    """Whether an unsettled call is a streaming one that blocks other calls of its object."""
+    """Return whether an unsettled call is a streaming one that blocks other calls of its object."""
     if call.cap is None:
         return False
     server = call.cap.server
@@ -36,7 +35,7 @@ def is_serial(call: LocalCall) -> bool:
 
 
 def order_of(cap: LocalCap) -> StreamingOrder:
-    """The streaming state of an object, made when it is first needed."""
+    """Return an object's streaming state, creating it on first use."""
     if cap.streaming is None:
         cap.streaming = StreamingOrder(cap.host)
     return cap.streaming
@@ -46,7 +45,7 @@ class StreamingOrder:
     """The calls of one object that wait for a streaming call.
 
     Attributes:
-        error: what a streaming call has failed with.
+        error: the error of a failed streaming call.
     """
 
     __slots__ = ("_busy", "_host", "_waiting", "error")
@@ -62,7 +61,7 @@ class StreamingOrder:
         self._busy = True
 
     def admits(self, call: LocalCall) -> bool:
-        """Whether a call may start now; if not, it was queued, or has failed."""
+        """Return True if a call may start now. Otherwise queue it or fail it."""
         if self.error is not None:
             call.finish(None, self.error)
             return False
@@ -75,11 +74,11 @@ class StreamingOrder:
         """Start the queued calls, or fail them with `error`."""
         self.error = error
         if self._waiting:
-            self._host.agenda.post(StreamingOrder._go_on, self)
+            self._host.agenda.post(StreamingOrder._start_waiting, self)
         else:
             self._busy = False
 
-    def _go_on(self) -> None:
+    def _start_waiting(self) -> None:
         self._busy = False
         while self._waiting and not self._busy:
             self._host.start(self._waiting.popleft())

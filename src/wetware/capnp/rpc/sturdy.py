@@ -1,21 +1,18 @@
-"""Sturdy references: tokens that outlive a connection, and give a capability back to whoever holds one.
+"""Sturdy references: bearer tokens that outlive a connection and can be exchanged for a capability.
 
     refs = SturdyRefs(Sealer(key), restore=lambda name: objects[name])
-    ref = refs.save(b"inbox/7")             # or refs.save_live(client), which lasts as long as `refs`
+    ref = refs.save(b"inbox/7")  # or refs.save_live(client), which lasts as long as `refs`
     client_hook = refs.restore(SturdyRef(ref.reveal()))
 
-Rules that hold here:
+Invariants:
 
-1. A token is the authority: it is sealed (encrypted, then authenticated), so that it tells nothing and
-   cannot be made up.
-2. A secret looks secret: `repr`, `str` and errors never show a token. `reveal` gives it.
-3. A token that was changed, made with another key, revoked or expired is refused in the same words: whoever
-   tries learns nothing.
-4. Neither a clock nor a file is used here: `now` is given, and what is revoked can be taken out and put
-   back (`revoked`).
+1. A token is encrypted and then authenticated, so it reveals nothing and cannot be forged.
+2. `repr`, `str` and errors never show a token; only `reveal` does.
+3. Modified, foreign, revoked and expired tokens get the same error, so an attacker learns nothing.
+4. There is no clock and no file: `now` is an argument, and the caller can persist `revoked`.
 
-The seal is built of HMAC-SHA256 alone, which the standard library has: a keystream from a nonce in counter
-mode, then a tag over nonce and text, each with a key of its own (encrypt-then-MAC; H. Krawczyk, CRYPTO 2001).
+Sealing uses only HMAC-SHA256 from the standard library: a keystream from a nonce in counter mode, then a tag
+over nonce and ciphertext, each with its own key (encrypt-then-MAC; H. Krawczyk, CRYPTO 2001).
 """
 
 from __future__ import annotations
@@ -45,7 +42,7 @@ _LIVE: Final = 1
 
 
 class SturdyRef:
-    """A token. Whoever holds it can get the capability."""
+    """A bearer token for a capability."""
 
     __slots__ = ("_token",)
 
@@ -53,12 +50,12 @@ class SturdyRef:
         self._token = bytes(token)
 
     def reveal(self) -> bytes:
-        """The token's bytes: a secret."""
+        """Return the token's bytes, which are secret."""
         return self._token
 
     @property
     def fingerprint(self) -> str:
-        """A name for logs and lists, from which the token cannot be found."""
+        """An identifier for logs and lists that does not reveal the token."""
         return hashlib.sha256(self._token).hexdigest()[:16]
 
     def __repr__(self) -> str:
@@ -72,12 +69,11 @@ class SturdyRef:
 
 
 class Sealer:
-    """Seals and opens byte strings.
+    """Encrypts and authenticates byte strings.
 
     Args:
-        key: 32 bytes or more, from `secrets.token_bytes` or the like; keep it as long as the tokens should
-            live.
-        older: former keys, whose tokens are still opened.
+        key: at least 32 random bytes, as from `secrets.token_bytes`. Tokens are valid only while it is kept.
+        older: previous keys, whose tokens are still accepted.
     """
 
     __slots__ = ("_keys",)
@@ -98,14 +94,14 @@ class Sealer:
         return f"<Sealer with {len(self._keys)} secret keys>"
 
     def seal(self, text: bytes) -> bytes:
-        """A token that holds `text`; another one each time."""
+        """Return a new, randomized token that contains `text`."""
         seal, tag = self._keys[0]
         nonce = secrets.token_bytes(_NONCE)
         body = nonce + _mask(seal, nonce, text)
         return body + hmac.digest(tag, body, "sha256")
 
     def open(self, token: bytes) -> bytes | None:
-        """The content of a token; None for bytes that are no token of these keys."""
+        """Return the content of a token, or None if it was not sealed with one of these keys."""
         if len(token) < _NONCE + _TAG:
             return None
         body, given = token[:-_TAG], token[-_TAG:]
@@ -126,12 +122,12 @@ def _mask(key: bytes, nonce: bytes, text: bytes) -> bytes:
 
 
 class SturdyRefs:
-    """Saves capabilities, and restores them.
+    """Saves and restores capabilities.
 
     Args:
-        sealer: makes and opens the tokens.
-        restore: gives the capability with a name, for those saved by name; None for a name that is gone.
-        limit: capabilities that may be saved live at a time, and tokens that may be revoked by name.
+        sealer: creates and opens the tokens.
+        restore: returns the capability that was saved under a name, or None if it no longer exists.
+        limit: the maximum number of live saved capabilities, and of revoked named tokens.
     """
 
     __slots__ = ("_limit", "_live", "_restore", "_sealer", "revoked")
@@ -150,21 +146,21 @@ class SturdyRefs:
         self.revoked: set[bytes] = set()
 
     def save(self, name: bytes, *, expires: float | None = None) -> SturdyRef:
-        """A token for the object that `restore` finds by `name`; it outlives this process if the key does.
+        """Return a token for the object that `restore` finds by `name`. It stays valid as long as the key.
 
         Args:
-            name: what identifies the object to this side; the token does not tell it.
-            expires: the time from which it is refused, in the seconds of whatever clock `now` is read from.
+            name: the object's local identifier, which the token does not reveal.
+            expires: the expiry time in seconds, on the clock that `now` is read from.
         """
         return self._seal(_NAMED, name, expires)
 
     def save_live(
         self, capability: Client | hooks.ServerBase | hooks.Hook, *, expires: float | None = None
     ) -> SturdyRef:
-        """A token for this very capability; it is held until the token is revoked.
+        """Return a token for this capability, which is held until the token is revoked.
 
         Raises:
-            LimitError: too many are saved.
+            LimitError: too many capabilities are saved.
         """
         if len(self._live) >= self._limit:
             raise LimitError(
@@ -181,10 +177,10 @@ class SturdyRefs:
         return self._seal(_LIVE, name, expires)
 
     def restore(self, ref: SturdyRef, *, now: float | None = None) -> hooks.Hook:
-        """The capability behind a token.
+        """Return the capability of a token.
 
         Raises:
-            FailedError: the token is not, or no longer, good.
+            FailedError: the token is invalid, revoked or expired.
         """
         kind, name, expires = self._open(ref)
         if kind is None or (expires and (now is None or now >= expires)):
@@ -200,7 +196,7 @@ class SturdyRefs:
         return hook
 
     def revoke(self, ref: SturdyRef) -> None:
-        """Refuse this token from now on; a capability saved live is let go."""
+        """Reject this token from now on, and release its capability if it was saved live."""
         kind, name, _ = self._open(ref)
         if kind == _LIVE:
             self._live.pop(name, None)

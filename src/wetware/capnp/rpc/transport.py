@@ -1,24 +1,20 @@
-"""One connection over asyncio: bytes of a stream in and out, and the watch over a peer that has stopped.
+"""Drives one connection over an asyncio stream, with flow control and keep-alive.
 
-Rules that hold here:
+Invariants:
 
-1. One write a turn of the loop: whatever the messages of one batch, and the tasks they woke, want to send
-   goes out together, unless it is so much that the peer should have it to work on. Messages that nobody
-   waits for (`Finish`, `Release`) wait for the next write.
-   What the peer gave back is let go of after the write, while the peer works.
-2. At most `messages_per_turn` messages are handled in one turn; while many wait, nothing is read.
-3. While more than `pause_bytes` of answers wait for the peer to take them, none of its messages is handled.
-   It is still read, up to `send_bytes`: two vats with many answers for each other must not both stop
-   reading. Calls of this side that wait do not count here. Past `send_bytes` they fail with `overloaded`,
-   and so do answers.
-4. A peer is gone when nothing was heard of it for `keep_alive` and it then leaves a ping unanswered for
-   `patience`; when it does not read for `patience` although bytes wait; when it does not complete a message
-   within `message_deadline`. The ping is a message that the protocol does not define, so every peer echoes
-   it as `Unimplemented` (rpc.capnp, `Message.unimplemented`).
-5. A close gives the answers that are there to the peer first, and waits a bounded time for it to take them.
-6. Over TCP, while many answers are outstanding and come in tiny pieces, the system gathers some before it
-   tells of them, for a moment at most. It never does after something was written, so that no answer of a
-   call that follows another is held back.
+1. There is one write per loop iteration: the output of a batch of messages, and of the tasks that they wake,
+   is sent together unless it is large. `Finish` and `Release` wait for the next write. Released exports are
+   dropped after the write, while the peer is working.
+2. At most `messages_per_turn` messages are handled per iteration, and reading pauses while many are queued.
+3. While more than `pause_bytes` of answers are unsent, the peer's messages are not handled. They are still
+   read, up to `send_bytes`, or two vats with many answers for each other would deadlock. Outgoing calls do
+   not count here. Beyond `send_bytes`, calls and answers fail with `overloaded`.
+4. A peer is disconnected if it is silent for `keep_alive` and then ignores a ping for `patience`, if it reads
+   nothing for `patience` while bytes are queued, or if a message takes longer than `message_deadline`. The
+   ping is an undefined message, which every peer echoes (rpc.capnp, `Message.unimplemented`).
+5. A graceful close first sends the finished answers, and waits a bounded time for the peer to read them.
+6. Over TCP, while many answers are outstanding and arrive in tiny reads, the kernel briefly coalesces them.
+   Any write turns that off, so that sequential calls are never delayed.
 """
 
 from __future__ import annotations
@@ -44,39 +40,39 @@ if TYPE_CHECKING:
 
 __all__ = ["Link", "Options", "StreamLink"]
 
-_HELD: Final = 1 << 20
-"""Bytes of messages that may wait for their turn while the peer is read on."""
+_MAX_QUEUED_BYTES: Final = 1 << 20
+"""The size of queued incoming messages beyond which reading pauses."""
 
-_SOCKET_BUFFER: Final = 1 << 20
-"""Bytes that the system holds for a peer on a Unix socket."""
+_SOCKET_BUFFER_BYTES: Final = 1 << 20
+"""The kernel's send buffer size for a Unix socket, in bytes."""
 
-_WRITE_AT_ONCE: Final = 128 << 10
-"""Pieces up to this sum are joined into one write."""
+_MAX_JOINED_BYTES: Final = 128 << 10
+"""Chunks up to this total size in bytes are joined into one write."""
 
-_GATHERED: Final = 4 << 10
-"""Bytes of answers that the system gathers; reads of less are tiny."""
+_COALESCE_BYTES: Final = 4 << 10
+"""The bytes of answers that the kernel coalesces; smaller reads count as tiny."""
 
-_MANY: Final = 100
-"""Outstanding answers that allow it; so many are more than it gathers, small as each may be."""
+_COALESCE_MIN_ANSWERS: Final = 100
+"""The outstanding answers needed for coalescing: enough to reach the size above, however small each is."""
 
-_MOMENT: Final = 0.001
-"""Seconds that it gathers at most."""
+_COALESCE_SECONDS: Final = 0.001
+"""The maximum delay from coalescing, in seconds."""
 
 
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class Options:
-    """How a connection is kept.
+    """The options of a connection.
 
     Attributes:
-        limits: what it may cost.
-        messages_per_turn: messages handled before other connections get their turn.
-        keep_alive: seconds of silence after which the peer is asked whether it is there; 0 never to ask.
-        patience: seconds that it then has to answer, and that it may go without reading what waits for it.
-        message_deadline: seconds that a message may take to arrive.
-        linger: seconds that a close waits for the peer.
-        tail_calls: whether calls that lead back to the peer are sent as tail calls. Off for peers that do
-            not know them (go-capnp).
+        limits: the resource limits.
+        messages_per_turn: the number of messages handled before other connections get a turn.
+        keep_alive: the seconds of silence after which the peer is pinged; 0 disables pings.
+        patience: the timeout in seconds for answering a ping, and for reading queued bytes.
+        message_deadline: the timeout in seconds for receiving one whole message.
+        linger: the seconds that a graceful close waits for the peer.
+        tail_calls: whether calls that lead back to the peer are sent as tail calls. Off for peers that do not
+            support them (go-capnp).
     """
 
     limits: Limits = field(default_factory=Limits)
@@ -94,12 +90,12 @@ class Link:
 
     Args:
         runner: the loop's runner.
-        bootstrap: gives the capability that the peer may ask for.
-        options: how the connection is kept.
+        bootstrap: returns the bootstrap capability for the peer.
+        options: the connection's options.
 
     Attributes:
-        peer: the core's end.
-        closed: done when the connection has ended.
+        peer: the protocol core.
+        closed: a future that is done when the connection has ended.
     """
 
     def __init__(self, runner: Runner, bootstrap: Callable[[], Cap | None] | None, options: Options) -> None:
@@ -121,29 +117,30 @@ class Link:
     # --- for the transports
 
     def send(self, pieces: list[Any]) -> None:
-        """Put bytes onto the transport."""
+        """Write bytes to the transport."""
         raise NotImplementedError
 
     def shut(self) -> None:
-        """Close the transport once what was sent is gone; nothing is read any more."""
+        """Stop reading, and close the transport once its buffer is flushed."""
         raise NotImplementedError
 
     def receive(self, data: bytes) -> None:
-        """The transport has read bytes."""
+        """Handle bytes that the transport has read."""
         self._take(self.peer.feed, data)
 
     def _take(self, give: Callable[[Any, int], bool], what: Any) -> None:
-        """Pass received bytes to the core and run what they cause."""
+        """Pass received bytes to the core, and run the resulting callbacks."""
         turns = self.runner.turns
         within, turns.reading = turns.reading, True
-        self._handling = True  # what this causes is written by `_after`
+        self._handling = True  # `_after` writes the output
         try:
             try:
                 more = give(what, 0 if self.blocked else self.options.messages_per_turn)
             finally:
                 self._handling = False
             if more:
-                turns.last = False  # they wait for another turn, and other connections for theirs
+                # the remaining messages wait for the next turn, so that other connections get theirs
+                turns.last = False
             self._after(more=more)
         finally:
             turns.reading = within
@@ -158,9 +155,9 @@ class Link:
 
     @property
     def wants_more(self) -> bool:
-        """Whether the transport should read on."""
+        """Whether the transport should keep reading."""
         held = self.peer.held
-        return not held or held <= (self.options.limits.send_bytes if self.blocked else _HELD)
+        return not held or held <= (self.options.limits.send_bytes if self.blocked else _MAX_QUEUED_BYTES)
 
     def drained(self) -> None:
         """Continue with queued messages: the transport has written its buffer."""
@@ -170,7 +167,7 @@ class Link:
         self.steer()
 
     def ended(self, why: str) -> None:
-        """The transport has read its last byte."""
+        """Handle the end of the incoming stream."""
         self.peer.end(why)
         self.flush()
         self.shut()
@@ -178,7 +175,7 @@ class Link:
             self.closed.set_result(None)
 
     def steer(self) -> None:
-        """Pause or resume reading, as `wants_more` says."""
+        """Pause or resume reading according to `wants_more`."""
 
     # --- turns
 
@@ -188,7 +185,7 @@ class Link:
             self.runner.turns.write_soon(self)
 
     def flush_turn(self) -> None:
-        """Write what is to be written in this turn of the loop."""
+        """Write this loop iteration's output."""
         self._flush_scheduled = False
         self.flush()
 
@@ -223,21 +220,20 @@ class Link:
             self.steer()
 
     def flush(self) -> None:
-        """Write what is to be sent."""
+        """Write the queued output."""
         encoder = self.peer.encoder
         if encoder.pieces:
             self.send(encoder.take())
 
 
 class StreamLink(Link):
-    """A connection over an asyncio transport: TCP, Unix sockets, TLS.
+    """A connection over an asyncio transport: TCP, Unix sockets or TLS. Pass `protocol` to the transport.
 
-    Bytes are read into one buffer that all links of a loop share: a loop reads and tells of it in one step.
-    Those of a large message are read to where they belong.
-    The transport is given its `protocol`.
+    All links of a loop share one read buffer, which is safe because each read is handled immediately. A large
+    message is read directly into its own buffer.
 
     Attributes:
-        silent: the seconds since the peer was last heard, counted while the connection is read.
+        silent: the seconds since the peer last sent anything, counted only while reading.
     """
 
     def __init__(
@@ -257,37 +253,37 @@ class StreamLink(Link):
         self._stuck = 0.0
         self._slow = 0.0
         self._written = 0
-        self._gone = 0
+        self._bytes_written = 0
         self._messages = 0
         self._watch: asyncio.TimerHandle | None = None
         self._closing = False
         self._questions = self.peer.connection.questions
         self._tcp: Any = None
-        self._gathering: asyncio.TimerHandle | None = None
+        self._coalescing: asyncio.TimerHandle | None = None
         self._written_before = 0
 
     @property
     def protocol(self) -> StreamProtocol:
-        """The protocol that calls the methods below for a transport."""
+        """The asyncio protocol that delegates to the methods below."""
         return StreamProtocol(self)
 
     # --- asyncio.BufferedProtocol
 
     def connection_made(self, transport: asyncio.BaseTransport | SocketTransport) -> None:
-        """The transport is connected."""
+        """Start using a connected transport."""
         taken = take_over(transport)
         if isinstance(taken, SocketTransport):
             taken.set_protocol(self)
             taken.resume_reading()
-        transport = cast("asyncio.Transport", taken)  # those of other loops (uvloop) are no subclasses
+        transport = cast("asyncio.Transport", taken)  # transports of other loops (uvloop) are not subclasses
         self._transport = transport
         transport.set_write_buffer_limits(high=256 << 10)
         sock = transport.get_extra_info("socket")
         if sock is not None and sock.family == getattr(socket, "AF_UNIX", None):
-            # the default holds a fifth of this, and each filling costs a turn on both sides
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SOCKET_BUFFER)
+            # the default is a fifth of this, and each refill costs a loop iteration on both sides
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SOCKET_BUFFER_BYTES)
         elif sock is not None and sock.family in (socket.AF_INET, socket.AF_INET6):
-            # asyncio does it only for sockets that were made with the number of the protocol
+            # asyncio sets this only on sockets that were created with an explicit protocol number
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._tcp = sock if hasattr(socket, "SO_RCVLOWAT") else None
         self._schedule_watch()
@@ -297,36 +293,40 @@ class StreamLink(Link):
             self._wake()
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
-        """Where the next bytes are read to."""
+        """Return the buffer for the next read."""
         room = self.peer.room()
         self._direct = room is not None
         return self.runner.buffer if room is None else room
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Bytes have come."""
+        """Handle bytes that were read into the buffer."""
         self._heard = True
         self.runner.turns.begin_read()
         if self._direct:
             self._take(self.peer.filled, nbytes)
         else:
             self._take(self.peer.feed, bytes(self.runner.buffer[:nbytes]))
-        if self._gathering is not None:
-            if len(self._questions.entries) <= _MANY:
-                self._tell_at_once()
-        elif nbytes < _GATHERED and len(self._questions.entries) > _MANY and self._tcp is not None:
-            self._gather()
+        if self._coalescing is not None:
+            if len(self._questions.entries) <= _COALESCE_MIN_ANSWERS:
+                self._stop_coalescing()
+        elif (
+            nbytes < _COALESCE_BYTES
+            and len(self._questions.entries) > _COALESCE_MIN_ANSWERS
+            and self._tcp is not None
+        ):
+            self._start_coalescing()
 
     def eof_received(self) -> bool:
-        """The peer sends no more; it may still read what is there for it."""
+        """Handle the peer's half-close; it may still read pending output."""
         self.ended("the peer has closed the connection")
         return False
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The connection is gone."""
+        """Handle the loss of the connection."""
         if self._watch is not None:
             self._watch.cancel()
-        if self._gathering is not None:
-            self._gathering.cancel()
+        if self._coalescing is not None:
+            self._coalescing.cancel()
         self._transport = None
         why = "the connection was lost" if exc is None else f"the connection was lost: {exc}"
         self.peer.end(why)
@@ -336,53 +336,53 @@ class StreamLink(Link):
             self.closed.set_result(None)
 
     def pause_writing(self) -> None:
-        """The transport's buffer is full."""
+        """Start applying backpressure: the transport's buffer is full."""
         transport = self._transport
         if transport is not None:
             self.peer.encoder.probe = transport.get_write_buffer_size
 
     def resume_writing(self) -> None:
-        """The transport's buffer has room again."""
+        """Stop applying backpressure: the transport's buffer has drained."""
         self.peer.encoder.probe = None
         self.drained()
 
-    # --- many answers in tiny pieces
+    # --- coalescing of small answers
 
-    def _gather(self) -> None:
-        """Have the system gather answers, if this is the second tiny read with nothing written in between."""
+    def _start_coalescing(self) -> None:
+        """Have the kernel coalesce answers, if this is the second tiny read without a write in between."""
         before, self._written_before = self._written_before, self._written
         if before == self._written:
             try:
-                self._tcp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, _GATHERED)
-            except OSError:  # a system that does not know it
+                self._tcp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, _COALESCE_BYTES)
+            except OSError:  # not supported on this system
                 self._tcp = None
             else:
-                self._gathering = self.runner.loop.call_later(_MOMENT, self._tell_at_once)
+                self._coalescing = self.runner.loop.call_later(_COALESCE_SECONDS, self._stop_coalescing)
 
-    def _tell_at_once(self) -> None:
-        """Have the system tell of every byte again, and of those it has."""
-        if self._gathering is not None:
-            self._gathering.cancel()
-            self._gathering = None
+    def _stop_coalescing(self) -> None:
+        """Stop coalescing, so that the kernel reports pending and future bytes immediately."""
+        if self._coalescing is not None:
+            self._coalescing.cancel()
+            self._coalescing = None
             with suppress(OSError):
                 self._tcp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1)
 
     # --- Link
 
     def send(self, pieces: list[Any]) -> None:
-        """Write, in one go where the pieces are small."""
+        """Write chunks, joining small ones."""
         transport = self._transport
         if transport is None or self._closing or transport.is_closing():
             return
-        if self._gathering is not None:
-            self._tell_at_once()
+        if self._coalescing is not None:
+            self._stop_coalescing()
         if len(pieces) == 1:
             self._written += len(pieces[0])
             transport.write(pieces[0])
         else:
             size = sum(map(len, pieces))
             self._written += size
-            if size <= _WRITE_AT_ONCE:
+            if size <= _MAX_JOINED_BYTES:
                 transport.write(b"".join(pieces))
             else:
                 for piece in pieces:
@@ -390,7 +390,7 @@ class StreamLink(Link):
 
     def shut(self) -> None:
         """Close once everything is written."""
-        # once: asyncio's transport over TLS can be asked for nothing any more after a second time
+        # only once: after a second close, asyncio's TLS transport fails on every method
         if self._transport is not None and not self._transport.is_closing():
             self._transport.close()
 
@@ -406,23 +406,23 @@ class StreamLink(Link):
             else:
                 transport.pause_reading()
 
-    # --- the watch
+    # --- keep-alive
 
     def _schedule_watch(self) -> None:
         options = self.options
         if options.keep_alive:
             tick = min(options.keep_alive, options.patience) / 4
-            self._watch = self.runner.loop.call_later(tick, self._look, tick)
+            self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
 
-    def _look(self, tick: float) -> None:
-        """Check whether the peer still answers. No clock is read: ticks are counted."""
+    def _check_peer(self, tick: float) -> None:
+        """Check whether the peer is still responsive. Counts ticks instead of reading a clock."""
         transport, options, peer = self._transport, self.options, self.peer
         if transport is None:
             return
         waiting = transport.get_write_buffer_size()
         gone = self._written - waiting
-        self._stuck = self._stuck + tick if waiting and gone == self._gone else 0.0
-        self._gone = gone
+        self._stuck = self._stuck + tick if waiting and gone == self._bytes_written else 0.0
+        self._bytes_written = gone
         if self._heard or not self._reading or peer.held:
             self.silent = 0.0
             self._heard = False
@@ -441,9 +441,9 @@ class StreamLink(Link):
         elif self._slow >= options.message_deadline:
             self.kill("timed out: the peer did not complete its message")
         else:
-            self._watch = self.runner.loop.call_later(tick, self._look, tick)
+            self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
 
-    # --- the end
+    # --- closing
 
     def kill(self, why: str) -> None:
         """End the connection now."""
@@ -454,20 +454,19 @@ class StreamLink(Link):
             self._transport.abort()
 
     async def close(self) -> None:
-        """End the connection; answers that are there reach the peer first, if it takes them in time."""
+        """Close gracefully: send the finished answers first, if the peer reads them in time."""
         transport = self._transport
         if transport is None or self._closing:
             await asyncio.shield(self.closed)
             return
         self.flush()
-        self._closing = True  # the peer may still be asked whether it lives, and that is not to be written
+        self._closing = True  # a keep-alive ping may become due, and must not be written
         self.peer.end("this side has closed the connection")
         self.peer.encoder.take()
         try:
             async with asyncio.timeout(self.options.linger):
                 if transport.can_write_eof():
-                    # the peer reads everything, sees the end and closes; closing at once could reset what
-                    # is under way
+                    # let the peer read everything and close first; closing now could reset data in flight
                     transport.write_eof()
                 else:
                     self.shut()

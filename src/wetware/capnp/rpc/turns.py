@@ -1,14 +1,14 @@
-"""When the connections of an event loop write, and when they do what messages have caused.
+"""Schedules the writes and follow-up callbacks of an event loop's connections.
 
-Rules that hold here:
+Invariants:
 
-1. A callback that is scheduled while messages are handled (`soon`) runs right after them, in the same
-   iteration of the loop, if the loop has nothing else ready; otherwise in an iteration of its own. So a
-   call and its answer take one iteration.
-2. If the read is the iteration's last callback, the tasks that its messages wake run right after them, too.
-   So a task that makes one call after the other takes one iteration for each.
-3. A connection writes once in an iteration, before the loop waits. If a task is about to wait for an answer
-   and nothing else is ready, the write happens first (`flush_if_idle`).
+1. A callback that is scheduled while messages are handled (`soon`) runs right after them, in the same loop
+   iteration, if the loop has nothing else ready; otherwise in its own iteration. So a call and its answer
+   take one iteration.
+2. If the read is the iteration's last callback, the tasks that its messages wake also run right after them.
+   So sequential calls take one iteration each.
+3. A connection writes once per iteration, before the loop waits. If a task is about to wait for an answer and
+   nothing else is ready, the write happens first (`flush_if_idle`).
 
 Tests: `tests/capnp/test_turns.py`.
 """
@@ -27,27 +27,27 @@ if TYPE_CHECKING:
 
 __all__ = ["Turns"]
 
-_MOST: Final = 16
-"""How much is done in the turn of one read; what is caused by that again and again waits for others."""
+_MAX_CALLBACKS_PER_READ: Final = 16
+"""The maximum number of callbacks run after one read, so that a chain of them cannot starve the loop."""
 
 
 class _Writing(Protocol):
     """A connection with something to write."""
 
     def flush_turn(self) -> None:
-        """Write it."""
+        """Write the pending output."""
 
 
 class Turns:
     """Batches the writes of one event loop.
 
     Args:
-        loop: the loop.
-        agenda: what its capabilities still have to do.
+        loop: the event loop.
+        agenda: the callback queue of its capabilities.
 
     Attributes:
-        reading: whether messages that were read are being handled; set by who handles them.
-        last: whether the loop has nothing else to run in this iteration; set by who reads (rule 2).
+        reading: whether received messages are being handled; set by the link.
+        last: whether the loop has nothing else to run in this iteration; set before a read (rule 2).
     """
 
     __slots__ = ("_agenda", "_callbacks", "_flush_due", "_loop", "_writing", "last", "reading")
@@ -62,7 +62,7 @@ class Turns:
         self.last = False
 
     def begin_read(self) -> None:
-        """A callback of the loop has read something, and has it handled now."""
+        """Record whether this read is the iteration's last callback."""
         self.last = not (self.reading or self._callbacks.ready)
 
     def soon(self, what: Callable[[], object]) -> None:
@@ -79,7 +79,7 @@ class Turns:
         last, self.last = self.last, False
         if not (pending or (last and ready)):
             return
-        left = 0 if ready is None else _MOST
+        left = 0 if ready is None else _MAX_CALLBACKS_PER_READ
         self.reading = True
         try:
             while left:
@@ -108,9 +108,9 @@ class Turns:
         self.flush()
 
     def flush(self) -> None:
-        """Write what is to be written now."""
+        """Write all pending output now."""
         if not self._agenda.busy:
-            self._agenda.run()  # what the turn's tasks let go of is released with the same write
+            self._agenda.run()  # capabilities that this turn's tasks dropped are released in the same write
         writing, self._writing = self._writing, []
         for connection in writing:
             self._callbacks.call(connection.flush_turn)

@@ -1,6 +1,6 @@
-"""Vats and their connections: what a program uses.
+"""Vats and their connections: the public interface of the RPC layer.
 
-    async with Vat(Echo()) as vat:                      # offers an object to whoever connects
+    async with Vat(Echo()) as vat:  # offers an object to every peer
         await vat.listen_unix("/run/echo.sock")
         ...
     async with Vat() as vat:
@@ -8,12 +8,12 @@
         echo = connection.bootstrap(EchoClient)
         print((await echo.ping(n=41)).n)
 
-Rules that hold here:
+Invariants:
 
-1. A vat owns its connections and listeners: leaving it closes them, gracefully and in bounded time.
-2. A connection is symmetrical: both ends offer a bootstrap capability if they like, whoever connected.
-3. Nothing is offered unless it was given: a vat without a bootstrap answers `Bootstrap` with an exception.
-4. A listener takes at most `max_connections` at a time; further ones are closed at once.
+1. A vat owns its connections and listeners, and closes them on exit, gracefully and in bounded time.
+2. Connections are symmetrical: either end can offer a bootstrap capability, regardless of which one dialled.
+3. A vat without a bootstrap capability answers `Bootstrap` with an exception.
+4. Listeners accept at most `max_connections` at a time, and close further ones immediately.
 """
 
 from __future__ import annotations
@@ -48,16 +48,16 @@ HANDOFF_LINGER_SECONDS: Final = 3.0
 
 Capability = Client | ServerBase | Hook
 Offer = Capability | None | Callable[["Connection"], "Capability | None"]
-"""The offer of a vat: one capability for all, or a function that chooses one for each connection."""
+"""A vat's bootstrap capability, or a function that chooses one for each connection."""
 
 
 def local(client: Client) -> Any:
-    """The object behind a client that leads to an object of this process; None for any other."""
+    """Return the server object behind a client if it is in this process; otherwise None."""
     return server_of(hook_of(client))
 
 
 def method_name(interface_id: int, method_id: int) -> str:
-    """A method's name, if a module generated from its schema was imported; else its numbers."""
+    """Return a method's name if its generated module has been imported; otherwise its ids."""
     pending: list[type[ServerBase]] = [ServerBase]
     while pending:
         kind = pending.pop()
@@ -72,8 +72,8 @@ class Connection:
     """One connection.
 
     Attributes:
-        link: its transport; for tools.
-        vat: whose connection it is.
+        link: its transport, for use by tools.
+        vat: the vat that owns it.
     """
 
     def __init__(self, vat: Vat, offer: Offer, make: Callable[[Callable[[], Cap | None]], Link]) -> None:
@@ -89,13 +89,13 @@ class Connection:
         return hook.resolved() if isinstance(hook, Cap) else None
 
     def bootstrap(self, kind: type[C] = Client) -> C:  # type: ignore[assignment]  # without `kind`, C is Client
-        """The capability that the peer offers. It can be used at once; what is wrong shows in the calls."""
+        """Return the peer's bootstrap capability. It is usable immediately; errors surface in its calls."""
         return kind(self.link.peer.connection.bootstrap())
 
     def trace(self, say: Callable[[str], None] | None) -> None:
-        """Have every message told to `say`, one line each, in the names of the schemas loaded; None ends it.
+        """Call `say` with one line per message, using the loaded schemas' names. None stops tracing.
 
-        A trace tells who calls what with how many bytes, never what is in them.
+        A trace shows targets, methods and sizes, but never payloads.
         """
         peer = self.link.peer
         if say is None:
@@ -111,25 +111,25 @@ class Connection:
 
     @property
     def is_idle(self) -> bool:
-        """Whether neither side holds, or waits for, anything of the other."""
+        """Whether no capabilities or calls are outstanding in either direction."""
         return self.link.peer.connection.idle
 
     @property
     def silence(self) -> float:
-        """The seconds since the peer was last heard, as far as this connection counts them."""
+        """The seconds since the peer last sent anything; 0 if this connection does not track that."""
         return float(getattr(self.link, "silent", 0.0))
 
     async def closed(self) -> None:
-        """Wait for the end of the connection, whoever ends it."""
+        """Wait until either side has ended the connection."""
         await asyncio.shield(self.link.closed)
 
     def extra(self, name: str) -> Any:
-        """A fact that the transport knows of the peer: `peername`, `ssl_object`, `socket` … (see asyncio)."""
+        """Return transport information, like asyncio's `get_extra_info`: `peername`, `socket` and so on."""
         transport = getattr(self.link, "_transport", None)
         return transport.get_extra_info(name) if transport is not None else None
 
     async def close(self) -> None:
-        """End the connection: answers that are there reach the peer first, and what is about to be sent."""
+        """Close gracefully: wait briefly for open handoffs, then send all pending output."""
         self.link.runner.agenda.run()
         handoff = self.link.peer.connection.handoff
         if handoff is not None and handoff.gifts:
@@ -152,7 +152,7 @@ class Connection:
 
 
 class Listener:
-    """A socket that takes connections."""
+    """A listening socket."""
 
     def __init__(self, vat: Vat, server: asyncio.Server) -> None:
         self._vat = vat
@@ -165,7 +165,7 @@ class Listener:
 
     @property
     def port(self) -> int:
-        """The port of the first one."""
+        """The port of the first socket."""
         return int(self._server.sockets[0].getsockname()[1])
 
     async def close(self) -> None:
@@ -174,12 +174,12 @@ class Listener:
 
 
 class Vat:
-    """A set of connections that offer the same thing.
+    """A set of connections with a common bootstrap capability.
 
     Args:
-        offer: what peers get as their bootstrap capability.
-        options: how connections are kept.
-        max_connections: connections that listeners take at a time.
+        offer: the bootstrap capability for peers.
+        options: the options of its connections.
+        max_connections: the number of connections beyond which listeners reject new ones.
     """
 
     def __init__(
@@ -199,8 +199,8 @@ class Vat:
         connection.link.closed.add_done_callback(lambda _: self.connections.discard(connection))
         return connection
 
-    def _to_come(self, runner: Runner, *, incoming: bool) -> Connection:
-        """A connection whose link is the protocol of a transport to come."""
+    def _pending_connection(self, runner: Runner, *, incoming: bool) -> Connection:
+        """Create a connection whose link becomes the protocol of a transport that is not open yet."""
 
         def made(link: StreamLink) -> None:
             if incoming and (self._closed or len(self.connections) >= self.max_connections):
@@ -214,18 +214,18 @@ class Vat:
         return connection
 
     async def connect_by(self, opening: Callable[[Callable[[], StreamProtocol]], Any]) -> Connection:
-        """Connect over a transport of the caller's.
+        """Connect over a custom transport.
 
         Args:
-            opening: given what makes the protocol, it opens the transport, as `loop.create_connection` does.
+            opening: opens the transport, given a protocol factory, like `loop.create_connection`.
         """
         if self._closed:
             raise ClosedError("the vat is closed")
         runner = Runner.current()
-        made: list[Connection] = []  # several where a host has several addresses
+        made: list[Connection] = []  # one per address of the host that is tried
 
         def protocol() -> StreamProtocol:
-            made.append(self._to_come(runner, incoming=False))
+            made.append(self._pending_connection(runner, incoming=False))
             return cast("StreamLink", made[-1].link).protocol
 
         try:
@@ -242,10 +242,10 @@ class Vat:
 
         Args:
             transport: its protocol is replaced by the connection's.
-            received: what it has read meanwhile.
+            received: the bytes that were already read from it.
 
         Raises:
-            BrokenError: it was lost before this.
+            BrokenError: the transport is already closed.
         """
         if self._closed:
             raise ClosedError("the vat is closed")
@@ -280,7 +280,7 @@ class Vat:
         return self.adopt(SocketTransport(sock))
 
     def connect_memory(self, other: Vat) -> tuple[Connection, Connection]:
-        """Connect to another vat of the same loop: this vat's end, and the other's."""
+        """Connect to another vat on the same loop; return this vat's end and the other's."""
         runner = Runner.current()
         mine = Connection(self, self.offer, lambda offered: MemoryLink(runner, offered, self.options))
         theirs = Connection(other, other.offer, lambda offered: MemoryLink(runner, offered, other.options))
@@ -290,7 +290,7 @@ class Vat:
     def over(
         self, make: Callable[[Runner, Callable[[], Cap | None], Options], Link], *, offer: Offer = None
     ) -> Connection:
-        """A connection over a link that the caller makes; `offer` replaces the vat's own."""
+        """Create a connection over a custom link. `offer` replaces the vat's own."""
         runner = Runner.current()
         chosen = self.offer if offer is None else offer
         return self._add(Connection(self, chosen, lambda offered: make(runner, offered, self.options)))
@@ -302,7 +302,7 @@ class Vat:
         *,
         offer: Offer = None,
     ) -> tuple[Connection, Pipe]:
-        """A connection whose bytes the caller moves; see `Pipe`. `offer` replaces the vat's own."""
+        """Create a connection whose bytes the caller moves; see `Pipe`. `offer` replaces the vat's own."""
         connection = self.over(
             lambda runner, offered, options: Pipe(runner, offered, options, put, changed), offer=offer
         )
@@ -316,7 +316,7 @@ class Vat:
         runner = Runner.current()
         try:
             server = await opening(
-                lambda: cast("StreamLink", self._to_come(runner, incoming=True).link).protocol
+                lambda: cast("StreamLink", self._pending_connection(runner, incoming=True).link).protocol
             )
         except OSError as error:
             raise LocalError(f"cannot listen: {error}") from error
@@ -335,14 +335,14 @@ class Vat:
         )
 
     async def listen_unix(self, path: str, *, tls: ssl.SSLContext | None = None) -> Listener:
-        """Listen on a Unix socket, made at `path`."""
+        """Listen on a Unix socket, which is created at `path`."""
         loop = asyncio.get_running_loop()
         handshake = 10.0 if tls is not None else None
         return await self._listening(
             lambda make: loop.create_unix_server(make, path, ssl=tls, ssl_handshake_timeout=handshake)
         )
 
-    # --- the end
+    # --- closing
 
     async def close(self) -> None:
         """Close listeners and connections."""

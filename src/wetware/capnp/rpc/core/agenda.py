@@ -1,14 +1,12 @@
-"""The task queue of a vat.
+"""The callback queue of a vat.
 
-Rules that hold here:
+Invariants:
 
-1. One vat, one agenda: every delivery to a local object and every flush of a promise's queue goes through
-   it, first in, first out. That is what keeps E-order when several of them are due, and what keeps a chain
-   of a million promises from recursing
-   (`tests/capnp/test_core_promises.py::test_a_long_chain_breaks_without_recursion`).
-2. An item never runs inside the code that posted it.
-3. A destructor may post from any thread and at any point: `append` of a deque is atomic, and `wake` only
-   schedules.
+1. Every delivery to a local object and every flush of a promise's queue goes through the vat's one agenda, in
+   FIFO order. That preserves E-order, and keeps long promise chains from recursing
+   (`tests/capnp/test_core_promises.py`).
+2. A callback never runs inside the code that posted it.
+3. A destructor may post from any thread at any time: `deque.append` is atomic, and `wake` only schedules.
 """
 
 from __future__ import annotations
@@ -30,10 +28,10 @@ class Agenda:
     """A FIFO queue of callbacks.
 
     Attributes:
-        due: what is to be done: pairs of a function and its argument.
-        busy: whether somebody runs it, or is about to.
-        wake: called when something was posted while nobody runs the agenda; must be safe in a destructor
-            and in any thread.
+        due: the pending callbacks, as pairs of a function and its argument.
+        busy: whether the queue is being run, or is about to be.
+        wake: called when a callback is posted while the queue is not busy; must be safe in a destructor and
+            in any thread.
     """
 
     __slots__ = ("busy", "due", "wake")
@@ -50,10 +48,9 @@ class Agenda:
             self.wake()
 
     def run(self, limit: int = 1000) -> bool:
-        """Run at most `limit` queued callbacks; return whether some are left.
+        """Run at most `limit` queued callbacks; return whether any are left.
 
-        An item that raises does not stop the others: the error surfaces after them, since it is a bug of
-        ours.
+        An exception from a callback is a bug and propagates; the remaining callbacks stay queued.
         """
         items = self.due
         if not items:

@@ -1,17 +1,17 @@
 """The answer table: incoming calls, from the `Call` to its `Finish`.
 
-Rules that hold here:
+Invariants:
 
-1. Each call gets exactly one `Return`, also a cancelled one. An entry without capabilities in its results
-   is removed with the `Return`; results with capabilities, and errors, stay for pipelined calls until the
-   `Finish`.
+1. Each call gets exactly one `Return`, even if it is cancelled. An entry whose results hold no capabilities
+   is removed with the `Return`; other entries stay for pipelined calls until the `Finish`.
 2. A `Finish` before the `Return` cancels the call, unless other calls depend on its results.
-3. A call whose target is hosted by the caller is answered with a tail call, so that the results do not
-   travel twice.
+3. A call whose target is hosted by the caller is answered with a tail call, so that the results do not travel
+   twice.
 4. A call beyond a limit fails with `overloaded` and leaves no entry. A cancelled call counts towards the
    limits until its handler has ended.
-5. The exports that a `Finish` releases are released after the next write (`let_go`), to keep latency low.
-6. A call pipelined on an unknown answer fails; the connection goes on.
+5. To keep latency low, the exports that a `Finish` releases are dropped after the next write
+   (`release_finished`).
+6. A call pipelined on an unknown answer fails, and the connection stays open.
 """
 
 from __future__ import annotations
@@ -49,18 +49,18 @@ _OVERLOADED = 1
 
 
 class AnswerEntry:
-    """An entry: one incoming call.
+    """One incoming call.
 
     Attributes:
-        id: its number.
-        answer: its results, now or later.
+        id: the question id.
+        answer: the pending or settled results.
         returned: whether its `Return` was sent.
         elsewhere: whether the caller wants the results kept for another question (`sendResultsTo.yourself`).
         taken: whether that other question has claimed them.
         tail: the question that the caller takes the results from.
-        content: the results as they were sent, where they hold capabilities.
-        descriptors: how those were described.
-        size: the bytes of the params.
+        content: the results as they were sent, if they hold capabilities.
+        descriptors: the descriptors of those capabilities.
+        size: the size of the params in bytes.
     """
 
     __slots__ = (
@@ -89,7 +89,7 @@ class AnswerEntry:
         self.size = size
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
-        """Send the call back to the caller as a tail call; None where that is not possible."""
+        """Send the call back to the caller as a tail call; return None if that is not possible."""
         connection = self._connection
         if (
             self.returned
@@ -161,7 +161,7 @@ class AnswerEntry:
             del answers.entries[self.id]
 
     def points_home(self, path: Path) -> Descriptor | None:
-        """The descriptor that told the caller that `path` leads to a capability of its own, if one did."""
+        """Return the descriptor sent for `path` if it names one of the caller's own capabilities."""
         if self.tail is not None:
             return (RECEIVER_ANSWER, self.tail.id, path)
         if self.content is None:
@@ -180,10 +180,10 @@ class Answers:
     """The answer table of one connection.
 
     Attributes:
-        running: calls that have not ended, also those whose caller has given up.
-        bytes_in: what the params of those take.
-        finished: entries that are gone and whose results the peer has given back, not let go of yet.
-        watch: called with the interface and the method of each call that is let through; None for nobody.
+        running: the number of calls in progress, including cancelled ones whose handlers still run.
+        bytes_in: the total size of their params.
+        finished: removed entries whose result capabilities are still to be released.
+        watch: an optional callback that gets the interface and method of each admitted call.
     """
 
     __slots__ = ("_connection", "bytes_in", "entries", "finished", "running", "watch")
@@ -285,14 +285,14 @@ class Answers:
         if not entry.taken and entry.answer is not None:
             entry.answer.cancel(after_delivery=after_delivery)
 
-    def let_go(self) -> None:
-        """Release the exports that `Finish` messages gave back."""
+    def release_finished(self) -> None:
+        """Drop the exports that `Finish` messages have released."""
         finished, self.finished = self.finished, []
         for entry in finished:
             self._connection.exports.take_back(entry.descriptors)
 
     def target(self, target: Target) -> Cap:
-        """The capability that a message target names."""
+        """Return the capability that a message target names."""
         number, path = target
         if path is None:
             return self._connection.exports.get(number)
@@ -302,14 +302,14 @@ class Answers:
         return entry.answer.pipe(path)
 
     def pipelined(self, number: int, path: Path) -> Cap:
-        """The capability that a `receiverAnswer` descriptor names."""
+        """Return the capability that a `receiverAnswer` descriptor names."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
             return _gone()
         return entry.answer.pipeline(path)
 
     def take(self, number: int) -> Answer:
-        """The answer that a `takeFromOtherQuestion` names."""
+        """Claim the answer that a `takeFromOtherQuestion` names."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None or not entry.elsewhere or entry.taken:
             raise ProtocolError(f"answer {number} was not retained for another question")
@@ -325,7 +325,7 @@ class Answers:
                 entry.answer.cancel()
 
     def refuse_results(self, caps: int) -> str | None:
-        """The limit that results with this number of capabilities would exceed, or None."""
+        """Return why results with this many capabilities would exceed a limit, or None."""
         connection = self._connection
         limits = connection.limits
         if connection.wire.queued > limits.send_bytes:

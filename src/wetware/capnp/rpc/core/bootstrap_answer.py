@@ -24,15 +24,15 @@ class SettledContent:
         self.caps: list[Hook | None] = [cap]
 
     def segments_for_sending(self) -> list[bytes | bytearray | memoryview]:
-        """One capability pointer."""
+        """Return a segment with one capability pointer."""
         return [b"\3\0\0\0\0\0\0\0"]
 
     def reader(self) -> MessageReader:
-        """A reader over the capability pointer."""
+        """Return a reader over the capability pointer."""
         return MessageReader(self.segments_for_sending(), self.caps)
 
     def cap_index(self, path: tuple[int, ...]) -> int | None:
-        """The capability is the root."""
+        """Return 0 for the empty path: the capability is the root."""
         return None if path else 0
 
 
@@ -46,8 +46,8 @@ class BootstrapAnswer(Answer):
         self._cap = cap
         self.settle(SettledContent(cap), None)
 
-    def _make(self, path: tuple[int, ...]) -> Cap:
+    def _create_pipe(self, path: tuple[int, ...]) -> Cap:
         return self._cap if not path else BrokenCap(FailedError("the bootstrap capability has no fields"))
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:
-        raise NotImplementedError  # it is done
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
+        raise NotImplementedError  # never called on a settled answer

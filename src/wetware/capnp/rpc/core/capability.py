@@ -1,27 +1,23 @@
-"""Capabilities and answers: what a call is sent to, and what it gives.
+"""The base classes of capabilities, which receive calls, and of answers, which hold their outcomes.
 
-Rules of capabilities:
+Invariants of capabilities:
 
-1. `send` never raises for the callee's reasons and never waits.
-2. `target` is None for everything but a promise that has resolved. `resolved` follows targets in a loop and
-   shortens the way.
-3. `connection` is the connection a capability lives behind, None for everything that is hosted here. It
-   decides how a capability is described on the wire: what lives behind the connection that it is sent on
-   goes home as itself.
+1. `send` never blocks, and reports the callee's errors through the answer.
+2. `target` is None except in a resolved promise. `resolved` follows targets iteratively and shortens the
+   chain.
+3. `connection` is the connection that a capability was imported from, or None if it is local. A capability
+   that is sent over its own connection is described as the peer's.
 4. A destructor only posts to the agenda.
 
-Rules of answers:
+Invariants of answers:
 
-5. An answer settles once, with a content or an error. What came first stays.
-6. Settling resolves the pipelined capabilities first, then tells the listeners, then the answers that
-   follow it.
-7. A peer decides how long a chain of answers is that follow each other: such chains are walked in loops,
-   never by recursion, and one that would close into a ring fails instead
-   (`tests/capnp/test_core_promises.py`).
+5. An answer settles once, with a content or an error; the first outcome wins.
+6. Settling resolves the pipelined capabilities, then calls the listeners, then settles the followers.
+7. A peer controls the length of a chain of followers, so chains are walked without recursion, and one that
+   would form a cycle fails (`tests/capnp/test_core_promises.py`).
 8. Listeners are internal and run no user code.
-9. A pipelined capability is one object for each path, so that calls through it keep their order.
-10. Cancelling takes effect once nothing depends on the results: no call waits for them, no pipelined
-    capability is held.
+9. There is one pipelined capability per path, so that calls through it keep their order.
+10. Cancellation takes effect once no call waits for the results and no pipelined capability is held.
 """
 
 # ruff: noqa: SLF001 - answers look into each other
@@ -42,10 +38,19 @@ if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.connection import Connection
 
-__all__ = ["Answer", "BrokenCap", "Cap", "Path", "capability_at", "failed_answer", "ring", "settled_answer"]
+__all__ = [
+    "Answer",
+    "BrokenCap",
+    "Cap",
+    "Path",
+    "capability_at",
+    "cycle_error",
+    "failed_answer",
+    "settled_answer",
+]
 
 Path = tuple[int, ...]
-"""Where a capability stands in results: pointer indices from the root struct."""
+"""The position of a capability in results: pointer indices from the root struct."""
 
 
 class Cap(hooks.Hook):
@@ -67,7 +72,7 @@ class Cap(hooks.Hook):
         raise NotImplementedError
 
     def resolved(self) -> Cap:
-        """The capability that this one has resolved to, or itself."""
+        """Return the capability that this one has resolved to, or itself."""
         return self
 
     def watch(self, watcher: Callable[[Any], object], what: Any) -> None:
@@ -96,48 +101,48 @@ class Answer(hooks.Answer):
         self._listeners: list[Callable[[hooks.Answer], None]] | None = None
         self._followers: list[Answer] | None = None
         self._inner: Answer | None = None
-        self._pipes: dict[Path, Any] | None = None  # what was pipelined, as the kind of answer keeps it
+        self._pipes: dict[Path, Any] | None = None  # the pipelined promises; subclasses choose the type
 
     def pipe(self, path: Path) -> Cap:
-        """As `pipeline`, for one call that is sent at once: the capability is not held."""
+        """Like `pipeline`, but for one immediate call: the promise is not marked as held."""
         answer = self
         while True:
-            known = answer._known(path)
+            known = answer._existing_pipe(path)
             if known is not None:
                 return known
             inner = answer._inner
             if inner is None:
-                return answer._make(path)
+                return answer._create_pipe(path)
             answer = inner
 
     def pipeline(self, path: Path) -> Cap:
-        """The promised capability at `path` in the results."""
+        """Return the promised capability at `path` in the results."""
         return self.pipe(path)
 
     def cancel(self, *, after_delivery: bool = False) -> None:
-        """Cancel the call. `after_delivery`: a call that is still queued is delivered first."""
+        """Cancel the call. With `after_delivery`, a call that is still queued is delivered first."""
         answer: Answer | None = self
         while answer is not None:
-            answer = None if answer.done else answer._give_up(after_delivery=after_delivery)
+            answer = None if answer.done else answer._try_cancel(after_delivery=after_delivery)
 
-    def _known(self, path: Path) -> Cap | None:  # noqa: ARG002 - for subclasses that keep what they made
-        """The promise made for `path` earlier, if it exists."""
+    def _existing_pipe(self, path: Path) -> Cap | None:  # noqa: ARG002 - for subclasses that keep what they made
+        """Return the existing promise for `path`, if any."""
         return None
 
-    def _make(self, path: Path) -> Cap:
-        """Make the promise for `path`."""
+    def _create_pipe(self, path: Path) -> Cap:
+        """Create the promise for `path`."""
         raise NotImplementedError
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:
-        """Cancel this answer if nothing depends on it; the answer that is to be cancelled next."""
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
+        """Cancel this answer if nothing depends on it; return the answer to cancel next."""
         raise NotImplementedError
 
     def _waits_for(self) -> Answer | None:
-        """The answer that this one depends on."""
+        """Return the answer that this one depends on."""
         return self._inner
 
     def leads_to(self, other: Answer) -> bool:
-        """Whether this answer depends on `other`."""
+        """Return whether this answer depends on `other`."""
         answer: Answer | None = self
         while answer is not None:
             if answer is other:
@@ -147,7 +152,7 @@ class Answer(hooks.Answer):
 
     def take(self) -> Content:
         if self.failure is not None:
-            # a copy: the one kept here would hold the frames that it was raised through, and they this answer
+            # Raising the stored error would create a cycle: error, traceback frames, this answer.
             raise copy(self.failure)
         if self.content is None:
             raise InternalError("an answer was read before it arrived")
@@ -171,7 +176,7 @@ class Answer(hooks.Answer):
             leader._followers.append(self)
 
     def settle(self, content: Content | None, error: BaseException | None) -> None:
-        """The results are `content`, or the call failed with `error`; without effect once settled."""
+        """Settle with `content` or `error`. No effect if already settled."""
         answer = self
         rest: deque[tuple[Answer, Content | None]] | None = None
         while True:
@@ -187,7 +192,7 @@ class Answer(hooks.Answer):
                         listener(answer)
                 if answer._followers is not None:
                     followers, answer._followers = answer._followers, None
-                    # a follower gets what its leader made of it: capabilities may stand under an embargo
+                    # followers get the leader's content, whose capabilities may have been embargoed
                     if rest is None:
                         rest = deque()
                     rest.extend([(follower, answer.content) for follower in followers])
@@ -196,19 +201,19 @@ class Answer(hooks.Answer):
             answer, content = rest.popleft()
 
     def _resolve_pipes(self) -> None:
-        """Resolve every pipelined capability to what the results hold for it; there are some, or `_inner`."""
+        """Resolve the pipelined capabilities. Called only if `_pipes` or `_inner` is set."""
 
 
 class _SettledAnswer(Answer):
-    """An answer that is settled when it is made."""
+    """An answer that is settled from the start."""
 
     __slots__ = ()
 
-    def _make(self, path: Path) -> Cap:
+    def _create_pipe(self, path: Path) -> Cap:
         return capability_at(self, path)
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:
-        raise NotImplementedError  # it is done
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
+        raise NotImplementedError  # never called on a settled answer
 
 
 class BrokenCap(Cap):
@@ -230,26 +235,26 @@ class BrokenCap(Cap):
 
 
 def failed_answer(error: BaseException) -> Answer:
-    """An answer that has failed already."""
+    """Return an answer that has already failed."""
     answer = _SettledAnswer()
     answer.settle(None, error)
     return answer
 
 
 def settled_answer(content: Content) -> Answer:
-    """An answer that is there already."""
+    """Return an answer that already has its results."""
     answer = _SettledAnswer()
     answer.settle(content, None)
     return answer
 
 
-def ring() -> FailedError:
-    """The error of a call whose results depend on themselves."""
+def cycle_error() -> FailedError:
+    """Return the error for a call whose results depend on themselves."""
     return FailedError("the call's results depend on themselves")
 
 
 def capability_at(answer: Answer, path: Path) -> Cap:
-    """The capability at `path` of a settled answer; a broken one where there is none."""
+    """Return the capability at `path` of a settled answer, or a broken one if there is none."""
     if answer.failure is not None:
         return BrokenCap(answer.failure)
     content = answer.content

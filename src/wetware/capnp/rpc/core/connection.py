@@ -1,13 +1,13 @@
-"""One connection: the four tables, the messages that come in, and the end.
+"""One connection: its four tables, incoming messages, and disconnection.
 
-Rules that hold here:
+Invariants:
 
-1. Messages are handled one at a time and whole. No user code runs meanwhile: calls of local objects go to
-   the agenda.
-2. A peer that breaks the protocol gets an `Abort` and loses the connection; nothing else of the vat notices.
+1. Messages are handled one at a time, to completion. No user code runs meanwhile: calls of local objects go
+   to the agenda.
+2. A peer that violates the protocol gets an `Abort` and is disconnected; other connections are unaffected.
 3. An unknown message is echoed as `Unimplemented`. So are `Provide` and `Accept`, unless `handoff` is set.
-4. When the connection ends everything in its tables ends: questions fail, promises break, imports are dead,
-   answers are cancelled, exports are released (rpc.capnp, *The Four Tables*).
+4. On disconnection, questions fail, promises and imports break, answers are cancelled, and exports are
+   released (rpc.capnp, *The Four Tables*).
 """
 
 from __future__ import annotations
@@ -42,17 +42,17 @@ class Connection:
     """The state of one connection.
 
     Args:
-        agenda: the vat's.
-        wire: where messages go.
-        bootstrap: gives the capability that the peer may ask for; None where there is none.
-        limits: what the connection may cost.
-        tail_calls: whether calls that lead back to the peer are sent as tail calls; off for peers that do
-            not know them.
+        agenda: the vat's callback queue.
+        wire: the destination of outgoing messages.
+        bootstrap: returns the bootstrap capability for the peer, or None if there is none.
+        limits: the resource limits.
+        tail_calls: whether calls that lead back to the peer are sent as tail calls; off for peers that do not
+            support them.
 
     Attributes:
-        ending: called with this connection when it has ended, before its tables are emptied.
-        error: why the connection has ended, once it has.
-        exceeded: the limit that the peer broke, where that ended it.
+        ending: called with this connection when it ends, before its tables are emptied.
+        error: why the connection has ended; None while it is open.
+        exceeded: the limit that the peer exceeded, if that ended the connection.
         handoff: the three-party handoff of this connection; None if it speaks only level 1.
     """
 
@@ -100,10 +100,10 @@ class Connection:
         self.exports = Exports(self)
         self.embargoes = Embargoes(self)
 
-    # --- what this side does
+    # --- outgoing
 
     def bootstrap(self) -> Cap:
-        """The peer's bootstrap capability. One `Bootstrap` is sent while it is held."""
+        """Return the peer's bootstrap capability. It is requested only once while it is held."""
         known = self._bootstrap() if self._bootstrap is not None else None
         if known is None:
             known = self.questions.ask_bootstrap().pipeline(())
@@ -111,7 +111,7 @@ class Connection:
         return known
 
     def bootstrap_answer(self) -> Answer:
-        """The answer to the peer's `Bootstrap`."""
+        """Return the answer to the peer's `Bootstrap`."""
         cap = self._offer() if self._offer is not None else None
         if cap is None:
             return failed_answer(FailedError("this side offers no bootstrap capability"))
@@ -125,7 +125,7 @@ class Connection:
             self.disconnect(error)
 
     def disconnect(self, error: BaseException) -> None:
-        """End everything in the tables."""
+        """Mark the connection as ended and empty its tables."""
         if self.error is not None:
             return
         if not isinstance(error, DisconnectedError):
@@ -149,7 +149,7 @@ class Connection:
         if self.error is None:
             self.wire.release(export, count)
 
-    # --- what the peer says; the rest goes to the tables directly
+    # --- incoming messages; the decoder passes the others directly to the tables
 
     def on_release(self, export: int, count: int) -> None:
         """Handle a `Release`."""
@@ -173,7 +173,7 @@ class Connection:
         self.disconnect(PeerAbortedError(f"the peer aborted the connection: {reason}"))
 
     def on_unimplemented_call(self, question: int, *, elsewhere: bool) -> None:
-        """Handle an `Unimplemented` that echoes a `Call` or `Bootstrap`."""
+        """Handle an `Unimplemented` that echoes a question."""
         if elsewhere:
             self.tail_calls = False
         self.questions.on_unimplemented(question)
@@ -196,7 +196,7 @@ class Connection:
 
 
 def promise(agenda: Agenda) -> PromiseCap:
-    """A new promise, to be settled by `resolve`."""
+    """Create a promise, to be settled by `resolve`."""
     cap = PromiseCap(agenda)
     cap.held = True
     return cap

@@ -1,15 +1,14 @@
-"""Bytes to messages: each is read with as few steps as its pointers need, and handed to the connection.
+"""Decodes RPC messages and dispatches them to the connection.
 
-Rules that hold here:
+Invariants:
 
-1. A message is whatever its pointers say, in any layout and any number of segments; nothing is assumed
-   about who wrote it. The commonest are recognised by their pointers and read in one step.
-2. Every offset is checked before it is used: a malformed message raises `DecodeError` or `ProtocolError`,
-   nothing else, whatever its bytes (`tests/capnp/test_core_fuzz.py`).
-3. Lists inside the protocol's own structs (capabilities, steps of a path) are bounded by the connection's
+1. Any valid layout and number of segments is accepted. The most common layouts are recognised by their
+   pointers and take a fast path.
+2. Every offset is checked before use: a malformed message raises only `DecodeError` or `ProtocolError`
+   (`tests/capnp/test_core_fuzz.py`).
+3. Lists in the protocol's own structs (capability tables, pipeline paths) are bounded by the connection's
    limits.
-4. A field beyond its struct's end reads as its default; so do missing structs, as in every reader of this
-   format.
+4. Missing structs, and fields beyond a struct's end, read as their defaults.
 """
 
 from __future__ import annotations
@@ -54,8 +53,8 @@ _HH: Final = Struct("<HH").unpack_from
 _II: Final = Struct("<II").unpack_from
 _CALL_DATA: Final = Struct("<IHHQ").unpack_from
 
-# The commonest messages in the layout that this library gives them, and for results the C++ implementation
-# too: where the words of the pointers are as expected, no further step is needed. Fields from byte 24 on.
+# Fast paths for the layouts that this library writes (and, for results, the C++ implementation). They read
+# the fields from byte 24 on, after the pointers have been compared.
 _CALL_IMPORT: Final = Struct("<IHHQQ24xIH18xQ").unpack_from
 _CALL_FIELD: Final = Struct("<IHHQQ40xI20xHH12xQ").unpack_from
 _RESULTS: Final = Struct("<IHH8xQ8xQ").unpack_from
@@ -64,13 +63,13 @@ _ONE_CAPABILITY: Final = Struct("<8sHHIQ").unpack_from
 Place = tuple["Segment", int, int, int]
 """A struct: its segment, and the byte offsets of its data, its pointers and its end."""
 
-_NOWHERE: Place = (bytes(64), 0, 0, 0)
+_NULL_STRUCT: Place = (bytes(64), 0, 0, 0)
 
 MAX_HANDOFF_ID_BYTES: Final = 256
 
 
 def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
-    """The struct behind the pointer at byte `p`."""
+    """Follow the struct pointer at byte `p`."""
     lo, hi = _pointer(s, p)
     if lo & 3:
         s, lo, hi, o = follow(m, s, p)
@@ -79,7 +78,7 @@ def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
     elif lo or hi:
         o = p + 8 + lo + lo
     else:
-        return _NOWHERE
+        return _NULL_STRUCT
     q = o + ((hi & 0xFFFF) << 3)
     e = q + (hi >> 16 << 3)
     if o < 0 or e > len(s):
@@ -88,7 +87,7 @@ def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
 
 
 def _list(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, int, int, int]:
-    """The list of structs behind a pointer: segment, start, count, bytes of data and of pointers of each."""
+    """Follow a list pointer; return segment, start, count, and each element's data and pointer bytes."""
     lo, hi = _pointer(s, p)
     if lo == 0 and hi == 0:
         return s, 0, 0, 0, 0
@@ -124,25 +123,25 @@ def _handoff_id(m: RpcMessage, s: Segment, p: int, e: int) -> bytes:
 
 
 class Decoder:
-    """Hands each message to a connection.
+    """Decodes each message and calls the connection's handler for it.
 
     Args:
-        connection: whose messages these are, or what has the same methods (`trace`).
-        encoder: where messages go that are not known here; as above.
+        connection: the connection, or an object with the same methods (see `trace`).
+        encoder: echoes unknown messages; may also be such a stand-in.
     """
 
-    __slots__ = ("_answers", "_connection", "_encoder", "_handlers", "_plain", "_questions")
+    __slots__ = ("_answers", "_connection", "_encoder", "_fast_paths", "_handlers", "_questions")
 
     def __init__(self, connection: Connection | Any, encoder: Encoder | Any) -> None:
         self._connection = connection
         self._encoder = encoder
         self._answers = connection.answers
         self._questions = connection.questions
-        self._plain: dict[Segment, Callable[[RpcMessage, Segment, int], bool]] = {
-            layout.CALL_HEAD: self._plain_call,
-            layout.RETURN_HEAD: self._plain_return,
-            layout.FINISH_HEAD: self._plain_finish,
-            layout.RELEASE_HEAD: self._plain_release,
+        self._fast_paths: dict[Segment, Callable[[RpcMessage, Segment, int], bool]] = {
+            layout.CALL_HEAD: self._fast_call,
+            layout.RETURN_HEAD: self._fast_return,
+            layout.FINISH_HEAD: self._fast_finish,
+            layout.RELEASE_HEAD: self._fast_release,
         }
         self._handlers: dict[int, Callable[[RpcMessage, Segment, int], None]] = {
             0: self._unimplemented,
@@ -162,12 +161,12 @@ class Decoder:
         """Handle one message.
 
         Raises:
-            DecodeError: it is malformed.
-            ProtocolError: it is not allowed now.
+            DecodeError: the message is malformed.
+            ProtocolError: the message is not allowed in the current state.
         """
         s = message.segment
         if len(message.segments) == 1:
-            plain = self._plain.get(s[:24] if s.__class__ is bytes else bytes(s[:24]))
+            plain = self._fast_paths.get(s[:24] if s.__class__ is bytes else bytes(s[:24]))
             if plain is not None and plain(message, s, message.size):
                 return
         size = len(s)
@@ -183,9 +182,9 @@ class Decoder:
         if message.budget < 0:
             raise over_budget()
 
-    # --- the commonest messages in the commonest layout: each tells whether it was one
+    # --- fast paths: each returns whether the message had the expected layout
 
-    def _plain_call(self, m: RpcMessage, s: Segment, size: int) -> bool:
+    def _fast_call(self, m: RpcMessage, s: Segment, size: int) -> bool:
         target: Target
         if size >= 104 and s[48:72] == layout.TO_IMPORT:
             number, method, send_to, interface, flags, cap, kind, table = _CALL_IMPORT(s, 24)
@@ -214,7 +213,7 @@ class Decoder:
         )
         return True
 
-    def _plain_return(self, m: RpcMessage, s: Segment, size: int) -> bool:
+    def _fast_return(self, m: RpcMessage, s: Segment, size: int) -> bool:
         if size < 64:
             return False
         number, bits, kind, payload, table = _RESULTS(s, 24)
@@ -231,14 +230,14 @@ class Decoder:
         )
         return True
 
-    def _plain_finish(self, _: RpcMessage, s: Segment, size: int) -> bool:
+    def _fast_finish(self, _: RpcMessage, s: Segment, size: int) -> bool:
         if size < 32:
             return False
         number, bits = _II(s, 24)
         self._answers.on_finish(number, release_results=not bits & 1, after_delivery=not bits & 2)
         return True
 
-    def _plain_release(self, _: RpcMessage, s: Segment, size: int) -> bool:
+    def _fast_release(self, _: RpcMessage, s: Segment, size: int) -> bool:
         if size < 32:
             return False
         number, count = _II(s, 24)
@@ -248,7 +247,7 @@ class Decoder:
     # --- shared parts
 
     def _path(self, m: RpcMessage, s: Segment, p: int) -> tuple[int, tuple[int, ...]]:
-        """A `PromisedAnswer`: its question and its path."""
+        """Read a `PromisedAnswer`; return its question id and path."""
         s, o, q, e = _struct(m, s, p)
         number = _II(s, o)[0] if q > o else 0
         if q >= e:
@@ -282,7 +281,7 @@ class Decoder:
             number, path = self._path(m, s, q)
             return kind, number, path
         if kind == THIRD_PARTY_HOSTED:
-            s, o, q, e = _struct(m, s, q) if q < e else _NOWHERE
+            s, o, q, e = _struct(m, s, q) if q < e else _NULL_STRUCT
             return kind, _II(s, o)[0] if q > o else 0, tuple(_handoff_id(m, s, q, e))
         if kind > THIRD_PARTY_HOSTED:
             raise ProtocolError(f"unknown capability descriptor type {kind}")
@@ -291,10 +290,10 @@ class Decoder:
         return kind, number, None
 
     def _payload(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
-        """Note where the content is, and read the table of capabilities."""
+        """Record the content's position, and read the capability table."""
         s, _, q, e = _struct(m, s, p)
         if q >= e:
-            m.segment, m.pointer = _NOWHERE[0], 0
+            m.segment, m.pointer = _NULL_STRUCT[0], 0
             return ()
         m.segment = s
         m.pointer = q
@@ -304,7 +303,7 @@ class Decoder:
         return self._table(m, s, q)
 
     def _table(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
-        """The table of capabilities behind the pointer at byte `p`."""
+        """Read the capability table behind the pointer at byte `p`."""
         lo, hi = _pointer(s, p)
         at = p + 8 + (lo >> 2 << 3)
         if lo & 3 == 1 and hi == 2 << 3 | 7 and 0 <= at <= len(s) - 24:
@@ -437,7 +436,7 @@ class Decoder:
         self._connection.on_abort(self._exception(m, s, p)[1])
 
     def _unimplemented(self, m: RpcMessage, s: Segment, p: int) -> None:
-        """The peer does not know a message of this side, which it echoes."""
+        """Handle the echo of a message that the peer does not implement."""
         s, o, q, e = _struct(m, s, p)
         which = s[o] | s[o + 1] << 8 if q > o else 0
         connection = self._connection

@@ -1,15 +1,14 @@
-"""Embargoes: they keep calls in order when a promise resolves to a capability that this side hosts.
+"""Embargoes keep calls in order when a promise resolves to a capability that this side hosts.
 
-Rules that hold here:
+Invariants:
 
-1. Calls are queued while the embargo is in force. The peer's reply to the `Disembargo` lifts it: it arrives
-   after all calls that the peer had to reflect.
-2. A request is answered only for a promise that was resolved to a capability of the peer; any other one is
+1. Calls are queued during the embargo. The peer's reply to the `Disembargo` lifts it, and arrives after all
+   calls that the peer had to reflect.
+2. A request is valid only for a promise that was resolved to one of the peer's capabilities; anything else is
    a protocol error.
-3. A request whose target is itself under an embargo (a promise from a third vat) is answered after that
-   one.
-4. If calls to the target have gone to a third vat that the peer may now call directly, the reply waits
-   until that vat has received them (the Tribble 4-way race).
+3. If the target is itself embargoed (a promise from a third vat), the reply waits for that embargo.
+4. If calls to the target have gone to a third vat that the peer may now call directly, the reply waits until
+   that vat has received them (the Tribble 4-way race).
 
 Source: rpc.capnp, `Disembargo`. Test: `tests/capnp/test_core_transcripts.py`.
 """

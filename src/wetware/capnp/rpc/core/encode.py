@@ -1,14 +1,14 @@
-"""Messages to bytes: each kind from its own template, the content moved behind it in one piece.
+"""Encodes RPC messages from fixed templates, with the content appended as one block.
 
-Rules that hold here:
+Invariants:
 
-1. The layout of each message is fixed, so that one `pack` writes the frame, every pointer and every field
-   of it. The struct definitions are those of rpc.capnp; offsets are in words from the start of the segment.
-2. Pointers are relative: the content, built as a message of its own, is valid wherever it is placed; only
-   the pointer to it is new.
-3. A content of several segments is copied into one before its capabilities are described: the copy has a
-   table of its own.
-4. Small messages become one piece of bytes. A large content is never copied here: it is a piece of its own.
+1. Each message has a fixed layout, so one `pack` writes its frame header, pointers and fields. The structs
+   are those of rpc.capnp; offsets are in words from the start of the segment.
+2. Pointers are relative, so content that was built as a separate message is valid at any position. Only the
+   pointer to it is rewritten.
+3. Content of several segments is copied into one before its capabilities are described, because the copy has
+   its own capability table.
+4. A small message becomes one chunk of bytes. Large content is not copied: it is a separate chunk.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ __all__ = ["LARGE", "Encoder"]
 
 Piece = bytes | bytearray | memoryview
 
-_ECHOED_CAPABILITIES: Final = 4096
-"""A message of several segments that is not known is echoed if it names at most so many capabilities."""
+_MAX_ECHOED_CAPABILITIES: Final = 4096
+"""The maximum number of capabilities in an unknown multi-segment message that is echoed."""
 
-SPILL: Final = 8 << 10
-"""From this size on what is queued is written before the turn ends, so that the peer works meanwhile."""
+SPILL_BYTES: Final = 8 << 10
+"""The queued bytes at which to write before the turn ends, so that the peer can start working."""
 
 LARGE: Final = 32 << 10
-"""From this size on a content is sent as a piece of its own."""
+"""The size in bytes from which content is sent as a separate chunk."""
 
 
 _DESCRIPTOR: Final = Struct("<HHIQ")
@@ -60,21 +60,21 @@ _NO_PIPELINING: Final = 2
 
 
 class Encoder:
-    """A `Wire` that turns messages into pieces of bytes.
+    """A `Wire` that encodes messages into chunks of bytes.
 
     Args:
-        limit: the largest message to send, in bytes.
-        wake: called when the first piece is there after `take`.
-        spill: called when so much is there that the peer should get it at once, while more is being made.
+        limit: the maximum size of an outgoing message, in bytes.
+        wake: called when the first chunk is queued after `take`.
+        spill: called when the queued chunks should be written immediately.
 
     Attributes:
-        pieces: what is to be sent, in order.
-        size: the bytes of it.
-        urgent: whether somebody waits for some of it; the rest may wait for the next write.
-        probe: tells how many bytes the transport holds already; None while it holds few. Setting it begins
-            the count of `answers_waiting`.
-        backlog: the answers that are counted there: where each ends in all that was sent, and its size.
-        trace: called with each message sent, framed; None for no trace.
+        pieces: the chunks to send, in order.
+        size: their total size in bytes.
+        urgent: whether the peer waits for any of them; otherwise they can wait for the next write.
+        probe: returns the bytes buffered in the transport; None while that buffer is small. While it is set,
+            results count towards `answers_waiting`.
+        backlog: for each counted result, its end offset in the outgoing stream and its size.
+        trace: an optional callback that gets each framed message.
     """
 
     __slots__ = (
@@ -108,12 +108,12 @@ class Encoder:
 
     @property
     def queued(self) -> int:
-        """Bytes that wait to be sent."""
+        """The number of unsent bytes."""
         return self.size if self.probe is None else self.size + self.probe()
 
     @property
     def answers_waiting(self) -> int:
-        """Bytes of results that the peer has not taken, as far as they came while the transport was full."""
+        """The unsent bytes of results that were queued while the transport was full."""
         answers = self.backlog
         if answers:
             gone = self._taken + self.size - self.queued
@@ -122,7 +122,7 @@ class Encoder:
         return self._answers_bytes
 
     def take(self) -> list[Piece]:
-        """Remove and return the pieces to send."""
+        """Remove and return the chunks to send."""
         pieces, self.pieces = self.pieces, []
         self._taken += self.size
         self.size = 0
@@ -133,7 +133,7 @@ class Encoder:
 
     @staticmethod
     def prepare(content: Content) -> Content:
-        """The content as it can be sent, in one segment; what was received is copied."""
+        """Return the content as a single segment. Received content is copied."""
         if content.__class__ is MessageBuilder:
             return content if content.more is None else _copy(content.as_reader())
         if isinstance(content, RpcMessage):
@@ -143,7 +143,7 @@ class Encoder:
         return content
 
     def _body(self, content: Content) -> tuple[int, Piece]:
-        """The content's words, and the root pointer to them where one word stands in between."""
+        """Return the root pointer, adjusted for one word between it and the content, and the content."""
         body: Piece
         if content.__class__ is MessageBuilder and content.more is None:
             segment = content.segment
@@ -168,7 +168,7 @@ class Encoder:
                 allowed=self._limit,
             )
         if not root or root & 3 == 3 or root & 0xFFFFFFFF == 0xFFFFFFFC:
-            return root, body  # null, a capability, or a struct of no size: they point nowhere
+            return root, body  # null, a capability or an empty struct: there is no offset to adjust
         return root + 4, body
 
     def _send(self, head: bytes, body: Piece, tail: bytes, *, at_once: bool = False) -> None:
@@ -187,16 +187,16 @@ class Encoder:
             self.pieces += (head, body, tail) if tail else (head, body)
             if self.trace is not None:
                 self.trace(b"".join((head, body, tail)))
-        if at_once or size >= SPILL:
+        if at_once or size >= SPILL_BYTES:
             self.spill()
             if at_once and first and self.pieces:
-                self.wake()  # there is nobody who takes it at once
+                self.wake()  # `spill` did not write it
 
-    def _plain(self, message: bytes) -> None:
+    def _queue_urgent(self, message: bytes) -> None:
         self.urgent = True
-        self._later(message)
+        self._queue(message)
 
-    def _later(self, message: bytes) -> None:
+    def _queue(self, message: bytes) -> None:
         if not self.pieces:
             self.wake()
         self.size += len(message)
@@ -318,24 +318,26 @@ class Encoder:
         head = layout.RETURN_EXCEPTION.pack(
             6 + (len(error) >> 3), layout.RETURN_HEAD, answer, flags, 1, 0, layout.RETURN_ERROR
         )
-        self._plain(head + error)
+        self._queue_urgent(head + error)
 
     def return_other(self, answer: int, kind: int, other: int) -> None:
         """Send a `Return` that carries nothing."""
-        self._plain(layout.RETURN_OTHER.pack(6, layout.RETURN_HEAD, answer, _KEEP_PARAMS, kind, other, 0))
+        self._queue_urgent(
+            layout.RETURN_OTHER.pack(6, layout.RETURN_HEAD, answer, _KEEP_PARAMS, kind, other, 0)
+        )
 
     def finish(self, question: int, *, release_results: bool) -> None:
         """Send a `Finish`."""
         flags = _NO_WORKAROUND if release_results else _NO_WORKAROUND | _KEEP_RESULTS
-        self._later(layout.SHORT.pack(4, layout.FINISH_HEAD, question, flags))
+        self._queue(layout.SHORT.pack(4, layout.FINISH_HEAD, question, flags))
 
     def release(self, export: int, count: int) -> None:
         """Send a `Release`."""
-        self._later(layout.SHORT.pack(4, layout.RELEASE_HEAD, export, count))
+        self._queue(layout.SHORT.pack(4, layout.RELEASE_HEAD, export, count))
 
     def bootstrap(self, question: int) -> None:
         """Send a `Bootstrap`."""
-        self._plain(
+        self._queue_urgent(
             layout.BOOTSTRAP_ALL.pack(0, 5, layout.ROOT, layout.BOOTSTRAP, layout.TO_BOOTSTRAP, question, 0)
         )
 
@@ -354,7 +356,7 @@ class Encoder:
             0,
             layout.struct(4, 5, 1, 1),
         )
-        self._plain(head + entry)
+        self._queue_urgent(head + entry)
 
     def resolve_broken(self, promise: int, kind: int, reason: str) -> None:
         """Send a `Resolve` to an exception."""
@@ -370,7 +372,7 @@ class Encoder:
             0,
             layout.struct(4, 5, 1, 2),
         )
-        self._plain(head + error)
+        self._queue_urgent(head + error)
 
     def disembargo(self, target: Target, embargo: int, *, reply: bool) -> None:
         """Send a `Disembargo`."""
@@ -387,7 +389,7 @@ class Encoder:
             0,
             layout.struct(4, 5, 1, 1),
         )
-        self._plain(head + rest)
+        self._queue_urgent(head + rest)
 
     def provide(self, question: int, target: Target, recipient: bytes) -> None:
         """Send a `Provide`."""
@@ -408,7 +410,7 @@ class Encoder:
         rest = first + _padded(second)
         to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
         size = 6 + (len(rest) >> 3)
-        self._plain(
+        self._queue_urgent(
             layout.HANDOFF_HEAD.pack(size, layout.ROOT, kind, layout.TO_HANDOFF, word, pointer, to_second)
             + rest
         )
@@ -416,7 +418,7 @@ class Encoder:
     def abort(self, kind: int, reason: str) -> None:
         """Send an `Abort`."""
         error = _exception(kind, reason)
-        self._plain(
+        self._queue_urgent(
             layout.ABORT_HEAD.pack(
                 0, 3 + (len(error) >> 3), layout.ROOT, layout.ABORT, layout.struct(2, 3, 1, 2)
             )
@@ -424,34 +426,34 @@ class Encoder:
         )
 
     def ping(self) -> None:
-        """Send what no peer knows and every peer echoes: the obsolete `save`, empty."""
-        self._plain(layout.PING)
+        """Send a message that every peer echoes as unimplemented: an empty, obsolete `save`."""
+        self._queue_urgent(layout.PING)
 
     def unimplemented(self, message: MessageReader) -> None:
-        """Send a message back that is not known here."""
+        """Echo an unknown message as `Unimplemented`."""
         segments = message.segments
         if len(segments) == 1:
             segment: Piece = segments[0]
         else:
-            # what its capability pointers name is left out
-            message.caps = [None] * _ECHOED_CAPABILITIES
+            # the echo carries no capabilities
+            message.caps = [None] * _MAX_ECHOED_CAPABILITIES
             segment = memoryview(_copy(message).segment)[8:]
-        # pointers are relative: the message stays valid behind a few more words
+        # pointers are relative, so the message stays valid behind a new header
         head = layout.UNIMPLEMENTED_HEAD.pack(
             0, 2 + (len(segment) >> 3), layout.ROOT, layout.UNIMPLEMENTED, _unpack_q(segment, 0)[0]
         )
-        self._plain(head + segment[8:])
+        self._queue_urgent(head + segment[8:])
 
 
 def _copy(message: MessageReader) -> MessageBuilder:
-    """The message in one segment, with its own table of capabilities."""
+    """Copy a message into one segment, with its own capability table."""
     copy = MessageBuilder()
     copy.get_root().set(message.get_root())
     return copy
 
 
 def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
-    """A list of `CapDescriptor` with its tag, and behind it what it points to."""
+    """Encode a list of `CapDescriptor` with its tag, followed by the objects that it points to."""
     count = len(descriptors)
     if count == 1:
         kind, number, path = descriptors[0]
@@ -490,14 +492,14 @@ def _padded(data: bytes) -> bytes:
 
 
 def _steps(path: Sequence[int]) -> bytes:
-    """A list of `PromisedAnswer.Op` with its tag; nothing for an empty path."""
+    """Encode a list of `PromisedAnswer.Op` with its tag; an empty path takes no bytes."""
     if not path:
         return b""
     return _Q.pack(len(path) << 2 | 1 << 32) + b"".join([_Q.pack(1 | step << 16) for step in path])
 
 
 def _exception(kind: int, reason: str) -> bytes:
-    """An `Exception`: its data word, its two pointers, its text."""
+    """Encode an `Exception`: its data word, two pointers, and text."""
     text = reason[:MAX_REASON].encode("utf-8", "backslashreplace")
     return (
         layout.EXCEPTION.pack(kind << 32, layout.byte_list(1, 3, len(text) + 1), 0)

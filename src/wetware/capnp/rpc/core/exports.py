@@ -1,15 +1,15 @@
-"""The export table: capabilities of this side that the peer holds.
+"""The export table: this side's capabilities that the peer holds.
 
-Rules that hold here:
+Invariants:
 
-1. An entry counts references: sending the capability adds one, a `Release` subtracts. At zero it is
-   removed.
-2. A capability has one entry. A promise that has resolved keeps its export id until the peer releases it,
-   and that id goes on leading to exactly what the `Resolve` named; sending the capability again makes a new
-   entry (rpc.capnp, `Resolve.cap` and *the Tribble 4-way race condition*).
-3. A promise that resolves to another promise of this side keeps its entry; no `Resolve` is sent.
+1. Entries are reference-counted: sending the capability adds one, and a `Release` subtracts. An entry is
+   removed at zero.
+2. A capability has one entry. A resolved promise keeps its export id until the peer releases it, and that id
+   leads to the target of the `Resolve`; sending the capability again creates a new entry (rpc.capnp,
+   `Resolve.cap` and *the Tribble 4-way race condition*).
+3. A promise that resolves to another local promise keeps its entry, and no `Resolve` is sent.
 4. A broken capability is sent as a promise, followed by a `Resolve` with its exception.
-5. Each handoff exports a vine of its own. If the peer keeps using it, it becomes an ordinary entry.
+5. Each handoff exports its own vine. If the peer keeps using it, it becomes an ordinary entry.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ if TYPE_CHECKING:
 
 __all__ = ["Export", "Exports", "Vine"]
 
-_NOTHING: Descriptor = (NONE, 0, None)
-_HOME: Final = (RECEIVER_HOSTED, RECEIVER_ANSWER)
-_OURS: Final = (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANSFERABLE)
+_NULL_DESCRIPTOR: Descriptor = (NONE, 0, None)
+_RECEIVER_KINDS: Final = (RECEIVER_HOSTED, RECEIVER_ANSWER)
+_SENDER_KINDS: Final = (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANSFERABLE)
 
 
 class Vine(Cap):
@@ -73,21 +73,21 @@ class Export:
     """An exported capability.
 
     Attributes:
-        id: its number.
-        cap: what calls to it go to.
-        count: how often it was sent and not released.
-        told: what the `Resolve` said, once a promise has resolved.
-        kind: its kind of descriptor, unless it is a promise.
+        id: the export id.
+        cap: the target of calls.
+        count: the reference count.
+        resolution: the descriptor sent in the `Resolve`, once a promise has resolved.
+        kind: the descriptor kind, unless it is a promise.
     """
 
-    __slots__ = ("cap", "count", "id", "kind", "told")
+    __slots__ = ("cap", "count", "id", "kind", "resolution")
 
     def __init__(self, number: int, cap: Cap) -> None:
         self.id = number
         self.cap = cap
         self.count = 0
         self.kind = SENDER_HOSTED
-        self.told: Descriptor | None = None
+        self.resolution: Descriptor | None = None
 
 
 class Exports:
@@ -102,9 +102,9 @@ class Exports:
         self.entries: dict[int, Export] = {}
 
     def describe(self, hook: Hook | None) -> Descriptor:
-        """The `CapDescriptor` of `hook`; raises its reference count."""
+        """Return the `CapDescriptor` for `hook`, and increment its reference count."""
         if hook is None:
-            return _NOTHING
+            return _NULL_DESCRIPTOR
         cap = hook.resolved()
         if cap.__class__ is LocalCap:
             promise = False
@@ -126,9 +126,9 @@ class Exports:
             entry = self.entries[number] = self._by_cap[key] = Export(number, cap)
             if promise:
                 if cap.is_promise:
-                    cap.watch(self._on_step, entry)
+                    cap.watch(self._on_resolved, entry)
                 else:
-                    self._connection.agenda.post(self._on_step, entry)
+                    self._connection.agenda.post(self._on_resolved, entry)
             elif handoff is not None and handoff.is_transferable(cap):
                 entry.kind = TRANSFERABLE
         entry.count += 1
@@ -148,26 +148,26 @@ class Exports:
             self._by_cap.setdefault(id(cap), entry)
 
     def describe_all(self, hooks: Sequence[Hook | None]) -> Sequence[Descriptor]:
-        """The `CapDescriptor`s of a payload."""
+        """Return the `CapDescriptor`s for a payload."""
         if len(hooks) == 1:
             return (self.describe(hooks[0]),)
         return [self.describe(hook) for hook in hooks]
 
     def get(self, number: int) -> Cap:
-        """The capability with this export id."""
+        """Return the capability with this export id."""
         entry = self.entries.get(number)
         if entry is None:
             raise ProtocolError(f"export {number} does not exist")
         return entry.cap
 
     def release(self, number: int, count: int) -> None:
-        """Lower a reference count by `count`."""
+        """Decrement a reference count by `count`."""
         entry = self.entries.get(number)
         if entry is None or count > entry.count:
             raise ProtocolError(f"export {number} was released more often than it was sent")
-        self._give_back(entry, count)
+        self._decrement(entry, count)
 
-    def _give_back(self, entry: Export, count: int) -> None:
+    def _decrement(self, entry: Export, count: int) -> None:
         entry.count -= count
         if entry.count == 0:
             del self.entries[entry.id]
@@ -175,20 +175,20 @@ class Exports:
             self._forget(entry)
 
     def take_back(self, descriptors: Sequence[Descriptor]) -> None:
-        """Lower the reference counts of what a payload of this side carried."""
+        """Decrement the reference counts of the capabilities in an outgoing payload."""
         entries = self.entries
         for kind, number, _path in descriptors:
-            if kind in _OURS:
+            if kind in _SENDER_KINDS:
                 entry = entries.get(number)
                 if entry is not None:
-                    self._give_back(entry, 1)
+                    self._decrement(entry, 1)
 
     def points_home(self, number: int) -> Descriptor | None:
-        """The `Resolve` descriptor that named a capability of the peer, if this export had one."""
+        """Return this export's `Resolve` descriptor if it named one of the peer's own capabilities."""
         entry = self.entries.get(number)
-        if entry is None or entry.told is None or entry.told[0] not in _HOME:
+        if entry is None or entry.resolution is None or entry.resolution[0] not in _RECEIVER_KINDS:
             return None
-        return entry.told
+        return entry.resolution
 
     def disconnect(self) -> None:
         """Drop all entries: the connection has ended."""
@@ -206,9 +206,9 @@ class Exports:
             if isinstance(cap, Vine):
                 cap.close()
 
-    def _on_step(self, entry: Export) -> None:
+    def _on_resolved(self, entry: Export) -> None:
         """Send the `Resolve` of an exported promise."""
-        if self.entries.get(entry.id) is not entry or entry.told is not None:
+        if self.entries.get(entry.id) is not entry or entry.resolution is not None:
             return
         connection = self._connection
         new = entry.cap.resolved()
@@ -216,13 +216,13 @@ class Exports:
             self._forget(entry)
             entry.cap = new
             self._by_cap[id(new)] = entry
-            new.watch(self._on_step, entry)
+            new.watch(self._on_resolved, entry)
             return
         self._forget(entry)
         if isinstance(new, BrokenCap):
-            entry.told = _NOTHING
+            entry.resolution = _NULL_DESCRIPTOR
             connection.wire.resolve_broken(entry.id, *for_peer(new.error))
         else:
-            entry.told = self.describe(new)
-            connection.wire.resolve(entry.id, entry.told)
+            entry.resolution = self.describe(new)
+            connection.wire.resolve(entry.id, entry.resolution)
         entry.cap = new

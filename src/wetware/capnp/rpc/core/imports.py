@@ -1,13 +1,13 @@
-"""The import table: capabilities of the peer that this side holds.
+"""The import table: the peer's capabilities that this side holds.
 
-Rules that hold here:
+Invariants:
 
-1. An entry counts how often the peer sent the capability; a `Release` returns the whole count. If the peer
-   sends it again while the `Release` is in flight, that makes a new entry with a count of one.
-2. An import is represented by one `Cap` object while anybody holds it.
-3. The destructor of that object only queues the release. The entry is checked again when the queue is run
-   (`tests/capnp/test_core_tables.py::test_an_import_that_comes_again_before_the_release_is_kept`).
-4. A promise is released as soon as it has resolved: nothing is sent to it any more.
+1. An entry counts how often the peer sent the capability, and a `Release` returns the whole count. If the
+   peer sends it again while the `Release` is in flight, that creates a new entry with a count of one.
+2. An import is represented by one `Cap` object for as long as that is referenced.
+3. That object's destructor only queues the release, and the entry is checked again when the queue runs
+   (`tests/capnp/test_core_tables.py`).
+4. A promise is released as soon as it resolves, since no more calls are sent to it.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ class Import:
     """An imported capability.
 
     Attributes:
-        id: its number in the peer's export table.
-        count: how often the peer sent it since it was last released.
-        cap: the object that stands for it here; dead once nobody holds it.
+        id: its id in the peer's export table.
+        count: how often the peer has sent it since it was last released.
+        cap: a weak reference to the object that represents it.
     """
 
     __slots__ = ("cap", "count", "id", "queued")
@@ -68,7 +68,7 @@ class Imports:
         self.released_by_collector = 0
 
     def receive(self, descriptor: Descriptor) -> Cap | None:
-        """The capability that a `CapDescriptor` names."""
+        """Return the capability that a `CapDescriptor` names."""
         kind, number, path = descriptor
         if kind == NONE:
             return None
@@ -86,7 +86,7 @@ class Imports:
         return cap
 
     def receive_all(self, descriptors: Sequence[Descriptor]) -> list[Hook | None]:
-        """The capabilities of a payload."""
+        """Return the capabilities of a payload."""
         if not descriptors:
             return []
         return [self.receive(descriptor) for descriptor in descriptors]
@@ -103,7 +103,7 @@ class Imports:
             entry.cap = weakref.ref(cap)
         return cap
 
-    def let_go(self, entry: Import) -> None:
+    def queue_release(self, entry: Import) -> None:
         """Queue the release of an import. Called by destructors, in any thread."""
         if not entry.queued:
             entry.queued = True
@@ -133,7 +133,7 @@ class Imports:
         cap = entry.cap() if entry is not None and entry.cap is not None else None
         target = self.receive(descriptor)
         if entry is None or cap is None:
-            return  # released meanwhile: what it resolved to goes with `target`
+            return  # already released; dropping `target` releases the resolution too
         if not isinstance(cap, ImportPromise) or cap.target is not None:
             raise ProtocolError(f"import {promise} is not a promise, or has already resolved")
         if target is None:

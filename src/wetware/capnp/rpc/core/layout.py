@@ -1,12 +1,9 @@
-"""Where the protocol's messages have their words: the layouts that this side writes.
+"""The word layouts of the RPC messages that this library writes.
 
-Rules that hold here:
-
-1. The struct definitions are those of rpc.capnp; offsets are in words from the start of the segment, the
-   frame's header not counted.
-2. Each layout is in one piece, without gaps, in the order in which a builder of the C++ implementation
-   allocates.
-3. Words that never change are written, and compared, as bytes.
+1. The structs are those of rpc.capnp. Offsets are in words from the start of the segment, excluding the frame
+   header.
+2. Each layout is contiguous, in the order in which a builder of the C++ implementation allocates.
+3. Constant words are written and compared as bytes.
 """
 
 from __future__ import annotations
@@ -16,22 +13,22 @@ from typing import Final
 
 
 def struct(at: int, to: int, data: int, pointers: int) -> int:
-    """The pointer in word `at` to a struct in word `to`."""
+    """Return the pointer at word `at` to a struct at word `to`."""
     return (to - at - 1) << 2 & 0xFFFFFFFF | data << 32 | pointers << 48
 
 
 def composite(at: int, to: int, words: int) -> int:
-    """The pointer in word `at` to a list of structs in word `to`, of `words` words without its tag."""
+    """Return the pointer at word `at` to a struct list at word `to`; `words` excludes its tag."""
     return (to - at - 1) << 2 & 0xFFFFFFFF | 1 | 7 << 32 | words << 35
 
 
 def byte_list(at: int, to: int, count: int) -> int:
-    """The pointer in word `at` to a list of `count` bytes in word `to`."""
+    """Return the pointer at word `at` to a list of `count` bytes at word `to`."""
     return (to - at - 1) << 2 & 0xFFFFFFFF | 1 | 2 << 32 | count << 35
 
 
 def words(*values: int) -> bytes:
-    """Whole words that are the same in every message of a kind."""
+    """Pack constant words into bytes."""
     return pack(f"<{len(values)}Q", *values)
 
 
@@ -51,7 +48,7 @@ TO_IMPORT: Final = words(CALL_TARGET, struct(7, 11, 0, 2), 0)
 CALL_ANSWER: Final = Struct("<4xI24sIHHQQQQ24sI4xQ")
 TO_ANSWER: Final = struct(10, 11, 1, 1)
 TARGET_ANSWER: Final = words(0, 1 << 32, TO_ANSWER)
-# … with the one step that paths mostly have
+# … with a path of one step, the usual case
 CALL_FIELD: Final = Struct("<4xI24sIHHQQ40sI4x16sQQQ")
 TO_FIELD: Final = words(CALL_TARGET, struct(7, 15, 0, 2), 0, 1 << 32, TO_ANSWER)
 ONE_STEP: Final = words(composite(12, 13, 1), 1 << 2 | 1 << 32)

@@ -1,7 +1,7 @@
-"""How much one connection may cost.
+"""The resource limits of a connection.
 
-Every number bounds something that the peer, or a careless user of this side, could otherwise make grow.
-Past a bound a call fails with `overloaded`; a peer that breaks one that has no call to fail is disconnected
+Each bounds something that the peer, or careless local code, could otherwise grow without limit. Beyond a
+limit a call fails with `overloaded`; if there is no call to fail, the peer is disconnected
 (`tests/capnp/test_core_limits.py`).
 """
 
@@ -14,22 +14,21 @@ __all__ = ["Limits"]
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The bounds of one connection.
+    """The limits of one connection.
 
     Attributes:
-        message_bytes: the largest message that is received.
-        segments: the most segments of a message that is received.
-        calls_in: calls of the peer that may run or wait at once.
-        call_bytes_in: the bytes that the params of those may hold.
-        questions: calls to the peer that may be under way at once.
-        exports: capabilities that the peer may hold of this side.
-        imports: capabilities of the peer that this side holds.
-        caps_in_message: capabilities in one message.
-        path: the longest path of a pipelined capability.
-        send_bytes: bytes that wait for the peer to read them. Past it calls to the peer fail, and so do its
-            own.
-        pause_bytes: the same, past which nothing more is read from the peer.
-        answer_bytes: bytes of results that the peer has not finished yet.
+        message_bytes: the maximum size of a message.
+        segments: the maximum number of segments in an incoming message.
+        calls_in: the maximum number of incoming calls in progress.
+        call_bytes_in: the maximum total size of their params.
+        questions: the maximum number of outgoing calls in progress.
+        exports: the maximum number of exported capabilities.
+        imports: the maximum number of imported capabilities.
+        caps_in_message: the maximum number of capabilities in one message.
+        path: the maximum length of a pipelined capability's path.
+        send_bytes: the unsent bytes beyond which calls in both directions fail.
+        pause_bytes: the unsent bytes beyond which the peer's messages are not handled.
+        answer_bytes: the maximum size of results that the peer has not finished.
     """
 
     message_bytes: int = 64 << 20

@@ -1,14 +1,14 @@
 """Objects hosted in this vat, and the calls that are delivered to them.
 
-Rules that hold here:
+Invariants:
 
-1. An object has one `LocalCap` at a time, so that it has one export in each connection and is itself when
-   it comes home.
-2. A call is delivered by the agenda, in the order of sending, and each on its own: a handler that waits
-   delays nobody.
-3. A call settles once. Cancelling asks the host to stop the handler; the answer is cancelled at once. A peer
-   may ask for a call to be delivered first, and cancelled then (`Finish.requireEarlyCancellationWorkaround`).
-4. When the last reference to a `LocalCap` goes, the host is told through the agenda, not in the destructor.
+1. An object has one `LocalCap` at a time, so it has one export per connection and keeps its identity when a
+   peer passes it back.
+2. The agenda delivers calls in the order of sending. A suspended handler delays no other call.
+3. A call settles once. Cancellation settles the answer immediately and asks the host to stop the handler. A
+   peer can request that the call be delivered first (`Finish.requireEarlyCancellationWorkaround`).
+4. When the last reference to a `LocalCap` is dropped, the host is notified through the agenda, not in the
+   destructor.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Host(Protocol):
         ...
 
     def dropped(self, server: Any) -> None:
-        """The last reference to `server` is gone."""
+        """Handle the loss of the last reference to `server`."""
         ...
 
 
@@ -49,7 +49,7 @@ class TailCaller(Protocol):
     """The answer table entry of a call that came over a connection."""
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
-        """Answer with a tail call to `target`; None where `target` is not hosted by the caller."""
+        """Answer with a tail call to `target`; return None if the caller does not host `target`."""
         ...
 
 
@@ -57,9 +57,9 @@ class LocalCap(Cap):
     """A capability to an object of this vat.
 
     Attributes:
-        server: the object; what it is, only the host knows.
-        host: who runs its handlers.
-        streaming: what the host keeps of the object's streaming calls.
+        server: the object, which is opaque to the core.
+        host: runs its handlers.
+        streaming: the host's state for the object's streaming calls.
     """
 
     __slots__ = ("host", "server", "streaming")
@@ -92,8 +92,8 @@ class LocalCall(QueuedAnswer):
     Attributes:
         cap: the object called; None once the call has settled.
         params: the parameters; None once the handler has them, or the call has settled.
-        origin: the connection's side of the call, if it came over one and is not settled.
-        stop: how to stop the handler; set by the host while the handler is suspended.
+        origin: the answer table entry, if the call came over a connection and has not settled.
+        stop: cancels the handler; set by the host while the handler is suspended.
     """
 
     __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "stop")
@@ -101,7 +101,7 @@ class LocalCall(QueuedAnswer):
     def __init__(
         self, agenda: Agenda, cap: LocalCap, interface_id: int, method_id: int, params: Content
     ) -> None:
-        # as the bases, in one pass
+        # the base initializers, inlined for speed
         self.content = self.failure = self._listeners = self._followers = self._inner = self._pipes = None
         self.done = self.unwanted = False
         self._agenda = agenda
@@ -114,7 +114,7 @@ class LocalCall(QueuedAnswer):
 
     def pipe(self, path: Path) -> Cap:
         if self.done and self._pipes is None and self._inner is None:
-            return capability_at(self, path)  # the commonest way, in one step
+            return capability_at(self, path)  # fast path for the common case
         return super().pipe(path)
 
     @property
@@ -137,11 +137,11 @@ class LocalCall(QueuedAnswer):
         self.cap = self.params = self.stop = None
         self.settle(content, error)
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         if after_delivery and self.params is not None:
-            self.unwanted = True  # the host cancels it when it was delivered
+            self.unwanted = True  # the host cancels it after delivery
             return None
-        return super()._give_up(after_delivery=False)
+        return super()._try_cancel(after_delivery=False)
 
     def _abandon(self) -> Answer | None:
         stop, self.stop = self.stop, None

@@ -1,9 +1,7 @@
-"""A received message and the place of its params or results.
+"""A received message, and the position of its params or results.
 
-Rules that hold here:
-
-1. Nothing is copied: params and results are read where they arrived, under the limits of the message.
-2. They are copied when they are sent on, so that the rest of the message is not sent along.
+Params and results are read in place, under the message's limits. They are copied only when forwarded, so that
+the rest of the message is not sent along.
 """
 
 from __future__ import annotations
@@ -37,7 +35,7 @@ class RpcMessage(MessageReader):
     __slots__ = ("pointer", "segment", "size")
 
     def __init__(self, segments: Sequence[Segment], caps: list[Any] | None, limits: Limits) -> None:
-        # as the base, in one pass; segments come from the framer and are whole words
+        # the base initializer, inlined for speed; the framer's segments are whole words
         self.segments = segments
         self.caps = [] if caps is None else caps
         self.segment = segment = segments[0]
@@ -58,7 +56,7 @@ class RpcMessage(MessageReader):
         return capability_index(self, path, self.segment, self.pointer)
 
     def copied(self) -> MessageBuilder:
-        """The content as a message of its own, with its own table of capabilities."""
+        """Copy the content into a separate message, with its own capability table."""
         copy = MessageBuilder()
         copy_pointer(copy, copy.segment, copy.base, self, self.segment, self.pointer, self.nesting)
         return copy

@@ -1,15 +1,15 @@
 """One end of a connection without I/O: received bytes go in, bytes to send come out.
 
-Rules that hold here:
+Invariants:
 
-1. `feed` takes bytes in any pieces and handles a limited number of messages; the others are queued until
-   `work` is called (`held` counts their bytes). The driver goes on reading while few are queued: if both
-   peers stopped reading while they write, neither would continue.
-2. A peer that violates the protocol is sent an `Abort`; `feed` raises nothing for its reasons.
-3. `take` gives the bytes to send. The driver calls it once a turn, so that many messages become one write.
-   It also releases what `Finish` messages gave back; a driver that wants low latency sends what the encoder
-   holds first and calls `tidy` afterwards.
-4. The task queue is run after each batch, so that what the messages caused is sent with the same write.
+1. `feed` takes chunks of any size and handles a limited number of messages; the rest are queued until `work`
+   is called (`held` counts their bytes). The driver keeps reading while few are queued, because two peers
+   that both stop reading while they write would deadlock.
+2. A peer that violates the protocol is sent an `Abort`; `feed` does not raise.
+3. `take` returns the bytes to send. The driver calls it once per turn, so that many messages become one
+   write. It also drops the exports that `Finish` messages have released; for low latency, a driver can send
+   the encoder's bytes first and call `tidy` afterwards.
+4. The agenda runs after each batch, so that the responses go out in the same write.
 """
 
 from __future__ import annotations
@@ -46,18 +46,18 @@ class Peer:
     """A connection with its codec.
 
     Args:
-        agenda: the vat's.
-        bootstrap: gives the capability that the peer may ask for.
-        limits: what the connection may cost.
+        agenda: the vat's callback queue.
+        bootstrap: returns the bootstrap capability for the peer.
+        limits: the resource limits.
         tail_calls: see `Connection`.
-        wake: called when there is something to `take` that was not there before.
-        spill: called when there is so much that it should be taken at once.
+        wake: called when `take` has new bytes to return.
+        spill: called when the queued bytes should be written immediately.
 
     Attributes:
-        connection: its state.
-        encoder: what is to be sent.
-        messages_in: messages handled so far.
-        held: bytes of messages that were received and wait to be handled.
+        connection: the protocol state.
+        encoder: holds the bytes to send.
+        messages_in: the number of messages handled so far.
+        held: the size in bytes of the received messages that are still queued.
     """
 
     __slots__ = (
@@ -101,7 +101,7 @@ class Peer:
         self.on_message: Callable[[RpcMessage], None] | None = None
 
     def room(self) -> memoryview | None:
-        """The buffer for the next bytes of a large message; None where bytes go to `feed`."""
+        """Return the buffer for the rest of a large message, or None if bytes should go to `feed`."""
         return None if self.connection.error is not None else self._framer.room()
 
     def filled(self, count: int, limit: int = 1 << 30) -> bool:
@@ -111,7 +111,7 @@ class Peer:
         return self._arrived(self._framer.filled(count), limit)
 
     def _arrived(self, messages: list[RpcMessage], limit: int) -> bool:
-        """Handle messages, or queue them behind earlier ones; return whether some wait."""
+        """Handle messages, or queue them behind earlier ones; return whether any are queued."""
         if not self._waiting and len(messages) <= limit:
             self._handle(messages)
             return False
@@ -127,13 +127,13 @@ class Peer:
         try:
             messages = self._framer.feed(data)
         except (DecodeError, MessageLimitError) as error:
-            self.work(1 << 30)  # what came whole before it was still meant
-            self._broken(error)
+            self.work(1 << 30)  # handle the complete messages that came before the error
+            self._abort_malformed(error)
             return self.work(limit)
         return self._arrived(messages, limit)
 
-    def _broken(self, error: DecodeError | MessageLimitError) -> None:
-        """End the connection, unless it has ended: what the peer sends is no message."""
+    def _abort_malformed(self, error: DecodeError | MessageLimitError) -> None:
+        """Abort the connection because of a malformed or oversized message."""
         connection = self.connection
         if isinstance(error, MessageLimitError) and connection.error is None:
             connection.exceeded = error.with_traceback(None)
@@ -177,7 +177,7 @@ class Peer:
                     self.held = 0
                     break
         except BaseException:
-            # a bug of ours: what came behind it is not lost
+            # an internal bug must not lose the messages that follow
             left = list(rest)
             self._waiting.extendleft(reversed(left))
             self.held += sum([message.size for message in left])
@@ -189,29 +189,29 @@ class Peer:
 
     @property
     def partial(self) -> int:
-        """The received bytes of an incomplete message."""
+        """The number of bytes received of an incomplete message."""
         return self._framer.pending
 
     def tidy(self) -> None:
-        """Release the exports that `Finish` messages gave back."""
+        """Drop the exports that `Finish` messages have released."""
         answers = self.connection.answers
         if answers.finished:
             agenda = self.agenda
             was_busy, agenda.busy = agenda.busy, True
             try:
-                answers.let_go()
+                answers.release_finished()
             finally:
                 agenda.busy = was_busy
             if agenda.due and agenda.run():
                 agenda.wake()
 
     def take(self) -> list[Piece]:
-        """The bytes to send, in pieces."""
+        """Remove and return the chunks to send."""
         self.tidy()
         return self.encoder.take()
 
     def take_bytes(self) -> bytes:
-        """The bytes to send, joined."""
+        """Remove and return the bytes to send, joined."""
         return b"".join(self.take())
 
     def end(self, why: str = "the peer has closed the connection") -> None:

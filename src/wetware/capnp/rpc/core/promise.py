@@ -1,6 +1,6 @@
 """Promises of this vat, which queue calls until they resolve, and the answers that contain them.
 
-Rules that hold here:
+Invariants:
 
 1. Calls are delivered in the order of sending: first the queued ones, then those sent after the resolution.
 2. The queue is flushed from the task queue (`Agenda`), never inside `resolve`.
@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Cap, Path, capability_at, ring
+from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Cap, Path, capability_at, cycle_error
 from wetware.capnp.rpc.exceptions import CallCancelledError, FailedError
 
 if TYPE_CHECKING:
@@ -72,12 +72,12 @@ class PromiseBase(Cap):
 
 
 class PromiseCap(PromiseBase):
-    """A promise made in this vat.
+    """A promise created in this vat.
 
     Attributes:
-        resolving: whether its resolution is known (and perhaps still to be flushed).
-        held: whether someone keeps it, so that calls may still come.
-        owner: the answer it belongs to, until it resolves.
+        resolving: whether its target is known, although the queue may not have been flushed yet.
+        held: whether it was handed out, so that more calls may come.
+        owner: the answer that it belongs to, until it resolves.
     """
 
     __slots__ = ("_queue", "held", "owner", "resolving")
@@ -144,7 +144,7 @@ class QueuedAnswer(Answer):
     def link(self, inner: Answer) -> None:
         """Take the outcome of `inner`; pipelined promises resolve to its promises at once."""
         if inner.leads_to(self):
-            self.settle(None, ring())
+            self.settle(None, cycle_error())
             return
         self._inner = inner
         if self._pipes is not None:
@@ -160,10 +160,10 @@ class QueuedAnswer(Answer):
             pipe.held = True
         return pipe
 
-    def _known(self, path: Path) -> Cap | None:
+    def _existing_pipe(self, path: Path) -> Cap | None:
         return None if self._pipes is None else self._pipes.get(path)
 
-    def _make(self, path: Path) -> Cap:
+    def _create_pipe(self, path: Path) -> Cap:
         if self.done:
             return capability_at(self, path)
         if self._pipes is None:
@@ -177,7 +177,7 @@ class QueuedAnswer(Answer):
         if self.unwanted:
             self.cancel()
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         self.unwanted = True
         if after_delivery and self._inner is None:
             return None

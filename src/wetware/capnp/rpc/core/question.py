@@ -1,4 +1,4 @@
-"""An outgoing call, and the promises that were pipelined on it; the rules are those of `questions`."""
+"""An outgoing call and its pipelined promises. The invariants are in `questions`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from contextlib import suppress
 from copy import copy
 from typing import TYPE_CHECKING
 
-from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Path, capability_at, ring
+from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Path, capability_at, cycle_error
 from wetware.capnp.rpc.core.remote import PipelinedCap
 from wetware.capnp.rpc.core.wire import RECEIVER_ANSWER, RECEIVER_HOSTED, Descriptor
 from wetware.capnp.rpc.exceptions import CallCancelledError
@@ -22,15 +22,15 @@ if TYPE_CHECKING:
 
 __all__ = ["Question"]
 
-_HOME = (RECEIVER_HOSTED, RECEIVER_ANSWER)
+_RECEIVER_KINDS = (RECEIVER_HOSTED, RECEIVER_ANSWER)
 
 
 class Question(Answer):
-    """An entry: one outgoing call.
+    """One outgoing call.
 
     Attributes:
-        id: its number.
-        exports: the descriptors of what its params carried.
+        id: the question id.
+        exports: the descriptors of the capabilities in its params.
         finished: whether its `Finish` was sent.
         returned: whether its `Return` was received.
         tail: whether its results go to the peer's own question.
@@ -49,7 +49,7 @@ class Question(Answer):
     )
 
     def __init__(self, connection: Connection, number: int, exports: Sequence[Descriptor]) -> None:
-        # as the base, in one pass
+        # the base initializer, inlined for speed
         self.content = self.failure = self._listeners = self._followers = self._inner = self._pipes = None
         self.done = False
         self._connection = connection
@@ -62,7 +62,7 @@ class Question(Answer):
         self.returned = False
         self.tail = False
 
-    def _known(self, path: Path) -> Cap | None:
+    def _existing_pipe(self, path: Path) -> Cap | None:
         if self._pipes is not None:
             ref = self._pipes.get(path)
             cap: PipelinedCap | None = ref() if ref is not None else None
@@ -70,7 +70,7 @@ class Question(Answer):
                 return cap
         return None if self._ends is None else self._ends.get(path)
 
-    def _make(self, path: Path) -> Cap:
+    def _create_pipe(self, path: Path) -> Cap:
         if self.done:
             return capability_at(self, path)
         if self._pipes is None:
@@ -104,7 +104,7 @@ class Question(Answer):
         return False
 
     def _promises(self) -> list[PipelinedCap]:
-        """The pipelined promises to resolve: those that are held or were called."""
+        """Remove and return the pipelined promises to resolve: those that are held or were called."""
         pipes, self._pipes = self._pipes, None
         if pipes is None:
             return []
@@ -119,14 +119,14 @@ class Question(Answer):
         return found
 
     def _resolve(self, cap: PipelinedCap, target: Cap) -> Cap:
-        """Resolve a pipelined promise to a capability of this side, under an embargo where needed."""
+        """Resolve a pipelined promise to a local capability, with an embargo if needed."""
         cap.resolve(target, came_home=True)
         if self._ends is None:
             self._ends = {}
         end = self._ends[cap.path] = cap.resolved()
         return end
 
-    def _give_up(self, *, after_delivery: bool) -> Answer | None:  # noqa: ARG002 - it was delivered to the wire
+    def _try_cancel(self, *, after_delivery: bool) -> Answer | None:  # noqa: ARG002 - it was delivered to the wire
         if self._inner is not None:
             return self._inner
         if self.finished or self.tail:
@@ -147,16 +147,20 @@ class Question(Answer):
             index = None
             if not isinstance(target, BrokenCap) and self.content is not None:
                 index = self.content.cap_index(cap.path)
-            if index is None or index >= len(self._descriptors) or self._descriptors[index][0] not in _HOME:
+            if (
+                index is None
+                or index >= len(self._descriptors)
+                or self._descriptors[index][0] not in _RECEIVER_KINDS
+            ):
                 cap.resolve(target, came_home=False)
             elif self.content is not None:
-                # whoever reads the results gets the same way to the object, with its embargo
+                # readers of the results must get the embargoed capability too
                 self.content.caps[index] = self._resolve(cap, target)
 
     def _embargo_content(self) -> None:
         """Put the embargoed promises into the results, so that their readers keep the order of calls.
 
-        Otherwise a call to what the results name would overtake those that still come back from the peer.
+        Otherwise a call on a capability in the results would overtake those that the peer still reflects.
         """
         if self.content is None or not self._ends:
             return
@@ -172,7 +176,7 @@ class Question(Answer):
     def take_from(self, inner: Answer) -> None:
         """Take the outcome of a call that the peer made to this side."""
         if inner.leads_to(self):
-            self.settle(None, ring())
+            self.settle(None, cycle_error())
             return
         self._inner = inner
         for cap in self._promises():

@@ -1,6 +1,6 @@
 """The question table: outgoing calls, and the promises that were pipelined on them.
 
-Rules that hold here:
+Invariants:
 
 1. A question id is reused only after its `Return` was received and its `Finish` was sent, or the `Return`
    said that no `Finish` is needed.
@@ -67,7 +67,7 @@ class Questions:
         hints: int = 0,
         send_to: int = CALLER,
     ) -> Answer:
-        """Send a `Call`. The answer has failed already where it cannot be sent."""
+        """Send a `Call`. If it cannot be sent, the returned answer has already failed."""
         connection = self._connection
         if connection.error is not None:
             return failed_answer(connection.error)
@@ -185,15 +185,15 @@ class Questions:
         self._end(question)
 
     def drop_unheld(self, number: int, *, release_params: bool) -> bool:
-        """Remove a question that nobody holds when its `Return` arrives; return whether it was removed.
+        """Remove an unreferenced question when its `Return` arrives; return whether it was removed.
 
-        Only what was pipelined through it was wanted: the peer keeps the capabilities.
+        Such a call served only for pipelining, so its result capabilities are not imported.
         """
         question = self.entries.get(number)
         if question is None or not question.unneeded:
             return False
         exports = question.exports
-        # whether anybody but the table holds the question shows when the table lets go of it
+        # if the weak reference survives removal from the table, other code holds the question
         ref = weakref.ref(question)
         del question, self.entries[number]
         held = ref()

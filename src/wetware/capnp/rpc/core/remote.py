@@ -1,15 +1,14 @@
 """Capabilities behind a connection: settled imports, imported promises, and promised results.
 
-Rules that hold here:
+Invariants:
 
-1. Calls to a remote promise are sent to the peer at once (promise pipelining).
-2. If such a promise resolves to a capability that this side hosts, the peer reflects the calls that it got.
-   New calls must not overtake them, so the promise is under an embargo until a `Disembargo` has made the
-   same round trip. No embargo is needed where no call was sent through the promise.
+1. Calls to a remote promise are sent to the peer immediately (promise pipelining).
+2. If such a promise resolves to a local capability, the peer reflects the calls that it has received. New
+   calls must not overtake them, so the promise is embargoed until a `Disembargo` has made the same round
+   trip. No embargo is needed if no call was sent through the promise.
 3. A promise that resolves to another one passes the need for an embargo on to it.
-4. The last reference to an import releases it; the destructor only queues the release.
-5. An import whose connection has ended fails each call, until whoever has found its object again says so
-   (`ImportCap.resume`).
+4. Dropping the last reference to an import releases it; the destructor only queues the release.
+5. After a disconnection, every call on an import fails until `ImportCap.resume` gives it a new target.
 """
 
 from __future__ import annotations
@@ -30,10 +29,10 @@ __all__ = ["ImportCap", "ImportPromise", "PipelinedCap", "RemotePromise"]
 
 
 class ImportCap(Cap):
-    """An imported capability that is no promise.
+    """An imported capability that is not a promise.
 
     Attributes:
-        target: the same object behind another connection, once this one has ended and it was found again.
+        target: its replacement after `resume`, usually the same object over a new connection.
         transferable: whether the peer allows this capability to be handed off to a third party.
     """
 
@@ -46,7 +45,7 @@ class ImportCap(Cap):
         self.transferable = False
 
     def resume(self, target: Cap) -> None:
-        """Lead to `target` from now on: the connection has ended, and the object was found there."""
+        """Send all further calls to `target`, after a reconnection or a revocation."""
         self.target = target.resolved()
 
     def resolved(self) -> Cap:
@@ -62,15 +61,15 @@ class ImportCap(Cap):
         return self._home.questions.ask((self.entry.id, None), interface_id, method_id, content, hints)
 
     def address(self) -> Target:
-        """The target that calls are addressed to."""
+        """Return the message target for calls."""
         return (self.entry.id, None)
 
     def describe(self) -> Descriptor:
-        """The `CapDescriptor` that names it to the peer."""
+        """Return the `CapDescriptor` that names this capability to its host."""
         return (3, self.entry.id, None)
 
     def __del__(self) -> None:
-        self._home.imports.let_go(self.entry)
+        self._home.imports.queue_release(self.entry)
 
 
 class RemotePromise(PromiseBase):
@@ -105,7 +104,7 @@ class RemotePromise(PromiseBase):
         raise NotImplementedError
 
     def resolve(self, target: Cap, *, came_home: bool) -> None:
-        """Resolve to `target`; `came_home`: a capability that this side hosts."""
+        """Resolve to `target`. `came_home` means that the peer named a capability of this side."""
         if self.target is not None:
             return
         if self.used and not isinstance(target, BrokenCap):
@@ -135,7 +134,7 @@ class ImportPromise(RemotePromise):
         return (3, self.entry.id, None)
 
     def __del__(self) -> None:
-        self._home.imports.let_go(self.entry)
+        self._home.imports.queue_release(self.entry)
 
 
 class PipelinedCap(RemotePromise):
@@ -144,7 +143,7 @@ class PipelinedCap(RemotePromise):
     __slots__ = ("path", "question")
 
     def __init__(self, connection: Connection, question: Question, path: Path) -> None:
-        # as the bases, in one pass
+        # the base initializers, inlined for speed
         self._agenda = connection.agenda
         self.target: Cap | None = None
         self._watchers = None
@@ -187,5 +186,5 @@ class PipelinedCap(RemotePromise):
 
 
 def embargoed(target: Cap) -> bool:
-    """Whether `target` is under an embargo."""
+    """Return whether `target` is embargoed."""
     return isinstance(target, PromiseCap) and target.is_promise

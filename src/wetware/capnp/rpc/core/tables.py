@@ -1,10 +1,4 @@
-"""Numbered tables.
-
-Rules that hold here:
-
-1. A number is given out again only after it was freed; freed numbers come first, so that numbers stay small
-   and pack well.
-"""
+"""Allocates ids for the connection's tables. Freed ids are reused first, so ids stay small and pack well."""
 
 from __future__ import annotations
 

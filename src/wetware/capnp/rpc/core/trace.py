@@ -1,12 +1,9 @@
-"""Messages in words, for logs, tools and transcripts.
+"""Formats RPC messages as text, for logs, tools and transcripts.
 
-Rules that hold here:
-
-1. One message, one line, in the sender's view: `#3` is a question, `cap 3` an entry of the receiver's
-   export table, `mine 3` one of the sender's.
-2. Every line is made by the decoder that handles messages for real, so that it cannot tell another story.
-3. What a message holds is not shown, only its size: a trace may be read by somebody who may not read the
-   data.
+1. Each message becomes one line, from the sender's point of view: `#3` is a question, `cap 3` an entry of the
+   receiver's export table, and `mine 3` one of the sender's.
+2. The real decoder produces every line, so a trace shows exactly what a connection would see.
+3. Only the size of a payload is shown, because the reader of a trace may not be allowed to see the data.
 """
 
 from __future__ import annotations
@@ -44,18 +41,18 @@ def describe(message: RpcMessage | bytes, names: Callable[[int, int], str] | Non
 
     Args:
         message: the message, or its framed bytes.
-        names: gives the name of a method for its interface and number.
+        names: returns a method's name, given its interface id and method id.
     """
     try:
         if not isinstance(message, RpcMessage):
             message = RpcMessage(read_message(message).segments, None, DEFAULT_LIMITS)
-        # a reader of its own, so that looking costs the message nothing of its limits
+        # a separate reader, so that tracing does not use up the message's traversal limit
         copy = RpcMessage(message.segments, None, DEFAULT_LIMITS)
-        words = _Words(names)
-        Decoder(words, words).handle(copy)
+        formatter = _Formatter(names)
+        Decoder(formatter, formatter).handle(copy)
     except WetwareError as error:
         return f"malformed: {error}"
-    return words.line
+    return formatter.line
 
 
 def _path(path: Sequence[int] | None) -> str:
@@ -84,8 +81,8 @@ def _caps(descriptors: Sequence[Descriptor]) -> str:
     return f" [{', '.join(map(_descriptor, descriptors))}]" if descriptors else ""
 
 
-class _Words:
-    """Takes the place of a connection and describes what the decoder reports."""
+class _Formatter:
+    """Stands in for a connection, and formats the decoder's calls."""
 
     def __init__(self, names: Callable[[int, int], str] | None) -> None:
         self._names = names

@@ -1,12 +1,9 @@
-"""The messages of the protocol as the core speaks of them, independent of bytes.
+"""The core's interface for outgoing messages, independent of their encoding.
 
-Rules that hold here:
-
-1. The core sends by calling a `Wire`, one method for each message; it receives by being called with the
-   same arguments. Tests put a recorder in between; the codec turns calls into bytes and back.
-2. Shapes are plain tuples, since a node handles tens of thousands a second.
-3. Flags stand for their meaning; that some are inverted on the wire (their default is true) is the codec's
-   business.
+1. The core sends by calling one method of a `Wire` per message, and receives through handlers with the same
+   arguments. The codec converts between these calls and bytes; tests can record them instead.
+2. Targets and descriptors are plain tuples, because a node handles tens of thousands per second.
+3. Flags have their logical value. The codec inverts those whose default on the wire is true.
 """
 
 from __future__ import annotations
@@ -39,7 +36,7 @@ __all__ = [
 ]
 
 Target = tuple[int, "tuple[int, ...] | None"]
-"""(import id, None) or (question id, path): what a message is addressed to."""
+"""The target of a message: (import id, None) or (question id, path)."""
 
 Descriptor = tuple[int, int, "tuple[int, ...] | None"]
 """(kind, id, path): a capability in a payload. For `THIRD_PARTY_HOSTED`: (kind, vine id, contact bytes)."""
@@ -67,18 +64,18 @@ TAKE_FROM_OTHER: Final = 4
 
 
 class Wire(Protocol):
-    """Where a connection's messages go: each method sends one message and never waits.
+    """The destination of a connection's messages. Each method sends one message and never blocks.
 
-    `call` and `results` raise a `WetwareError` for a content that cannot be sent; nothing was sent then.
+    `call` and `results` raise a `WetwareError`, and send nothing, if the content cannot be sent.
     """
 
     @property
     def queued(self) -> int:
-        """Bytes that wait to be sent."""
+        """The number of unsent bytes."""
         ...
 
     def prepare(self, content: Content) -> Content:
-        """The content in a form that can be sent; raises a `WetwareError` where it has none."""
+        """Return the content in a form that can be sent; raise a `WetwareError` if there is none."""
         ...
 
     def bootstrap(self, question: int) -> None: ...
