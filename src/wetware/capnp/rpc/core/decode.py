@@ -152,8 +152,6 @@ class Decoder:
             5: self._resolve,
             6: self._release,
             8: self._bootstrap,
-            10: self._provide,
-            11: self._accept,
             13: self._disembargo,
         }
 
@@ -175,6 +173,9 @@ class Decoder:
         s, o, q, e = _struct(message, s, 0)
         which = s[o] | s[o + 1] << 8 if q > o else 0
         handler = self._handlers.get(which)
+        # Not in the table, which would outgrow its allocation in every connection and for every traced line.
+        if handler is None and which in (layout.PROVIDE, layout.ACCEPT):
+            handler = self._provide if which == layout.PROVIDE else self._accept
         if handler is None or q >= e:
             self._encoder.unimplemented(message)
             return
