@@ -23,7 +23,7 @@ def ww(tmp_path, monkeypatch, capsys):
 
 
 async def test_approval_requests_are_listed_and_answered(ww):
-    assert await ww() == (0, "nobody asks you anything\n")
+    assert await ww() == (0, "no pending approval requests\n")
     for given, answer in (
         ("yes", True),
         ("N", False),
@@ -45,4 +45,4 @@ async def test_approval_requests_are_listed_and_answered(ww):
 async def test_missing_answer_or_unknown_request_id_fails(ww):
     assert (await ww("abc"))[0] == 2
     code, told = await ww("abc", "yes")
-    assert (code, "no open question is called 'abc'" in told) == (127, True)
+    assert (code, "no pending request has the id 'abc'" in told) == (127, True)

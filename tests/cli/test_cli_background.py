@@ -90,7 +90,7 @@ def test_failed_start_reports_the_cause_and_leaves_no_log(fleet):
 
 
 def test_full_log_is_rotated(logs, monkeypatch):
-    monkeypatch.setattr(node_logs, "LARGEST", 10)
+    monkeypatch.setattr(node_logs, "MAX_LOG_BYTES", 10)
     log = NodeLog("12D3KooWa")
     for text in (b"12345", b"67890", b"abc"):
         os.write(2, text)
@@ -101,7 +101,7 @@ def test_full_log_is_rotated(logs, monkeypatch):
 
 
 def test_old_logs_are_deleted(logs, monkeypatch):
-    monkeypatch.setattr(node_logs, "KEPT", 2)
+    monkeypatch.setattr(node_logs, "MAX_LOGS", 2)
     for number, name in enumerate("abcd"):
         os.utime(NodeLog(f"12D3KooW{name}").path, (number, number))
     assert sorted(path.stem[-1] for path in logs.iterdir()) == ["c", "d"]

@@ -170,7 +170,7 @@ def test_compiler_errors_are_shown(ww, zig, tmp_path):
     done = ww("build", "wrong.c", cwd=tmp_path)
     assert done.returncode == 1
     said = done.stderr.decode()
-    assert "ww: error: it does not compile:" in said
+    assert "ww: error: compilation failed:" in said
     assert "wrong.c:1:25: error: use of undeclared identifier 'nothing'" in said
     assert not (tmp_path / "wrong.wasm").exists()
 
@@ -213,7 +213,7 @@ def test_go_is_invoked_with_the_wasip1_target(fake_go, tmp_path):
     fake_go(
         "print(os.environ['GOOS'], os.environ['GOARCH'], os.environ['GOWORK'], *sys.argv[1:]); sys.exit(1)"
     )
-    with pytest.raises(CommandError, match="does not compile") as told:
+    with pytest.raises(CommandError, match="compilation failed") as told:
         compile_go(".", tmp_path, tmp_path / "x.wasm")
     said = str(told.value)
     assert said.splitlines()[1].startswith("wasip1 wasm off build -trimpath -buildvcs=false")

@@ -47,7 +47,7 @@ def test_create_makes_one_key_and_only_show_prints_the_secret(ww, path):
 def test_show_without_a_key_suggests_create(ww, path):
     code, out, err = ww("show")
     assert (code, out) == (1, "")
-    assert "`ww cluster key create` makes one" in err
+    assert "create one with `ww cluster key create`" in err
 
 
 def test_importing_a_different_key_requires_replace(ww, path, tmp_path, monkeypatch):
@@ -89,7 +89,7 @@ def test_rotation_steps_must_run_in_order(ww, path):
     assert second.show() not in out
     code, _, err = ww("rotate")
     assert code == 1
-    assert "under way" in err
+    assert "in progress" in err
     assert ww("rotate", "--use")[0] == 0
     assert load_ring(path).keys == (second, old)
     assert ww("rotate", "--drop")[0] == 0

@@ -26,7 +26,7 @@ from wetware.cli.nodes import (
 )
 from wetware.cli.ps import Listing, in_tree_order
 from wetware.cli.render import show
-from wetware.cli.streams import LONGEST_LINE, Destination
+from wetware.cli.streams import MAX_LINE_BYTES, Destination
 from wetware.cli.top import Shares, below, shares
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, NodeLost
@@ -267,8 +267,8 @@ def test_unterminated_line_is_flushed_at_the_length_limit(tmp_path):
     with path.open("wb") as stream:
         one = Destination(stream, label="1: ")
         for _ in range(100):
-            one.write(b"x" * LONGEST_LINE)
-        assert path.stat().st_size > 90 * LONGEST_LINE
+            one.write(b"x" * MAX_LINE_BYTES)
+        assert path.stat().st_size > 90 * MAX_LINE_BYTES
 
 
 def test_unlabelled_output_is_passed_through_unchanged(tmp_path):

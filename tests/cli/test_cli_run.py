@@ -223,7 +223,7 @@ def test_a_program_is_not_read_from_a_terminal():
 
 
 def test_oversized_stdin_is_rejected_without_reading_it_all(monkeypatch):
-    monkeypatch.setattr("wetware.cli.run.LARGEST_PIPED_PROGRAM", 10)
+    monkeypatch.setattr("wetware.cli.run.MAX_PIPED_PROGRAM_BYTES", 10)
     stdin = Stdin(b"x" * 100)
     with pytest.raises(click.UsageError, match="too large"):
         read_program(stdin)

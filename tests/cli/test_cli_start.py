@@ -135,7 +135,7 @@ def test_second_node_with_the_same_key_is_refused(start, tmp_path):
     peer = first.event("started")["peer"]
     second = start(*data)
     assert second.process.wait(timeout=CAP) == 1
-    assert "another node runs with the key" in second.process.stderr.read()
+    assert "another node is running with the key" in second.process.stderr.read()
     assert first.stop() == 0
     assert start(*data).event("started")["peer"] == peer
 
@@ -160,10 +160,10 @@ def test_running_node_picks_up_a_key_rotation(start, ww, env):
         (["--policy", "/no/such/file"], "cannot read the policy"),
         (["--cluster-key", "/no/such/file"], "cannot read /no/such/file"),
         (["--volume", "/tmp"], "--volume '/tmp' is not NAME=DIR"),
-        (["--volume", "a=/tmp", "--volume", "a=/tmp"], "with a name of its own"),
+        (["--volume", "a=/tmp", "--volume", "a=/tmp"], "with a unique name"),
         (["--volume", "a=/no/such/directory"], "is not a directory"),
         (["--volume", "a b=/usr"], "invalid volume name"),
-        (["--data", "/tmp/x/y/node", "--volume", "a=/"], "programs would reach"),
+        (["--data", "/tmp/x/y/node", "--volume", "a=/"], "would expose the node"),
     ],
 )
 def test_startup_error_exits_1_without_a_traceback(ww, env, words, story):

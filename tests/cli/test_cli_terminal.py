@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from wetware.cli.render import visible
-from wetware.cli.terminal import LONGEST, EscapeFilter
+from wetware.cli.terminal import MAX_SEQUENCE_LENGTH, EscapeFilter
 
 FORBIDDEN = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 
@@ -74,10 +74,10 @@ def test_unterminated_control_string_ends_at_the_newline():
 
 
 def test_unterminated_control_string_has_bounded_buffering():
-    text = b"\x1b]0;" + b"x" * (3 * LONGEST)
+    text = b"\x1b]0;" + b"x" * (3 * MAX_SEQUENCE_LENGTH)
     escapes = EscapeFilter()
     out = b"".join(escapes.feed(text[at : at + 100]) for at in range(0, len(text), 100))
-    assert len(escapes._held) <= LONGEST
+    assert len(escapes._held) <= MAX_SEQUENCE_LENGTH
     assert out.endswith(b"xxx")
     assert b"\x1b" not in out
 

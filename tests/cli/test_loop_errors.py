@@ -3,7 +3,7 @@
 import errno
 import resource
 
-from wetware.cli.loop_errors import QUIET, LoopErrors, raise_open_files
+from wetware.cli.loop_errors import REPEAT_INTERVAL_SECONDS, LoopErrors, raise_open_files
 
 
 def test_repeated_errors_are_rate_limited_per_cause():
@@ -16,7 +16,7 @@ def test_repeated_errors_are_rate_limited_per_cause():
     assert len(said) == 2
     assert "(15); restart it with a higher limit (ulimit -n)" in said[0]
     assert "something else" in said[1]
-    now[0] = QUIET
+    now[0] = REPEAT_INTERVAL_SECONDS
     errors(None, full)
     assert len(said) == 3
 

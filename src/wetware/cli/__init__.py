@@ -1,1 +1,1 @@
-"""The `ww` command: one file a command; commands return results, one place prints text or JSON."""
+"""The `ww` command, one file per command. Commands return results, which `render.py` prints."""

@@ -1,11 +1,10 @@
-"""The command group of `ww`: its commands, and how their results and failures reach the user.
+"""The `ww` command group: the list of commands, and the reporting of their results and errors.
 
-Rules that hold here:
+Invariants:
 
-1. A command's module is imported when the command is called (or its own `--help` is read), never before.
-2. Every option of every command can be given by an environment variable: `WW_` + command + option, as in
-   `WW_RUN_DEADLINE=10s`. But no variable makes a command do something else: `--version` and `--help` are
-   taken from the command line alone.
+1. A command's module is imported only when the command runs or its own `--help` is shown.
+2. Every option can be set by an environment variable named `WW_` + command + option, such as
+   `WW_RUN_DEADLINE=10s`. The exceptions are `--version` and `--help`, which would replace the command.
 """
 
 from __future__ import annotations
@@ -38,41 +37,41 @@ __all__ = [
     "run_command_line",
 ]
 
-JSON = "wetware.json"  # in the context's meta: the result is wanted as JSON
+JSON = "wetware.json"  # key in `Context.meta`: whether to print the result as JSON
 
-# name -> (module, its command's variable, the line in `ww --help`)
+# command name -> (module, variable in that module, summary for `ww --help`)
 COMMANDS = {
     "run": ("wetware.cli.run", "run", "Run a WebAssembly program as a process."),
-    "new": ("wetware.cli.new", "new", "Make a small project that builds and runs as it is."),
+    "new": ("wetware.cli.new", "new", "Create a small project that is ready to build and run."),
     "build": ("wetware.cli.build", "build", "Build a program for ww run from its sources."),
-    "inspect": ("wetware.cli.inspect", "inspect", "Show what a program is and what it asks for."),
-    "start": ("wetware.cli.start", "start", "Start a node, which joins the others that it finds."),
+    "inspect": ("wetware.cli.inspect", "inspect", "Show a program's type, imports and exports."),
+    "start": ("wetware.cli.start", "start", "Start a node and join a cluster."),
     "stop": ("wetware.cli.stop", "stop", "Stop nodes that run on this machine."),
     "ls": ("wetware.cli.ls", "ls", "List the nodes of the cluster."),
     "ps": ("wetware.cli.ps", "ps", "List the processes of the whole cluster."),
-    "top": ("wetware.cli.top", "top", "Show what uses the processors of the cluster."),
+    "top": ("wetware.cli.top", "top", "Show the processes that use the most CPU."),
     "ui": ("wetware.cli.ui", "ui", "Show the cluster in a browser."),
-    "logs": ("wetware.cli.logs_command", "logs", "Show what a process has written."),
-    "kill": ("wetware.cli.control", "kill", "End processes, and all below them."),
-    "pause": ("wetware.cli.control", "pause", "Let processes run no further, until `ww resume`."),
-    "resume": ("wetware.cli.control", "resume", "Let paused processes go on."),
-    "wait": ("wetware.cli.control", "wait", "Wait for the end of processes."),
-    "cluster": ("wetware.cli.cluster", "cluster", "Run programs on the cluster; topics; keys."),
-    "cap": ("wetware.cli.cap", "cap", "Look into the capability store of a node."),
-    "kv": ("wetware.cli.kv", "kv", "Keep keys and values in the cluster."),
-    "service": ("wetware.cli.service", "service", "Keep programs running, whichever nodes are there."),
+    "logs": ("wetware.cli.logs_command", "logs", "Show the output of a process."),
+    "kill": ("wetware.cli.control", "kill", "Kill processes and their descendants."),
+    "pause": ("wetware.cli.control", "pause", "Pause processes until `ww resume`."),
+    "resume": ("wetware.cli.control", "resume", "Resume paused processes."),
+    "wait": ("wetware.cli.control", "wait", "Wait for processes to exit."),
+    "cluster": ("wetware.cli.cluster", "cluster", "Run programs on the cluster, use topics, manage keys."),
+    "cap": ("wetware.cli.cap", "cap", "Inspect and manage a node's capability store."),
+    "kv": ("wetware.cli.kv", "kv", "Use the cluster's key-value store."),
+    "service": ("wetware.cli.service", "service", "Keep replicas of a program running on the cluster."),
     "job": ("wetware.cli.job", "job", "Run durable jobs: queues, results and schedules."),
     "function": ("wetware.cli.function", "function", "Start and manage durable functions."),
-    "work": ("wetware.cli.work", "work", "Look after jobs that the cluster does."),
-    "secret": ("wetware.cli.secret", "secret", "Keep secrets for jobs and services."),
+    "work": ("wetware.cli.work", "work", "Inspect and manage the cluster's jobs."),
+    "secret": ("wetware.cli.secret", "secret", "Store secrets for jobs and services."),
     "whoami": ("wetware.cli.account", "whoami", "Show your account, its grants and its usage."),
     "account": ("wetware.cli.account", "account", "List and purge accounts."),
-    "blob": ("wetware.cli.blob", "blob", "Send files and directories to nodes, and get them."),
-    "session": ("wetware.cli.session", "session", "List, fork and move saved sessions of snippets."),
-    "approve": ("wetware.cli.approve", "approve", "Answer the questions that programs ask you."),
-    "mcp": ("wetware.cli.mcp", "mcp", "Let agents run Python in sandboxes, on stdin and stdout."),
-    "bench": ("wetware.cli.bench", "bench", "Measure how fast nodes and programs are here."),
-    "doctor": ("wetware.cli.doctor", "doctor", "Check this machine, and say what to do."),
+    "blob": ("wetware.cli.blob", "blob", "Upload, download and manage files on nodes."),
+    "session": ("wetware.cli.session", "session", "List, fork, export and import saved Python sessions."),
+    "approve": ("wetware.cli.approve", "approve", "List and answer approval requests from programs."),
+    "mcp": ("wetware.cli.mcp", "mcp", "Serve a Python sandbox to agents over MCP."),
+    "bench": ("wetware.cli.bench", "bench", "Benchmark nodes and programs on this machine."),
+    "doctor": ("wetware.cli.doctor", "doctor", "Check this machine's setup and suggest fixes."),
     "completion": ("wetware.cli.completion", "completion", "Print the shell's completion script."),
     "help": ("wetware.cli.help", "help_", "Show the help of a command."),
 }
@@ -90,27 +89,27 @@ TOPICS = {
 
 
 class LazyGroup(click.Group):
-    """A group that knows its commands by name and help line, and imports a command only to run it."""
+    """A group that lists its commands from a table, and imports a command only to run it."""
 
     table: Mapping[str, tuple[str, str, str]] = COMMANDS
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002  # click's signature
-        """Return the names, in the order of the table."""
+        """Return the command names in table order."""
         return list(self.table)
 
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:  # click's
-        """Import and return a command; None if there is none of that name."""
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Import and return a command, or return None if the name is unknown."""
         if cmd_name not in self.table:
             return None
         module, variable, _ = self.table[cmd_name]
         command = cast("click.Command", getattr(importlib.import_module(module), variable))
-        _typed_only(command.get_help_option(ctx))
+        _without_envvar(command.get_help_option(ctx))
         return command
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command; an unknown name is an error that suggests a similar one."""
+        """Find the command. If the name is unknown, raise an error that suggests a similar one."""
         if args[0] not in self.table and not args[0].startswith("-") and not ctx.resilient_parsing:
             from wetware.cli.suggestions import unknown_command
 
@@ -118,22 +117,23 @@ class LazyGroup(click.Group):
         return super().resolve_command(ctx, args)
 
     def get_help_option(self, ctx: click.Context) -> click.Option | None:
-        """The option `--help` of the group itself."""
-        return _typed_only(super().get_help_option(ctx))
+        """Return the group's own `--help` option."""
+        return _without_envvar(super().get_help_option(ctx))
 
     def invoke(self, ctx: click.Context) -> object:
-        """Run the command, and print its failure: only the group's context knows whether as JSON, too."""
+        """Run the command and report its errors here, where the context knows whether `--json` was given."""
         try:
             return super().invoke(ctx)
         except click.exceptions.Exit:
             raise
         except Exception as problem:  # as in run_command_line
             if isinstance(problem, click.UsageError) and problem.ctx is None and ctx.invoked_subcommand:
-                problem.ctx = click.Context(self, ctx, ctx.invoked_subcommand)  # click's parser knows none
+                # click's parser sets no context
+                problem.ctx = click.Context(self, ctx, ctx.invoked_subcommand)
             raise click.exceptions.Exit(report(problem, as_json=ctx.meta.get(JSON, False))) from problem
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002  # click's
-        """Write the list of commands from the table alone."""
+        """Write the command list from the table, without importing any command."""
         topics = TOPICS if self.table is COMMANDS else {"Commands": tuple(self.table)}
         width = max(map(len, self.table))  # the same in all sections, so that the descriptions line up
         for title, names in topics.items():
@@ -141,8 +141,8 @@ class LazyGroup(click.Group):
                 formatter.write_dl([(name.ljust(width), self.table[name][2]) for name in names])
 
 
-def _typed_only(option: click.Option | None) -> click.Option | None:
-    """Keep environment variables from standing for an option that replaces the command, as `--help` does."""
+def _without_envvar(option: click.Option | None) -> click.Option | None:
+    """Prevent an environment variable from setting an option, such as `--help`, that replaces the command."""
     if option is not None:
         option.allow_from_autoenv = False
     return option
@@ -173,16 +173,16 @@ def _version(ctx: click.Context, _option: click.Parameter, wanted: bool) -> None
     allow_from_autoenv=False,
 )
 def app() -> None:
-    """Run WebAssembly programs as isolated processes that hold exactly the capabilities they were handed.
+    """Run WebAssembly programs as isolated processes that can use only the capabilities you grant them.
 
-    Every option can be set in the environment: WW_RUN_DEADLINE=10s stands for `ww run --deadline 10s`.
+    Every option can be set in the environment: WW_RUN_DEADLINE=10s is the same as `ww run --deadline 10s`.
     """
 
 
 @app.result_callback()
 @click.pass_context
 def show_result(ctx: click.Context, result: Result) -> int:
-    """Print what a command returned, and turn it into the exit code."""
+    """Print a command's result and return its exit code."""
     from wetware.cli.render import show
 
     show(result, as_json=ctx.meta.get(JSON, False))
@@ -198,28 +198,28 @@ json_option = click.option(
     is_flag=True,
     expose_value=False,
     callback=_want_json,
-    help="Print the result as JSON, for programs.",
+    help="Print the result as JSON.",
 )
 
 
 def run_command_line(arguments: list[str]) -> int:
-    """Run one command line and return the exit code; every failure has been printed.
+    """Run one command line, print any error, and return the exit code.
 
     Raises:
-        KeyboardInterrupt: Ctrl-C, where no command took it.
+        KeyboardInterrupt: the user pressed Ctrl-C and the command did not handle it.
     """
     try:
         return int(app.main(arguments, prog_name="ww", standalone_mode=False) or 0)
-    except Exception as problem:  # noqa: BLE001  # the last line of defence: no traceback reaches a user
+    except Exception as problem:  # noqa: BLE001  # no traceback may reach the user
         return report(problem, as_json=False)
 
 
 def report(problem: Exception, *, as_json: bool) -> int:
-    """Print a failure and return the exit code.
+    """Print an error and return the exit code.
 
     Args:
-        problem: the exception that has ended the command.
-        as_json: whether a JSON object follows as the last line of stderr.
+        problem: the exception that ended the command.
+        as_json: whether to add the error as JSON, as the last line of stderr.
     """
     from wetware.cli import render
 
@@ -229,8 +229,8 @@ def report(problem: Exception, *, as_json: bool) -> int:
     if isinstance(problem, click.Abort):
         return ExitCode.INTERRUPTED
     if isinstance(problem, BrokenPipeError):
-        # the reader of the output has gone, as `head` does; without this, Python would report a second
-        # failure when it flushes stdout at its exit
+        # The reader closed the pipe, as `head` does. Without this, Python would report a second error when it
+        # flushes stdout on exit.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return ExitCode.FAILED
     failure = as_command_error(problem)
@@ -241,7 +241,7 @@ def report(problem: Exception, *, as_json: bool) -> int:
 
 
 def as_command_error(problem: Exception) -> CommandError:
-    """The error for the user that an exception stands for."""
+    """Convert any exception to an error that can be shown to the user."""
     if isinstance(problem, CommandError):
         return problem
     if isinstance(problem, click.UsageError):
@@ -267,5 +267,5 @@ def as_command_error(problem: Exception) -> CommandError:
         traceback.print_exception(problem)
     return CommandError(
         f"internal error: {type(problem).__name__}: {problem}",
-        hint="this is a bug in wetware; please report it with what WW_DEBUG=1 prints",
+        hint="this is a bug in wetware; please report it with the output of WW_DEBUG=1",
     )

@@ -1,4 +1,4 @@
-"""`ww approve`: the questions that programs ask this user, and the answers."""
+"""`ww approve`: list and answer the approval requests that programs send to this user."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ if TYPE_CHECKING:
 
 __all__ = ["Answered", "OpenQuestions", "approve", "asked_here", "of_cluster"]
 
-_WORDS = {"yes": True, "y": True, "no": False, "n": False}
+_YES_OR_NO = {"yes": True, "y": True, "no": False, "n": False}
 
 
 @contextlib.asynccontextmanager
 async def asked_here(**options: Any) -> AsyncIterator[Source]:
-    """The questions that ask this user: by the cluster, where there is one, and by their own programs here.
+    """Yield this user's approval requests, from local programs and from the cluster if there is one.
 
-    Raises as `connect` for a cluster whose nodes were named.
+    An unreachable cluster is an error only if its nodes were named, by `--peer` or the environment.
     """
     from wetware.cluster.environment import usual_peers
     from wetware.cluster.net.dialer import UnreachableError
@@ -55,7 +55,7 @@ async def asked_here(**options: Any) -> AsyncIterator[Source]:
 
 
 def of_cluster(client: ClusterClient) -> Source:
-    """The questions of a cluster that ask this account."""
+    """Return the source of the cluster's approval requests for this account."""
     from wetware.capnp.rpc.exceptions import UnimplementedError
     from wetware.leashes.approvals.server import QUESTIONS, RemoteQuestions
     from wetware.schema.questions_capnp import Questions
@@ -63,15 +63,15 @@ def of_cluster(client: ClusterClient) -> Source:
     async def find() -> Questions:
         for extra in (await client.reached()).session.extra:
             if extra.name == QUESTIONS:
-                return extra.client._as(Questions)  # noqa: SLF001 - its way to cast
-        raise UnimplementedError("this account was granted no questions")
+                return extra.client._as(Questions)  # noqa: SLF001 - clients are cast with `_as`
+        raise UnimplementedError("this account is not granted `questions` (approval requests)")
 
     return RemoteQuestions(find)
 
 
 @dataclass(frozen=True, slots=True)
 class OpenQuestions:
-    """The open questions, oldest first."""
+    """The pending approval requests, oldest first."""
 
     questions: Sequence[Question]
     now: float
@@ -79,13 +79,13 @@ class OpenQuestions:
 
     @property
     def exit_code(self) -> int:
-        """0, also without a question."""
+        """Always 0, even if there are no requests."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
         """Return the table."""
         if not self.questions:
-            return [Text("nobody asks you anything")]
+            return [Text("no pending approval requests")]
         rows = [
             (each.id, each.by, str(each), format_duration(max(0, round(self.now - each.since))))
             for each in self.questions
@@ -93,7 +93,7 @@ class OpenQuestions:
         return [Table("questions", ("question", "from", "asks", "for"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return each question."""
+        """Return the requests."""
         return {
             "questions": [
                 {"id": each.id, "to": each.to, "by": each.by, "what": str(each), "since": each.since}
@@ -104,7 +104,7 @@ class OpenQuestions:
 
 @dataclass(frozen=True, slots=True)
 class Answered:
-    """A question that was answered."""
+    """An approval request and the answer that was sent."""
 
     question: Question
     answer: object
@@ -112,11 +112,11 @@ class Answered:
 
     @property
     def exit_code(self) -> int:
-        """0: the asker has the answer."""
+        """Always 0: the answer was delivered."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return what was answered."""
+        """Return the answer and the request as one line."""
         said = self.answer
         if isinstance(said, bool):
             said = "yes" if said else "no"
@@ -125,12 +125,12 @@ class Answered:
         return [Text(f"{said}: {self.question}")]
 
     def to_json(self) -> dict[str, object]:
-        """Return the question and the answer."""
+        """Return the request id and the answer."""
         return {"id": self.question.id, "answer": self.answer}
 
 
 @click.command(
-    short_help="Answer the questions that programs ask you.", epilog="Example: ww approve 3f9a21c4 yes"
+    short_help="List and answer approval requests from programs.", epilog="Example: ww approve 3f9a21c4 yes"
 )
 @click.argument("question", required=False)
 @click.argument("answer", required=False)
@@ -140,14 +140,14 @@ class Answered:
 def approve(
     *, question: str | None, answer: str | None, reason: str | None, **options: Any
 ) -> OpenQuestions | Answered:
-    """List the questions that programs ask you, or answer QUESTION.
+    """List pending approval requests from programs, or answer the request with the id QUESTION.
 
-    ANSWER is yes, no, or a value: JSON, or else a text. A call that a leash has asked about is made for yes
-    alone; its program is told any text. A durable function's `approve` is also granted only by yes, and
-    takes a REASON after yes or no.
+    ANSWER is yes, no, a JSON value, or any other text. A call that a leash is holding proceeds only on yes;
+    any other text is passed to the program as the reason for denial. A durable function's `approve` also
+    succeeds only on yes, and accepts a REASON after yes or no.
     """
     if question is not None and answer is None:
-        raise click.UsageError(f"what is the answer? ww approve {question} yes, or no, or a value")
+        raise click.UsageError(f"missing ANSWER: ww approve {question} yes, no, or a value")
     return asyncio.run(_approve(question, answer, reason, options))
 
 
@@ -157,13 +157,13 @@ async def _approve(
     async with asked_here(**options) as source:
         questions = await source.list()
         for text in source.silent:
-            note(f"not asked for questions: {text}")
+            note(f"could not list approval requests: {text}")
         if name is None or answer is None:
             return OpenQuestions(questions, time.time())
         found = [each for each in questions if each.id.startswith(name)]
         value = _answer_to(found[0], answer, reason) if len(found) == 1 else None
         if len(found) != 1 or not await source.answer(found[0].id, value):
-            several = "several questions begin with" if len(found) > 1 else "no open question is called"
+            several = "several requests match the id" if len(found) > 1 else "no pending request has the id"
             raise CommandError(
                 f"{several} {name!r}", exit_code=ExitCode.NOT_FOUND, hint="`ww approve` lists them"
             )
@@ -172,7 +172,7 @@ async def _approve(
 
 def _answer_to(question: Question, answer: str, reason: str | None) -> object:
     """Return the value to send for the words on the command line."""
-    value = _value(answer)
+    value = _parse_answer(answer)
     if reason is None and (isinstance(value, bool) or not question.approval):
         return value
     if reason is None:
@@ -185,11 +185,11 @@ def _answer_to(question: Question, answer: str, reason: str | None) -> object:
     return {"approved": value, "reason": reason}
 
 
-def _value(answer: str) -> object:
-    """The answer that a word stands for."""
+def _parse_answer(answer: str) -> object:
+    """Parse an answer as yes or no, then as JSON, and otherwise return it as text."""
     word = answer.strip()
-    if word.lower() in _WORDS:
-        return _WORDS[word.lower()]
+    if word.lower() in _YES_OR_NO:
+        return _YES_OR_NO[word.lower()]
     try:
         return json.loads(word)
     except ValueError:

@@ -1,12 +1,12 @@
-"""Nodes in the background: `ww start --detach` ends when the node has started, or with the node's error.
+"""`ww start --detach`: fork a node, and exit once it has started or failed.
 
-Rules that hold here:
+Invariants:
 
-1. The node is a fork of this command, which has parsed the options. The fork comes before any thread or event
-   loop: neither would survive it.
-2. Until the node has started, its output appears on this command's stderr, and its exit code is this
-   command's. From then on, the node writes to its log.
-3. Ctrl-C ends a node that has not started yet.
+1. The node is forked after the options are parsed, and before any thread or event loop exists: neither would
+   survive the fork.
+2. Until the node has started, its output goes to this command's stderr, and its exit code becomes this
+   command's. After that, the node writes to its log file.
+3. Ctrl-C kills a node that has not started yet.
 """
 
 from __future__ import annotations
@@ -43,60 +43,60 @@ class Detached:
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> list[Block]:
-        """Return the peer id alone, for scripts."""
+        """Return only the peer id, for use in scripts."""
         return [Text(self.facts["peer"])]
 
     def to_json(self) -> dict[str, object]:
-        """Return the facts."""
+        """Return the peer id, address, pid and log path."""
         return self.facts
 
 
 class Background:
-    """The node's side of the fork, through which it tells the command that it has started."""
+    """The node's side of the fork, which notifies the parent command once the node has started."""
 
-    def __init__(self, told: int) -> None:
-        self._told = told
+    def __init__(self, ready_fd: int) -> None:
+        self._ready_fd = ready_fd
         self._log: NodeLog | None = None
 
     def started(self, peer: str, address: str, names: Iterable[str]) -> None:
-        """Write to the log from now on, and let the command end."""
+        """Redirect output to the log file, and let the parent command exit."""
         self._log = NodeLog(peer, names)
         facts = {"peer": peer, "address": address, "pid": os.getpid(), "log": str(self._log.path)}
-        os.write(self._told, json.dumps(facts).encode())
-        os.close(self._told)
+        os.write(self._ready_fd, json.dumps(facts).encode())
+        os.close(self._ready_fd)
 
     def written(self) -> None:
-        """Begin a new log file if this one is full; called after each line."""
+        """Rotate the log file if it is full. Called after each line."""
         if self._log is not None:
             self._log.rotate()
 
 
 def detach() -> Background | Detached:
-    """Fork the node. Returns a `Background` in the node, and a `Detached` in the command once the node runs.
+    """Fork the node. Return a `Background` in the child, and a `Detached` in the parent once the node is up.
 
     Raises:
         click.exceptions.Exit: the node could not start, and has printed the reason.
     """
     if not hasattr(os, "fork"):
         raise CommandError("background processes are not supported on this system: omit --detach")
-    said, says = os.pipe()
-    told, tells = os.pipe()
+    output_fd, output_write = os.pipe()
+    ready_fd, ready_write = os.pipe()
     sys.stdout.flush()
     sys.stderr.flush()
     node = os.fork()
     if node == 0:
         os.setsid()
         nothing = os.open(os.devnull, os.O_RDONLY)
-        for descriptor, standard in ((nothing, 0), (says, 1), (says, 2)):
+        for descriptor, standard in ((nothing, 0), (output_write, 1), (output_write, 2)):
             os.dup2(descriptor, standard)
-        for descriptor in (nothing, said, says, told):
+        for descriptor in (nothing, output_fd, output_write, ready_fd):
             os.close(descriptor)
-        return Background(tells)
-    os.close(says)
-    os.close(tells)
+        return Background(ready_write)
+    os.close(output_write)
+    os.close(ready_write)
     try:
-        _relay(said)
-        with os.fdopen(told, "rb") as file:
+        _relay(output_fd)
+        with os.fdopen(ready_fd, "rb") as file:
             facts = file.read()
     except KeyboardInterrupt:
         os.kill(node, signal.SIGKILL)

@@ -1,4 +1,4 @@
-"""`ww bench`: measures this machine's nodes, and draws the figures."""
+"""`ww bench`: benchmark this machine and write a report."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _PARTS = ("busy", "native", "contention", "guard")
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    """The measurements, and the page that they were written to."""
+    """The measurements, and the path of the HTML report."""
 
     study: dict[str, object]
     page: Path
@@ -36,12 +36,12 @@ class Measured:
 
     @property
     def sections(self) -> Sequence[Section]:
-        """The parts."""
+        """The results of each part."""
         return cast("Sequence[Section]", self.study["sections"])
 
     @property
     def exit_code(self) -> int:
-        """1 where a bound was not kept."""
+        """1 if a measurement exceeded its bound, else 0."""
         return ExitCode.FAILED if any(section.failed for section in self.sections) else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -55,14 +55,14 @@ class Measured:
                 rows = [[shown(cell) for cell in row] for row in table.rows]
                 blocks.append(Table(table.title, table.columns, rows))
             notes = [f"failed: {what}" for what in section.failed]
-            notes += [f"left out: {what}" for what in section.left_out]
+            notes += [f"skipped: {what}" for what in section.left_out]
             if notes:
                 blocks.append(Text("\n".join(notes)))
         disturbed = disturbance(cast("dict[str, object]", self.study["machine"]))
-        return [*blocks, Text("\n".join(filter(None, [disturbed, f"the page: {self.page}"])))]
+        return [*blocks, Text("\n".join(filter(None, [disturbed, f"report: {self.page}"])))]
 
     def to_json(self) -> dict[str, object]:
-        """Return all of it."""
+        """Return all measurements and the path of the report."""
         sections = [asdict(section) for section in self.sections]
         return {**self.study, "sections": sections, "page": str(self.page)}
 
@@ -97,12 +97,13 @@ def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> Measured:
     Without PART, run all parts. Missing compilers are reported, and the benchmarks that need them skipped.
 
     Set WW_NATIVE_PYTHON to the Python to compare with; the default is the one that runs ww.
-    """  # noqa: D301 - click's mark for lines that stay as they are
+    """  # noqa: D301 - \b stops click from rewrapping lines
     if out.suffix == ".json":
         raise CommandError(
             f"{out}: the report is an HTML file", hint="the raw data is saved next to it, as .json"
         )
-    if not os.access(out if out.exists() else out.parent, os.W_OK):  # better now than after some minutes
+    # fail now, not after minutes of measuring
+    if not os.access(out if out.exists() else out.parent, os.W_OK):
         raise CommandError(f"{out} cannot be written", hint="choose another path with --out")
     from wetware.bench.study import measure, write
 

@@ -1,4 +1,4 @@
-"""`ww blob`: files and directories that nodes keep by the hash of their content."""
+"""`ww blob`: files and directories that nodes store under the hash of their content."""
 
 from __future__ import annotations
 
@@ -39,19 +39,19 @@ __all__ = ["Kept", "Listed", "Removed", "Saved", "blob", "get", "ls", "pin", "pu
 
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
-        "put": ("wetware.cli.blob", "put", "Send a file or a directory to nodes, and print its CID."),
-        "get": ("wetware.cli.blob", "get", "Copy a blob to this machine."),
-        "ls": ("wetware.cli.blob", "ls", "List the blobs of a node."),
-        "pin": ("wetware.cli.blob", "pin", "Have nodes keep a blob, which they get from each other."),
+        "put": ("wetware.cli.blob", "put", "Upload a file or directory and print its CID."),
+        "get": ("wetware.cli.blob", "get", "Download a blob to this machine."),
+        "ls": ("wetware.cli.blob", "ls", "List the blobs on a node."),
+        "pin": ("wetware.cli.blob", "pin", "Pin a blob on nodes, fetching it if needed."),
         "rm": ("wetware.cli.blob", "rm", "Remove blobs from nodes."),
     }
 
 
 @click.group(cls=_Commands, epilog="Example: ww blob put ./data")
 def blob() -> None:
-    """Files and directories that nodes keep by the hash of their content.
+    """Manage blobs: files and directories that nodes store under the hash of their content.
 
-    A BLOB is a CID, as `ww blob put` prints it, or the name with which one was put.
+    BLOB is a CID, as printed by `ww blob put`, or the name that the blob was uploaded with.
     """
 
 
@@ -59,7 +59,7 @@ on_option = click.option(
     "--on",
     metavar="NODE",
     shell_complete=complete_node,
-    help="This node: a host, a meta name, or the beginning of its id; by default the one reached first.",
+    help="Use this node: a host, a meta name, or a node id prefix; by default the first node reached.",
 )
 several_option = click.option(
     "--on",
@@ -67,17 +67,17 @@ several_option = click.option(
     multiple=True,
     metavar="NODE",
     shell_complete=complete_node,
-    help="This node: a host, a meta name, or the beginning of its id. Repeatable; by default the one reached "
-    "first.",
+    help="Use this node: a host, a meta name, or a node id prefix; by default the first node reached. "
+    "Repeatable.",
 )
-all_option = click.option("--all", "everywhere", is_flag=True, help="All nodes of the cluster.")
+all_option = click.option("--all", "everywhere", is_flag=True, help="Use all nodes of the cluster.")
 
 
 @contextlib.asynccontextmanager
-async def _reached(
+async def _blob_stores(
     nodes: Sequence[str], everywhere: bool, options: dict[str, Any]
 ) -> AsyncIterator[list[tuple[str, Blobs]]]:
-    """The blobs of the chosen nodes, with the nodes' short names; the node reached first comes first."""
+    """Yield the short name and blob store of each selected node, starting with the entry node."""
     from wetware.cli.fleet import fleet
 
     async with fleet(**options) as cluster:
@@ -92,11 +92,11 @@ async def _blobs(cluster: Fleet, row: NodeRow) -> tuple[str, Blobs]:
     return cluster.short[row.peer], blobs_of((await cluster.node(row)).session)
 
 
-async def _named(text: str, blobs: Blobs) -> BlobCid:
-    """The blob with this CID, or the blob that a node keeps under this name.
+async def _resolve_blob(text: str, blobs: Blobs) -> BlobCid:
+    """Resolve a CID or a blob name to a CID.
 
     Raises:
-        CommandError: no blob, or several, have this name.
+        CommandError: no blob has this name, or several do.
     """
     from wetware.errors import LocalError
     from wetware.services.blobs.core.blob_cid import BlobCid
@@ -108,12 +108,12 @@ async def _named(text: str, blobs: Blobs) -> BlobCid:
         return found[0]
     if not found:
         raise CommandError(
-            f"{text!r} is neither a CID nor the name of a blob of the node",
+            f"{text!r} is neither a CID nor the name of a blob on the node",
             exit_code=ExitCode.NOT_FOUND,
             hint="`ww blob ls` lists them",
         )
     raise CommandError(
-        f"{len(found)} blobs are called {text!r}: {', '.join(map(str, found))}", exit_code=ExitCode.USAGE
+        f"{len(found)} blobs are named {text!r}: {', '.join(map(str, found))}", exit_code=ExitCode.USAGE
     )
 
 
@@ -128,32 +128,32 @@ class Kept:
 
     @property
     def exit_code(self) -> int:
-        """0: all nodes have the blob."""
+        """Always 0: all nodes have the blob."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the CID alone, to be used by other commands."""
+        """Return only the CID, for use in other commands."""
         return [Text(self.cid)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the CID, the size, and the nodes that keep the blob."""
+        """Return the CID, the size, and the nodes that store the blob."""
         return {"cid": self.cid, "size": self.size, "nodes": list(self.nodes)}
 
 
 @click.command(
-    short_help="Send a file or a directory to nodes, and print its CID.",
+    short_help="Upload a file or directory and print its CID.",
     epilog="Example: ww blob put --all ./data",
 )
 @click.argument("path", type=click.Path(path_type=Path))
 @several_option
 @all_option
-@click.option("--name", help="What it is called there; by default as the file is.")
+@click.option("--name", help="The blob's name on the nodes; by default the file name.")
 @client_options
 @json_option
 def put(*, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | None, **options: Any) -> Kept:
-    """Have nodes keep the file or the directory PATH, until it is removed.
+    """Upload the file or directory PATH, and pin it until it is removed.
 
-    Only what they do not have yet is sent, and it is sent once: further nodes get it from the first one.
+    Only missing data is uploaded, and only once: other nodes fetch it from the first one.
     """
     from wetware.client.sending_once import SendingOnce
     from wetware.services.blobs.local_files import scan_in_thread
@@ -172,7 +172,7 @@ def put(*, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | Non
                 told(done, total)
 
             local = await scan_in_thread(path, hashed)
-        async with _reached(nodes, everywhere, options) as reached:
+        async with _blob_stores(nodes, everywhere, options) as reached:
             once = SendingOnce()
 
             async def keep(blobs: Blobs, from_here: bool, told: Told) -> None:
@@ -190,34 +190,34 @@ def put(*, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | Non
 
 
 def _size(path: Path) -> int:
-    """The number of bytes that are to be read, roughly."""
+    """Estimate the number of bytes to read."""
     files = (Path(at, name) for at, _, names in os.walk(path) for name in names) if path.is_dir() else (path,)
     return sum(file.stat().st_size for file in files if file.is_file())
 
 
 @click.command(
-    short_help="Have nodes keep a blob, which they get from each other.",
+    short_help="Pin a blob on nodes, fetching it if needed.",
     epilog="Example: ww blob pin --all data",
 )
 @click.argument("blob")
 @several_option
 @all_option
-@click.option("--name", default="", help="What it is called there.")
+@click.option("--name", default="", help="The blob's name on the nodes.")
 @client_options
 @json_option
 def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **options: Any) -> Kept:
-    """Have nodes keep BLOB until it is removed; those that do not have it get it from those that do."""
+    """Pin BLOB on nodes until it is removed. Nodes that lack it fetch it from other nodes."""
 
     async def keep() -> Kept:
         from wetware.cli.fleet import fleet
 
         async with fleet(**options) as cluster:
             _, here = await _blobs(cluster, cluster.here)
-            cid = await _named(blob, here)
+            cid = await _resolve_blob(blob, here)
             rows = cluster.chosen(nodes, []) if nodes or everywhere else [cluster.here]
             reached = [await _blobs(cluster, row) for row in rows]
             called = name or (blob if blob != str(cid) else "")
-            with Progress(f"{len(rows)} nodes get {blob[:20]}") as told:
+            with Progress(f"pinning {blob[:20]} on {len(rows)} nodes") as told:
                 await asyncio.gather(
                     *(blobs.fetch(cid, pin=True, name=called, told=told) for _, blobs in reached)
                 )
@@ -228,41 +228,41 @@ def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **opt
 
 @dataclass(frozen=True, slots=True)
 class Saved(Silent):
-    """A copy on this machine."""
+    """A blob that was downloaded to this machine."""
 
     cid: str
     path: str
     stream: Literal["stdout", "stderr"] = "stderr"
 
     def to_json(self) -> dict[str, object]:
-        """Return both."""
+        """Return the CID and the local path."""
         return {"cid": self.cid, "path": self.path}
 
 
-@click.command(short_help="Copy a blob to this machine.", epilog="Example: ww blob get data ./copy")
+@click.command(short_help="Download a blob to this machine.", epilog="Example: ww blob get data ./copy")
 @click.argument("blob")
 @click.argument("target", type=click.Path(path_type=Path), required=False)
 @on_option
 @client_options
 @json_option
 def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> Saved:
-    """Copy BLOB to TARGET, where nothing may be yet; by default to its name.
+    """Download BLOB to TARGET, which must not exist. TARGET defaults to the blob's name.
 
-    With - as TARGET a file is written to stdout. A copy that was interrupted is gone on with. A blob that the
-    node does not have is got from the others.
+    If TARGET is -, write a file to stdout. An interrupted download is resumed. If the node lacks the blob, it
+    fetches it from other nodes.
     """
 
     async def copy() -> Saved:
-        async with _reached([on] if on else [], False, options) as [(_, blobs)]:
-            cid = await _named(blob, blobs)
-            with Progress(f"getting {blob[:20]}") as told:
+        async with _blob_stores([on] if on else [], False, options) as [(_, blobs)]:
+            cid = await _resolve_blob(blob, blobs)
+            with Progress(f"downloading {blob[:20]}") as told:
                 stored = {bytes(found.cid): found for found in await blobs.list()}
                 if cid.binary not in stored:
                     await blobs.fetch(cid, told=told)
                     stored = {bytes(found.cid): found for found in await blobs.list()}
                 if target is not None and str(target) == "-":
                     if cid.binary in stored and stored[cid.binary].directory:
-                        raise CommandError(f"{blob} is a directory, and - takes a file: name a TARGET")
+                        raise CommandError(f"{blob} is a directory and cannot go to stdout: give a TARGET")
                     async with contextlib.aclosing(blobs.stream(cid)) as parts:
                         async for part in parts:
                             sys.stdout.buffer.write(part)
@@ -288,11 +288,11 @@ class Listed:
 
     @property
     def exit_code(self) -> int:
-        """0, also for an empty list."""
+        """Always 0, even if the list is empty."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table, with the blob that was used last on top."""
+        """Return the table, most recently used first."""
         from wetware.services.blobs.core.blob_cid import BlobCid
 
         rows = []
@@ -323,15 +323,15 @@ class Listed:
         }
 
 
-@click.command(short_help="List the blobs of a node.", epilog="Example: ww blob ls --on anna")
+@click.command(short_help="List the blobs on a node.", epilog="Example: ww blob ls --on anna")
 @on_option
 @client_options
 @json_option
 def ls(*, on: str | None, **options: Any) -> Listed:
-    """List the blobs of a node. Those that are not pinned go when it needs room."""
+    """List the blobs on a node. Unpinned blobs are evicted when the node needs space."""
 
     async def ask() -> list[Blob]:
-        async with _reached([on] if on else [], False, options) as [(_, blobs)]:
+        async with _blob_stores([on] if on else [], False, options) as [(_, blobs)]:
             return await blobs.list()
 
     return Listed(asyncio.run(ask()))
@@ -350,20 +350,20 @@ class Removed(Removal):
 @client_options
 @json_option
 def rm(*, blobs: tuple[str, ...], nodes: tuple[str, ...], everywhere: bool, **options: Any) -> Removed:
-    """Remove blobs from nodes, pinned or not.
+    """Remove blobs from nodes, even if they are pinned.
 
-    The exit code is 127 where one of them was on none of the nodes; the others are removed all the same.
+    The exit code is 127 if any blob is on none of the nodes; the others are still removed.
     """
 
     async def remove() -> Removed:
         done: list[str] = []
         missing: list[str] = []
-        async with _reached(nodes, everywhere, options) as reached:
+        async with _blob_stores(nodes, everywhere, options) as reached:
             for name in blobs:
                 gone = False
                 for _, there in reached:
                     try:
-                        gone |= await there.remove(await _named(name, there))
+                        gone |= await there.remove(await _resolve_blob(name, there))
                     except CommandError as error:
                         if error.exit_code != ExitCode.NOT_FOUND:
                             raise

@@ -1,4 +1,4 @@
-"""`ww build`: from a guest's sources to one file that `ww run` takes, named by its content."""
+"""`ww build`: compile or bundle a guest's sources into one file for `ww run`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["BuildResult", "Source", "build", "find_source"]
 
 _MAIN_PY = "__main__.py"
-_FOREIGN = {
+_HINTS_BY_FILE = {
     "package.json": "for JavaScript, npx jco componentize builds a component that ww run accepts",
     "main.py": "rename main.py to __main__.py, or build that file: ww build main.py",
     "app.py": "rename app.py to __main__.py, or build that file: ww build app.py",
@@ -40,10 +40,10 @@ class Source:
     """The sources of a program.
 
     Attributes:
-        language: the language of the sources.
-        folder: the working directory of the compiler.
-        files: the source files that are named to the compiler.
-        name: the name of the program.
+        language: the source language.
+        folder: the compiler's working directory.
+        files: the source files that are passed to the compiler.
+        name: the program's name.
     """
 
     language: Literal["python", "go", "c", "zig", "rust"]
@@ -80,11 +80,11 @@ class BuildResult:
         blocks: list[Block] = [Fields([*rows, ("run", f"ww run {shlex.quote(str(self.path))}")])]
         if self.wheels:
             packages = [(wheel.name, wheel.version, wheel.sha256) for wheel in self.wheels]
-            blocks.append(Table("packages in it", ("package", "version", "sha256"), packages))
+            blocks.append(Table("included packages", ("package", "version", "sha256"), packages))
         return blocks
 
     def to_json(self) -> dict[str, object]:
-        """Return everything, under the names of the attributes."""
+        """Return all attributes."""
         return {
             "path": str(self.path),
             "cid": self.cid,
@@ -124,42 +124,42 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
 
     Builds are reproducible: the same sources and packages give the same CID. The exit code is 0 on success,
     126 if SOURCE contains no program, 127 if it does not exist, and 1 if the build fails.
-    """  # noqa: D301  # \b is click's mark for lines that are not to be joined
+    """  # noqa: D301  # \b stops click from rewrapping lines
     from wetware.cli.render import note
 
-    began = time.perf_counter()
+    started = time.perf_counter()
     found = find_source(Path(source))
-    path = Path(output) if output is not None else Path(f"{found.name}.{_ending(found)}")
+    path = Path(output) if output is not None else Path(f"{found.name}.{_output_suffix(found)}")
     _check_output(path, found)
     wheels: Sequence[Wheel] = ()
     if found.language == "python":
-        content, wheels = _python(Path(source), [Path(each) for each in find_links], note)
+        content, wheels = _build_python(Path(source), [Path(each) for each in find_links], note)
     elif find_links:
         raise click.UsageError(f"--find-links is for Python programs, and {source} is {found.language}")
     else:
         with Waiting() as waiting:
-            told = f"compiling {found.name} ({found.language}); the first build is the slowest"
-            waiting.begin(told, after=1.0)
-            content = _compiled(found)
+            message = f"compiling {found.name} ({found.language}); the first build is the slowest"
+            waiting.begin(message, after=1.0)
+            content = _compile(found)
     _write(path, content)
     from wetware.wasm.loading.cid import Cid
 
     return BuildResult(
-        path, str(Cid.of(content)), len(content), found.language, time.perf_counter() - began, wheels
+        path, str(Cid.of(content)), len(content), found.language, time.perf_counter() - started, wheels
     )
 
 
-def _ending(source: Source) -> str:
+def _output_suffix(source: Source) -> str:
     return "pyz" if source.language == "python" else "wasm"
 
 
-# --- what is to be built ---
+# --- finding the sources ---
 def find_source(path: Path) -> Source:
-    """Tell from a file's name, or from the files in a folder, which program is to be built.
+    """Determine what to build from a file's extension, or from the files in a folder.
 
     Raises:
-        CommandError: the file does not exist (127), or has no sources of a known language (126).
-        click.UsageError: there are programs in several languages.
+        CommandError: the path does not exist (127), or has no sources in a known language (126).
+        click.UsageError: the folder contains programs in several languages.
     """
     if not path.exists():
         raise CommandError(f"there is no file {path}", exit_code=ExitCode.NOT_FOUND)
@@ -210,7 +210,7 @@ def _in_folder(path: Path) -> Source:
         names = " and ".join(why for _, why in candidates)
         raise click.UsageError(f"{path} contains {names}: specify which file or folder to build")
     if not candidates:
-        hint = next((said for file, said in _FOREIGN.items() if (folder / file).is_file()), "")
+        hint = next((said for file, said in _HINTS_BY_FILE.items() if (folder / file).is_file()), "")
         raise CommandError(
             f"there is no program in {path}: no {_MAIN_PY}, go.mod, main.zig, Cargo.toml or C file",
             exit_code=ExitCode.NOT_RUNNABLE,
@@ -232,7 +232,9 @@ def _check_output(path: Path, source: Source) -> None:
 
 
 # --- building ---
-def _python(path: Path, links: list[Path], note: Callable[[str], object]) -> tuple[bytes, Sequence[Wheel]]:
+def _build_python(
+    path: Path, links: list[Path], note: Callable[[str], object]
+) -> tuple[bytes, Sequence[Wheel]]:
     from wetware.wasm.python.build import build as build_python
     from wetware.wasm.python.bundle import unbundle
 
@@ -241,7 +243,7 @@ def _python(path: Path, links: list[Path], note: Callable[[str], object]) -> tup
     return built.content, built.wheels
 
 
-def _compiled(source: Source) -> bytes:
+def _compile(source: Source) -> bytes:
     from wetware.wasm.loading.loader import NotRunnableError
     from wetware.wasm.loading.module import read_module
     from wetware.wasm.loading.runnable import GIVEN, check_runnable
@@ -276,7 +278,7 @@ def _compiled(source: Source) -> bytes:
 
 
 def _write(path: Path, content: bytes) -> None:
-    """Write beside the place and rename: a program that is there stays whole."""
+    """Write to a temporary file and rename it, so that a failure cannot damage an existing program."""
     try:
         with tempfile.NamedTemporaryFile(dir=path.absolute().parent, prefix=".ww-", delete=False) as file:
             try:

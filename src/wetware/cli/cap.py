@@ -1,4 +1,4 @@
-"""`ww cap`: the capabilities that nodes keep by name."""
+"""`ww cap`: inspect and manage a node's capability store."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class _Commands(LazyGroup):
 
 @click.group(cls=_Commands, epilog="Example: ww cap ls")
 def cap() -> None:
-    """Look into the capability store of a node: what programs keep there by name."""
+    """Inspect and manage a node's capability store, where programs register capabilities by name."""
 
 
 on_option = click.option(
@@ -48,7 +48,7 @@ on_option = click.option(
 
 @contextlib.asynccontextmanager
 async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store]:
-    """The store of the named node, or of the node that is reached first."""
+    """Yield the capability store of the given node, or of the entry node."""
     from wetware.cli.fleet import fleet
     from wetware.services.capstore.store import store_of
 
@@ -62,14 +62,14 @@ async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store
 
 @dataclass(frozen=True, slots=True)
 class Entries:
-    """The entries of a store, by name."""
+    """The entries of a capability store, sorted by name."""
 
     rows: Sequence[Entry]
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
-        """0, also for an empty list."""
+        """Always 0, even if the list is empty."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -102,7 +102,7 @@ def ls(*, prefix: str, on: str | None, **options: Any) -> Entries:
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """The state of the capability under a name: `live`, `lost`, `silent` or `missing`."""
+    """The state of a named capability: `live`, `lost`, `silent` or `missing`."""
 
     name: str
     state: str
@@ -110,7 +110,7 @@ class Found:
 
     @property
     def exit_code(self) -> int:
-        """Success only where the provider answers."""
+        """0 if the provider responds, 127 if the name is unknown, else 1."""
         return {"live": ExitCode.OK, "missing": ExitCode.NOT_FOUND}.get(self.state, ExitCode.FAILED)
 
     def blocks(self) -> Sequence[Block]:
@@ -118,7 +118,7 @@ class Found:
         return [Fields([(self.name, self.state)])]
 
     def to_json(self) -> dict[str, object]:
-        """Return the same."""
+        """Return the name and the state."""
         return {"name": self.name, "state": self.state}
 
 
@@ -156,7 +156,7 @@ def get(*, name: str, on: str | None, **options: Any) -> Found:
 
 
 class Deleted(Removal):
-    """Capabilities that were deleted, and names that had none."""
+    """The capabilities that were deleted, and the names that were not found."""
 
     KEY = "deleted"
 

@@ -1,10 +1,10 @@
-"""`ww cap provide`: HTTP or connections of this machine, for the programs of a whole cluster.
+"""`ww cap provide`: offer this machine's HTTP or TCP access to programs on the whole cluster.
 
-Rules that hold here:
+Invariants:
 
-1. SIGTERM, Ctrl-C and SIGHUP take the capability away from every node, and the exit code is 0. While the
-   command looks for a node, they end it as they end others.
-2. When the node that was reached is lost, it goes on through another one; where none is found, it fails.
+1. SIGTERM, Ctrl-C and SIGHUP withdraw the capability from every node, and the exit code is 0. While the
+   command is still looking for a node, they interrupt it like any other command.
+2. If the entry node is lost, the command fails over to another node, and fails if there is none.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Provided", "provide"]
 
-EVERY: Final = 1.0
-"""Seconds between two looks at the nodes of the cluster."""
+POLL_INTERVAL_SECONDS: Final = 1.0
+"""How often to check the cluster for new nodes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Provided(Silent):
-    """A capability was provided until now."""
+    """A capability that was provided until the command was stopped."""
 
     name: str
     stream: Literal["stdout", "stderr"] = "stderr"
@@ -65,17 +65,16 @@ def provide(*, name: str, replace: bool, **options: Any) -> Provided:
         raise click.UsageError("specify exactly one of --http HOST and --connect HOST:PORT")
     from wetware.client.provider import Provider
 
-    provider = Provider(name, http or tcp, replace=replace)  # type: ignore[arg-type]  # one of them is there
+    provider = Provider(name, http or tcp, replace=replace)  # type: ignore[arg-type]  # exactly one is set
     asyncio.run(interruptible(lambda interrupts: _provide(provider, options, interrupts)))
     return Provided(name)
 
 
 async def _provide(provider: Provider, options: dict[str, Any], interrupts: Interrupts) -> None:
-    interrupts.patience += options["timeout"]  # nodes have this time to release the capability
+    interrupts.patience += options["timeout"]  # give the nodes time to release the capability
     stop = asyncio.Event()
     async with connected(reconnect=True, **options) as client:
-        # without a connection, no node can be asked to release the capability: the command is cancelled at
-        # once
+        # Without a connection, the capability cannot be withdrawn, so cancel immediately.
         interrupts.on_first = lambda: interrupts.cancel() if client.connection.is_closed else stop.set()
         serving = asyncio.create_task(_serve(provider, client, options["timeout"]))
         stopping = asyncio.create_task(stop.wait())
@@ -92,11 +91,11 @@ async def _provide(provider: Provider, options: dict[str, Any], interrupts: Inte
 
 
 async def _serve(provider: Provider, client: ClusterClient, patience: float) -> None:
-    """Provide until cancelled, through whichever node is reached."""
+    """Provide the capability until cancelled, failing over between nodes."""
     from wetware.cli.render import note
     from wetware.client.remote import RemoteNode
 
-    telling, first = _Telling(provider), None
+    reporter, first = _StatusReporter(provider), None
     while True:
         records = await client.nodes()
         if first is None or first.session is not client.session:
@@ -105,34 +104,34 @@ async def _serve(provider: Provider, client: ClusterClient, patience: float) -> 
             first = RemoteNode(client.session, timeout=patience)
         servers = {record.peer: record.server for record in records}
         await provider.update(first, servers | {first.peer: client.session.local.server})
-        telling.tell(len(servers))
-        await asyncio.sleep(EVERY)
+        reporter.report(len(servers))
+        await asyncio.sleep(POLL_INTERVAL_SECONDS)
 
 
-class _Telling:
-    """Reports the nodes that have the capability, and the reasons of the others, each once."""
+class _StatusReporter:
+    """Logs each change in which nodes have the capability and why others do not."""
 
     def __init__(self, provider: Provider) -> None:
         self._provider = provider
-        self._told: dict[str, str] = {}
-        self._had = False
+        self._reported: dict[str, str] = {}
+        self._ever_accepted = False
 
-    def tell(self, nodes: int) -> None:
-        """Report what has changed.
+    def report(self, nodes: int) -> None:
+        """Log what changed since the last call.
 
         Raises:
-            CommandError: no node of the cluster has taken the capability yet, and all have refused it.
+            CommandError: every node has refused the capability, and none ever accepted it.
         """
         from wetware.cli.render import note
 
         provider = self._provider
         now = dict.fromkeys(provider.nodes, "") | provider.failed
         for peer, why in now.items():
-            if self._told.get(peer) != why:
+            if self._reported.get(peer) != why:
                 note(f"{peer}: {why}" if why else f"{peer}: has {provider.name}")
-        self._told = now
-        self._had = self._had or bool(provider.nodes)
-        if not self._had and len(provider.failed) >= nodes:
+        self._reported = now
+        self._ever_accepted = self._ever_accepted or bool(provider.nodes)
+        if not self._ever_accepted and len(provider.failed) >= nodes:
             raise CommandError(
                 f"could not register {provider.name!r} on any node: {next(iter(provider.failed.values()))}",
                 hint="use --replace to replace an existing provider of this name",

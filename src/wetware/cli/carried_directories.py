@@ -1,4 +1,4 @@
-"""Directories of this machine that `ww cluster run --dir` sends along."""
+"""Local directories that `ww cluster run --dir` uploads with the program."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ __all__ = ["CarriedDirectories"]
 
 
 class CarriedDirectories:
-    """The directories that the options `--dir` name.
+    """The directories given with `--dir`.
 
     Args:
-        grants: the values of the options.
+        grants: the parsed option values.
 
     Raises:
-        UsageError: a directory is to be writable, or two have the same path in the program.
+        UsageError: a directory is writable, or two have the same guest path.
     """
 
     def __init__(self, grants: Sequence[Grant]) -> None:
@@ -42,7 +42,7 @@ class CarriedDirectories:
             raise click.UsageError("two --dir options have the same path in the program")
 
     async def read(self) -> None:
-        """Hash the directories. Raises `LocalError` where one cannot be sent."""
+        """Hash the directories. Raises `LocalError` if one cannot be uploaded."""
         if self._grants:
             from wetware.client.sent_directories import SentDirectory
 
@@ -50,9 +50,9 @@ class CarriedDirectories:
                 self._sent[guest] = await SentDirectory.of(grant.host)
 
     async def missing(self, cluster: Fleet, volumes: Sequence[VolumeGrant]) -> dict[str, float] | None:
-        """The nodes that have these volumes, and the share of the directories that each one lacks.
+        """Return, for each node that has these volumes, the fraction of the directories' data that it lacks.
 
-        None without volumes and directories; a node that cannot be asked is left out.
+        Returns None if there are no volumes or directories. Unreachable nodes are omitted.
         """
         if not volumes and not self._sent:
             return None
@@ -64,7 +64,7 @@ class CarriedDirectories:
         return {peer: part for peer, part in found.items() if part is not None}
 
     async def at(self, node: RemoteNode, name: str) -> dict[str, Volume]:
-        """The directories' volumes on a node, by the paths at which the program finds them."""
+        """Upload the directories to a node, and return their volumes by guest path."""
         volumes = {}
         for guest, sent in self._sent.items():
             with Progress(f"sending {sent.blob.name} to {name}") as told:

@@ -1,4 +1,4 @@
-"""`ww cluster`: the commands for the cluster as a whole."""
+"""`ww cluster`: commands that act on the whole cluster."""
 
 from __future__ import annotations
 
@@ -25,4 +25,4 @@ class _Commands(LazyGroup):
 
 @click.group(cls=_Commands, epilog="Example: ww cluster run --detach prog.wasm")
 def cluster() -> None:
-    """Run programs on the cluster, publish and subscribe; keys of the cluster."""
+    """Run programs on the cluster, publish and subscribe to topics, and manage the cluster key."""

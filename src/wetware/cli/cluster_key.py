@@ -1,4 +1,4 @@
-"""`ww cluster key`: the secret that the nodes of one cluster share."""
+"""`ww cluster key`: manage the secret that the nodes of a cluster share."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ __all__ = ["KeyShown", "key"]
 
 @dataclass(frozen=True, slots=True)
 class KeyShown:
-    """A key ring, and what a command has done with it.
+    """A key ring, and the change that a command made to it.
 
     Attributes:
-        path: the file of the key ring.
-        done: the change that was made, in words.
-        keys: the keys as (id, text); the text is empty where the key is not shown.
+        path: the key file.
+        done: a description of the change.
+        keys: (id, secret text) pairs; the text is empty if the key is not shown.
     """
 
     path: str
@@ -42,11 +42,11 @@ class KeyShown:
 
     @property
     def exit_code(self) -> int:
-        """0: the command has succeeded."""
+        """Always 0."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the change in words, or the keys alone, for a pipe."""
+        """Return the description of the change, or only the keys, so that they can be piped."""
         shown = [text for _, text in self.keys if text]
         return [Text("\n".join(([self.done] if self.done else []) + shown))]
 
@@ -58,28 +58,28 @@ class KeyShown:
 
 @click.group(epilog="Example: ww cluster key create")
 def key() -> None:
-    """Make, show, hand on or rotate the cluster key.
+    """Create, show, import or rotate the cluster key.
 
-    Nodes on several machines are one cluster once they hold the same key. It protects what they say to
-    each other and decides who may come in, so hand it on as you would a password:
+    Nodes on different machines form a cluster if they have the same key. The key protects their traffic and
+    controls who can join, so treat it like a password:
 
     \b
       ww cluster key create
       ww cluster key show | ssh HOST ww cluster key import
 
-    To replace it without stopping the cluster: `rotate` makes a new key, which is accepted besides the
-    old one; once every machine has both, `rotate --use` makes it the one in use; once every machine has
-    that, `rotate --drop` forgets the old one. Running nodes notice a change within seconds.
-    """  # noqa: D301  # click's mark for lines to be left alone is the control character
+    To replace the key without downtime: `rotate` adds a new key, which is accepted alongside the old one.
+    Once every machine has both, `rotate --use` makes the new key the active one. Once every machine has that
+    change, `rotate --drop` removes the old key. Running nodes reload the key within seconds.
+    """  # noqa: D301 - \b stops click from rewrapping lines
 
 
-def _path(given: Path | None) -> Path:
+def _key_path(given: Path | None) -> Path:
     from wetware.cluster.keys.key_paths import cluster_key_path
 
     return cluster_key_path() if given is None else given
 
 
-def _new() -> ClusterKey:
+def _generate_key() -> ClusterKey:
     from wetware.cluster.keys.cluster_key import ClusterKey
 
     return ClusterKey(secrets.token_bytes(32))
@@ -89,11 +89,13 @@ def _load(path: Path) -> KeyRing:
     from wetware.cluster.keys.key_paths import load_ring
 
     if not path.exists():
-        raise CommandError(f"there is no cluster key at {path}", hint="`ww cluster key create` makes one")
+        raise CommandError(
+            f"there is no cluster key at {path}", hint="create one with `ww cluster key create`"
+        )
     return load_ring(path)
 
 
-def _shown(path: Path, ring: KeyRing, done: str = "", *, secret: bool = False) -> KeyShown:
+def _result(path: Path, ring: KeyRing, done: str = "", *, secret: bool = False) -> KeyShown:
     keys = [(item.id.hex(), item.show() if secret else "") for item in ring.keys]
     return KeyShown(str(path), done, keys)
 
@@ -102,23 +104,23 @@ def _shown(path: Path, ring: KeyRing, done: str = "", *, secret: bool = False) -
 @cluster_key_option
 @json_option
 def create(*, cluster_key: Path | None) -> KeyShown:
-    """Make a cluster key, where there is none yet."""
+    """Create a cluster key. Fails if one already exists."""
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.key_paths import save_ring
 
-    path = _path(cluster_key)
-    ring = KeyRing([_new()])
+    path = _key_path(cluster_key)
+    ring = KeyRing([_generate_key()])
     if not save_ring(path, ring, replace=False):
         raise CommandError(
-            f"there is a cluster key at {path} already",
+            f"a cluster key already exists at {path}",
             hint="`ww cluster key show` shows it, `ww cluster key rotate` replaces it step by step",
         )
-    return _shown(
+    return _result(
         path,
         ring,
-        f"made the cluster key {ring.keys[0].id.hex()} in {path}\n"
-        "hand it on with: ww cluster key show | ssh HOST ww cluster key import\n"
-        "nodes that are started from now on use it, and serve the network",
+        f"created the cluster key {ring.keys[0].id.hex()} in {path}\n"
+        "copy it to other machines with: ww cluster key show | ssh HOST ww cluster key import\n"
+        "nodes started from now on use it and listen on the network",
     )
 
 
@@ -126,17 +128,17 @@ def create(*, cluster_key: Path | None) -> KeyShown:
 @cluster_key_option
 @json_option
 def show(*, cluster_key: Path | None) -> KeyShown:
-    """Print the cluster key, for handing it on: whoever reads it can join the cluster."""
-    path = _path(cluster_key)
-    return _shown(path, _load(path), secret=True)
+    """Print the cluster key, to copy it to another machine. Anyone who reads it can join the cluster."""
+    path = _key_path(cluster_key)
+    return _result(path, _load(path), secret=True)
 
 
 @key.command("import", epilog="Example: ww cluster key import --replace < key")
 @cluster_key_option
-@click.option("--replace", is_flag=True, help="Put it in the place of the one that is there.")
+@click.option("--replace", is_flag=True, help="Overwrite an existing key.")
 @json_option
 def import_key(*, cluster_key: Path | None, replace: bool) -> KeyShown:
-    """Read a cluster key, or several, from stdin and keep it."""
+    """Read one or more cluster keys from stdin and save them."""
     import sys
 
     from wetware.base.text import decoded, lines_of
@@ -145,26 +147,24 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyShown:
 
     if sys.stdin.isatty():
         raise click.UsageError(
-            "the key would be read from this terminal; pipe it in: ww cluster key import < FILE"
+            "cannot read the key from a terminal; pipe it in: ww cluster key import < FILE"
         )
     said = lines_of(decoded(sys.stdin.buffer.read(65_536), "stdin"))
     ring = KeyRing([ClusterKey.parse(line) for _, line in said])
-    path = _path(cluster_key)
+    path = _key_path(cluster_key)
     if not save_ring(path, ring, replace=replace):
-        there = _load(path)
-        if [item.id for item in there.keys] == [item.id for item in ring.keys]:
-            return _shown(path, ring, f"{path} holds this cluster key already")
-        raise CommandError(
-            f"there is another cluster key at {path}", hint="--replace puts this one in its place"
-        )
+        existing = _load(path)
+        if [item.id for item in existing.keys] == [item.id for item in ring.keys]:
+            return _result(path, ring, f"{path} already contains this cluster key")
+        raise CommandError(f"there is another cluster key at {path}", hint="use --replace to overwrite it")
     names = ", ".join(item.id.hex() for item in ring.keys)
-    return _shown(path, ring, f"kept the cluster key {names} in {path}")
+    return _result(path, ring, f"saved the cluster key {names} in {path}")
 
 
 @key.command(epilog="Example: ww cluster key rotate --use")
 @client_options
-@click.option("--use", "step", flag_value="use", help="Second step: use the new key, accept the old one.")
-@click.option("--drop", "step", flag_value="drop", help="Third step: forget the keys that are not in use.")
+@click.option("--use", "step", flag_value="use", help="Step 2: activate the new key; still accept the old.")
+@click.option("--drop", "step", flag_value="drop", help="Step 3: remove all but the active key.")
 @click.option("--force", is_flag=True, help="With --drop: do not check that no secret needs the old key.")
 @json_option
 def rotate(*, step: str | None, force: bool, **options: Any) -> KeyShown:
@@ -172,35 +172,36 @@ def rotate(*, step: str | None, force: bool, **options: Any) -> KeyShown:
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.key_paths import save_ring
 
-    path = _path(options["cluster_key"])
+    path = _key_path(options["cluster_key"])
     ring = _load(path)
     if step is None:
         if len(ring.keys) > 1:
             raise CommandError(
-                "a rotation is under way: this cluster has a second key already",
-                hint="go on with --use, or end it with --drop",
+                "a rotation is already in progress: the cluster has a second key",
+                hint="continue with --use, or finish with --drop",
             )
-        changed = KeyRing([*ring.keys, _new()])
+        changed = KeyRing([*ring.keys, _generate_key()])
         done = (
-            f"made the key {changed.keys[1].id.hex()}, which is accepted besides {ring.keys[0].id.hex()}\n"
-            "next: give every machine both: ww cluster key show | ssh HOST ww cluster key import --replace\n"
+            f"added the key {changed.keys[1].id.hex()}, which is accepted alongside {ring.keys[0].id.hex()}\n"
+            "next: copy both to each host: ww cluster key show | ssh HOST ww cluster key import --replace\n"
             "then `ww cluster key rotate --use`"
         )
     elif len(ring.keys) < 2:
-        raise CommandError("no rotation is under way", hint="`ww cluster key rotate` begins one")
+        raise CommandError("no rotation is in progress", hint="start one with `ww cluster key rotate`")
     elif step == "use":
         changed = KeyRing([ring.keys[1], ring.keys[0], *ring.keys[2:]])
         done = (
-            f"the key {changed.keys[0].id.hex()} is in use now, and {changed.keys[1].id.hex()} accepted\n"
-            "next: hand this on to every machine, then `ww cluster key rotate --drop`"
+            f"the key {changed.keys[0].id.hex()} is now active; "
+            f"{changed.keys[1].id.hex()} is still accepted\n"
+            "next: copy the key to every machine, then `ww cluster key rotate --drop`"
         )
     else:
         changed = KeyRing(ring.keys[:1])
-        done = f"the key {changed.keys[0].id.hex()} is the only one now\nnext: hand this on to every machine"
+        done = f"the key {changed.keys[0].id.hex()} is now the only key\nnext: copy it to every machine"
         if not force and not _check_secrets(ring.keys[1:], options):
-            done += "\nno node runs here, so secrets were not checked; --peer names a node to ask"
+            done += "\nno node runs here, so secrets were not checked; use --peer to check"
     save_ring(path, changed, replace=True)
-    return _shown(path, changed, done)
+    return _result(path, changed, done)
 
 
 def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bool:

@@ -1,14 +1,14 @@
-"""`ww cluster run`: a program on nodes of the cluster, as if it ran here.
+"""`ww cluster run`: run a program on cluster nodes as if it ran locally.
 
-Rules that hold here:
+Invariants:
 
-1. The program runs on a node, and its output comes here. Unless it is detached, it ends with this command,
-   for whatever reason, and with the connection to the node through which the cluster was reached; the user
-   then gets a hint at `--detach`.
-2. The first Ctrl-C (or SIGTERM, SIGHUP) kills the program and waits for its end; the second one, or two
-   seconds without an end, ends this command, and with its connection the program.
-3. The exit code is the program's, or that of its exit reason, as with `ww run`. Of several processes, the
-   first that did not end with 0 counts, in the order in which they were placed.
+1. The program runs on a node, and its output is streamed here. Unless detached, it is killed when this
+   command exits for any reason, or when the connection to the entry node is lost. In the second case the user
+   gets a hint about `--detach`.
+2. The first Ctrl-C (or SIGTERM, SIGHUP) kills the program and waits for it to exit. A second signal, or two
+   seconds without an exit, ends this command; closing the connection then kills the program.
+3. Exit codes are the same as for `ww run`. With several processes, the exit code is the first non-zero one,
+   in placement order.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from wetware.cli.cluster_run_results import Ran, Started
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.following import drain, feed, follow, kill, tell_of
+from wetware.cli.following import announce_site, drain, feed, follow, kill
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.joining import client_options
 from wetware.cli.nodes import where_option
@@ -61,12 +61,15 @@ if TYPE_CHECKING:
 
 __all__ = ["run"]
 
-MOST = 10_000
-"""The most processes that one command starts."""
-SPAWN_PATIENCE = 600.0
-"""Seconds that a node has to fetch and compile a program; a dead node shows sooner, by its connection."""
-SLOW = 1.0
-"""Seconds after which the user is told the reason for waiting."""
+MAX_PROCESSES = 10_000
+"""The maximum number of processes that one command starts."""
+SPAWN_TIMEOUT_SECONDS = 600.0
+"""Time for a node to fetch and compile a program.
+
+A dead node is noticed sooner, when its connection drops.
+"""
+NOTICE_DELAY_SECONDS = 1.0
+"""Delay before the user is told why the command is waiting."""
 
 
 @click.command(
@@ -85,7 +88,7 @@ SLOW = 1.0
 )
 @click.option(
     "--spread",
-    type=click.IntRange(1, MOST),
+    type=click.IntRange(1, MAX_PROCESSES),
     metavar="N",
     help="Run N instances, spread evenly over the nodes.",
 )
@@ -201,10 +204,10 @@ class _Job:
         self.limits = limits_of(given)
 
     async def program(self) -> ProgramSource | Cid:
-        """The program, read and hashed for all nodes; or the CID of a program that a node keeps.
+        """Read and hash the program once for all nodes, or return its CID if FILE is one.
 
         Raises:
-            CommandError: the file does not exist, or is no program.
+            CommandError: the file does not exist, or is not a program.
         """
         from wetware.cli.kept_program import cid_of
         from wetware.cli.loading import INSPECT, loading
@@ -241,12 +244,12 @@ async def _run(
         await job.directories.read()
         missing = await job.directories.missing(cluster, job.volumes) if on is None else None
         rows = placed(cluster, on, spread, where, missing)
-        began = time.perf_counter()
+        started = time.perf_counter()
         processes = await _spawn_all(cluster, rows, job, program)
         entry = cluster.client.connection
         if job.detach:
             if job.serve is not None:
-                await asyncio.gather(*(tell_of(process) for process in processes))
+                await asyncio.gather(*(announce_site(process) for process in processes))
             short = [f"{p.pid}@{cluster.short[row.peer]}" for p, row in zip(processes, rows, strict=True)]
             return Started(cid, [process.address for process in processes], short)
 
@@ -256,7 +259,7 @@ async def _run(
         killing: list[asyncio.Future[None]] = []
         interrupts.on_first = kill_all
         if job.serve is not None:
-            killing += [asyncio.ensure_future(tell_of(process)) for process in processes]
+            killing += [asyncio.ensure_future(announce_site(process)) for process in processes]
             interrupts.on_first = lambda: killing.extend(
                 asyncio.ensure_future(drain(process)) for process in processes
             )
@@ -269,8 +272,8 @@ async def _run(
             label = f"{process.pid}@{cluster.short[row.peer]}: " if several else ""
             reason = await follow(process, label, raw=job.raw)
             if isinstance(reason, NodeLost) and process.node.through and entry.is_closed:
-                reason = NodeLost(process.node.through)  # the program's own node may live
-            return process.address, row, time.perf_counter() - began, reason
+                reason = NodeLost(process.node.through)  # the program's own node may still be alive
+            return process.address, row, time.perf_counter() - started, reason
 
         feeding = feed(processes) if job.stdin else None
         try:
@@ -289,15 +292,15 @@ async def _run(
 async def _spawn_all(
     cluster: Fleet, rows: Sequence[NodeRow], job: _Job, program: ProgramSource | Cid
 ) -> list[RemoteProcess]:
-    """Start a process for each row; several rows may name one node. If a process cannot start, end all."""
+    """Start one process per row (rows may repeat a node). If any fails to start, kill the others."""
     from wetware.cli.render import note
 
-    async def tell() -> None:
-        await asyncio.sleep(SLOW)
+    async def notify() -> None:
+        await asyncio.sleep(NOTICE_DELAY_SECONDS)
         note(f"waiting for {job.name} to be sent and compiled; each node caches the result")
 
-    telling = asyncio.create_task(tell())
-    ready = {row.peer: asyncio.ensure_future(_prepared(cluster, row, job, program)) for row in rows}
+    notifying = asyncio.create_task(notify())
+    ready = {row.peer: asyncio.ensure_future(_prepare_node(cluster, row, job, program)) for row in rows}
     tasks = [asyncio.ensure_future(_spawn(cluster, row, job, program, ready[row.peer])) for row in rows]
     try:
         return await asyncio.gather(*tasks)
@@ -310,22 +313,22 @@ async def _spawn_all(
                 await kill(done)
         raise
     finally:
-        telling.cancel()
+        notifying.cancel()
 
 
-async def _prepared(cluster: Fleet, row: NodeRow, job: _Job, program: ProgramSource | Cid) -> RemoteNode:
-    """Have a node fetch and compile the program; returns the node, with its own connection if possible."""
+async def _prepare_node(cluster: Fleet, row: NodeRow, job: _Job, program: ProgramSource | Cid) -> RemoteNode:
+    """Have a node fetch and compile the program. Return the node, connected directly if possible."""
     from wetware.cli.loading import INSPECT, loading
 
     node = await cluster.client.at(row.peer)
-    node.timeout = SPAWN_PATIENCE
-    with loading(f"{_there(cluster, row)}: {job.name}", lambda: INSPECT):
+    node.timeout = SPAWN_TIMEOUT_SECONDS
+    with loading(f"{_node_label(cluster, row)}: {job.name}", lambda: INSPECT):
         await node.prepare(program)
     node.timeout = cluster.timeout
     return node
 
 
-def _there(cluster: Fleet, row: NodeRow) -> str:
+def _node_label(cluster: Fleet, row: NodeRow) -> str:
     return f"{cluster.short[row.peer]} ({row.host})"
 
 
@@ -338,7 +341,7 @@ async def _spawn(
 ) -> RemoteProcess:
     from wetware import Limits
 
-    there, node = _there(cluster, row), await asyncio.shield(prepared)
+    label, node = _node_label(cluster, row), await asyncio.shield(prepared)
     try:
         process = await node.spawn(
             program,
@@ -351,7 +354,7 @@ async def _spawn(
             stderr="capture" if job.detach else "pipe",
             dirs={
                 **{each.guest: await _volume(node, each) for each in job.volumes},
-                **await job.directories.at(node, there),
+                **await job.directories.at(node, label),
             },
             executor="all" if job.granted == "all" else job.granted is not None,
             cap_store=job.cap_store,
@@ -364,7 +367,7 @@ async def _spawn(
             isolation="process" if job.isolated else "shared",
         )
     except LimitError as problem:
-        raise CommandError(f"{there}: {problem}", exit_code=ExitCode.LIMIT) from None
+        raise CommandError(f"{label}: {problem}", exit_code=ExitCode.LIMIT) from None
     return process
 
 

@@ -1,4 +1,4 @@
-"""The results of `ww cluster run`: detached processes, or the ends of processes."""
+"""The results of `ww cluster run`: the detached processes, or how the processes exited."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ __all__ = ["Ran", "Started"]
 
 @dataclass(frozen=True, slots=True)
 class Started:
-    """Detached processes: `pid@peer id` of each, and a short name."""
+    """Detached processes, by full address (`pid@peer id`) and by short address."""
 
     cid: str
     processes: Sequence[str]
@@ -29,27 +29,27 @@ class Started:
 
     @property
     def exit_code(self) -> int:
-        """0: all processes have started."""
+        """Always 0: all processes have started."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the short names, a line each."""
+        """Return the short addresses, one per line."""
         return [Text("\n".join(self.short))]
 
     def to_json(self) -> dict[str, object]:
-        """Return the program's CID, and the full names of the processes."""
+        """Return the program's CID and the full addresses of the processes."""
         return {"cid": self.cid, "processes": list(self.processes)}
 
 
 @dataclass(frozen=True, slots=True)
 class Ran:
-    """The ends of processes.
+    """The outcome of processes that ran to completion.
 
     Attributes:
         name: the program's name.
         cid: the program's CID.
-        ends: the name, node, duration in seconds, and exit reason of each process.
-        interrupted: the exit code of the signal that ended the command; 0 without one.
+        ends: the address, node, duration in seconds, and exit reason of each process.
+        interrupted: the exit code for the signal that interrupted the command, or 0.
     """
 
     name: str
@@ -60,11 +60,11 @@ class Ran:
 
     @property
     def exit_code(self) -> int:
-        """The exit code of the signal, or of the first process that did not end with 0."""
+        """The exit code for the signal, or else the first non-zero exit code of a process."""
         return self.interrupted or next((code for *_, end in self.ends if (code := end.exit_status)), 0)
 
     def blocks(self) -> Sequence[Block]:
-        """Return a line for each end that the exit code does not explain."""
+        """Return a line for each exit reason that the exit code does not convey."""
         if self.interrupted:
             return []
         several = len(self.ends) > 1

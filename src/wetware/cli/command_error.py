@@ -9,11 +9,11 @@ __all__ = ["CommandError"]
 
 
 class CommandError(WetwareError):
-    """A command that cannot do what it was asked to.
+    """A command failed.
 
     Attributes:
         exit_code: the exit code of `ww`.
-        hint: the remedy; empty where the message names it already.
+        hint: the remedy; empty if the message already includes it.
     """
 
     def __init__(self, message: str, *, exit_code: ExitCode = ExitCode.FAILED, hint: str = "") -> None:
@@ -22,5 +22,5 @@ class CommandError(WetwareError):
         self.hint = hint
 
     def to_json(self) -> dict[str, object]:
-        """Return the error for programs."""
+        """Return the error as a JSON object."""
         return {"error": str(self), "hint": self.hint, "exit_code": int(self.exit_code)}

@@ -1,4 +1,4 @@
-"""Completion of nodes and processes, for which the cluster is asked briefly: the shell waits meanwhile."""
+"""Shell completion of nodes and processes. The shell blocks meanwhile, so the timeout is short."""
 
 from __future__ import annotations
 
@@ -15,33 +15,33 @@ if TYPE_CHECKING:
 
 __all__ = ["complete_node", "complete_process"]
 
-PATIENCE = 1.0
+TIMEOUT_SECONDS = 1.0
 
 
-def complete_node(ctx: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
-    """The nodes whose names begin with `begun`."""
-    rows, _ = _ask(ctx, processes=False)
-    return node_items(rows, begun)
+def complete_node(ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[CompletionItem]:
+    """Return the nodes whose names start with `prefix`."""
+    rows, _ = _query_cluster(ctx, processes=False)
+    return node_items(rows, prefix)
 
 
-def complete_process(ctx: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
-    """The processes whose `PID@NODE` begins with `begun`."""
-    _, found = _ask(ctx, processes=True)
-    return [CompletionItem(name, help=line) for name, line in found if name.startswith(begun)]
+def complete_process(ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[CompletionItem]:
+    """Return the processes whose `PID@NODE` starts with `prefix`."""
+    _, found = _query_cluster(ctx, processes=True)
+    return [CompletionItem(name, help=line) for name, line in found if name.startswith(prefix)]
 
 
-def node_items(rows: list[NodeRow], begun: str) -> list[CompletionItem]:
-    """Completions by short name and by host. A host that several nodes share is left out."""
+def node_items(rows: list[NodeRow], prefix: str) -> list[CompletionItem]:
+    """Return completions by short name and by host, omitting hosts that have several nodes."""
     from wetware.cli.nodes import short_names
 
     short = short_names(rows)
     hosts = [row.host for row in rows]
     names = [(short[row.peer], row.host) for row in rows]
     names += [(row.host, short[row.peer]) for row in rows if hosts.count(row.host) == 1]
-    return [CompletionItem(name, help=line) for name, line in names if name and name.startswith(begun)]
+    return [CompletionItem(name, help=line) for name, line in names if name and name.startswith(prefix)]
 
 
-def _ask(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow], list[tuple[str, str]]]:
+def _query_cluster(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow], list[tuple[str, str]]]:
     from wetware.cli.fleet import fleet
 
     options = {name: ctx.params.get(name) for name in ("peers", "cluster_key")}
@@ -49,7 +49,7 @@ def _ask(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow], list[tu
     ns = ctx.params.get("ns") or "ww"
 
     async def ask() -> tuple[list[NodeRow], list[tuple[str, str]]]:
-        async with fleet(timeout=PATIENCE, ns=ns, **options) as cluster:
+        async with fleet(timeout=TIMEOUT_SECONDS, ns=ns, **options) as cluster:
             if not processes:
                 return cluster.rows, []
             found, _ = await cluster.processes(cluster.rows)
@@ -59,6 +59,6 @@ def _ask(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow], list[tu
                 for info in infos
             ]
 
-    with contextlib.suppress(Exception):  # a message would end up in the middle of the user's line
+    with contextlib.suppress(Exception):  # an error message would corrupt the user's command line
         return asyncio.run(ask())
     return [], []

@@ -1,4 +1,4 @@
-"""`ww completion`: the script with which a shell completes commands, options and files."""
+"""`ww completion`: print the shell script that completes commands, options and files."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class CompletionScript:
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> Sequence[Block]:
-        """Return the script and nothing else, since the shell reads it."""
+        """Return only the script, because the shell evaluates the output."""
         return [Text(self.script)]
 
     def to_json(self) -> dict[str, object]:
@@ -46,7 +46,7 @@ def completion(ctx: click.Context, shell: str) -> CompletionScript:
     bash:  eval "$(ww completion bash)"        in ~/.bashrc
     zsh:   eval "$(ww completion zsh)"         in ~/.zshrc
     fish:  ww completion fish > ~/.config/fish/completions/ww.fish
-    """  # noqa: D301  # \b is click's mark for lines that are not to be joined
+    """  # noqa: D301  # \b stops click from rewrapping lines
     kind = get_completion_class(shell)
     if kind is None:
         raise click.UsageError(f"completion is not available for {shell}")

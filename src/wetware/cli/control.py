@@ -1,4 +1,4 @@
-"""`ww kill`, `pause`, `resume` and `wait`: the control of the cluster's processes."""
+"""`ww kill`, `pause`, `resume` and `wait`: control processes anywhere in the cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class _TargetKind(Kind):
     name = "pid[@node]"
 
     def read(self, text: str) -> Target:
-        """Return the target: the pid, with the node if one is named."""
+        """Parse `PID` or `PID@NODE`."""
         try:
             return parse_target(text)
         except LocalError as error:
@@ -48,12 +48,12 @@ _targets = click.argument(
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """The processes that a command has changed, and those for which it failed.
+    """The processes that a command changed, and those for which it failed.
 
     Attributes:
-        verb: the change, such as "killed".
-        done: the changed processes, `pid@peer id` each.
-        failed: the names of the other processes, each with the reason.
+        verb: the action, such as "killed".
+        done: the changed processes, as `pid@peer id`.
+        failed: (target, reason) for each failure.
         code: the exit code of the first failure.
     """
 
@@ -69,7 +69,7 @@ class Done:
         return self.code
 
     def blocks(self) -> Sequence[Block]:
-        """Silence is success."""
+        """Return nothing: success is silent, and errors were already printed."""
         return []
 
     def to_json(self) -> dict[str, object]:
@@ -80,7 +80,7 @@ class Done:
         }
 
 
-def _do(
+def _apply_to_targets(
     verb: str,
     targets: Sequence[Target],
     options: dict[str, Any],
@@ -110,8 +110,10 @@ def _do(
     return asyncio.run(do())
 
 
-def _once(change: Callable[[RemoteProcess], Awaitable[None]]) -> Callable[[Fleet, Target], Awaitable[str]]:
-    """Make an action of a change that is never repeated: another user may have undone it meanwhile."""
+def _without_retry(
+    change: Callable[[RemoteProcess], Awaitable[None]],
+) -> Callable[[Fleet, Target], Awaitable[str]]:
+    """Wrap an operation that must not be retried, because another user may have reversed it meanwhile."""
 
     async def ask(cluster: Fleet, target: Target) -> str:
         process = await cluster.process(target)
@@ -139,7 +141,7 @@ def kill(*, targets: tuple[Target, ...], **options: Any) -> Done:
         await process.kill()
         return process.address
 
-    return _do("killed", targets, options, end)
+    return _apply_to_targets("killed", targets, options, end)
 
 
 @click.command(short_help="Pause processes until `ww resume`.", epilog="Example: ww pause 7@k3fWq9")
@@ -152,7 +154,9 @@ def pause(*, targets: tuple[Target, ...], force: bool, **options: Any) -> Done:
 
     A program that handles the pause event pauses itself; any other is stopped between two instructions.
     """
-    return _do("paused", targets, options, _once(lambda process: process.pause(force=force)))
+    return _apply_to_targets(
+        "paused", targets, options, _without_retry(lambda process: process.pause(force=force))
+    )
 
 
 @click.command(short_help="Resume paused processes.", epilog="Example: ww resume 7@k3fWq9")
@@ -160,16 +164,16 @@ def pause(*, targets: tuple[Target, ...], force: bool, **options: Any) -> Done:
 @client_options
 @json_option
 def resume(*, targets: tuple[Target, ...], **options: Any) -> Done:
-    """Let paused processes go on."""
-    return _do("resumed", targets, options, _once(lambda process: process.resume()))
+    """Resume paused processes."""
+    return _apply_to_targets("resumed", targets, options, _without_retry(lambda process: process.resume()))
 
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """The ends of processes.
+    """The exit reasons of processes.
 
     Attributes:
-        ends: the name and exit reason of each process, in the order of the command line.
+        ends: the address and exit reason of each process, in command-line order.
     """
 
     ends: Sequence[tuple[str, ExitReason]]
@@ -177,7 +181,7 @@ class Ended:
 
     @property
     def exit_code(self) -> int:
-        """The exit code of the first process that did not end with 0."""
+        """The first non-zero exit code of a process, or 0."""
         return next((code for _, reason in self.ends if (code := reason.exit_status)), 0)
 
     def blocks(self) -> Sequence[Block]:

@@ -1,12 +1,12 @@
-"""The run of one program on a node of its own, which lives as long as the command.
+"""Run one program on an embedded node that lives as long as the command.
 
-Rules that hold here:
+Invariants:
 
-1. The first signal kills the guest at once, and everything is closed in order; the second one, or `PATIENCE`
-   seconds without an end, ends this process at once.
-2. A signal before the guest exists stops the loading, and no program is run.
-3. A guest's output to a terminal passes the filter of `terminal.py`, unless the user asked for raw output.
-4. Success means that all output was written: if some was lost (on a full disk), the exit code is not 0.
+1. The first signal kills the guest and shuts down cleanly. A second signal, or a shutdown that takes too long
+   (see `interrupts.py`), ends this process immediately.
+2. A signal that arrives before the guest exists cancels loading, and no program runs.
+3. Guest output to a terminal is filtered by `terminal.py`, unless the user asked for raw output.
+4. Success means that all output was written. If any was lost (on a full disk), the exit code is not 0.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ if TYPE_CHECKING:
 
 __all__ = ["RunRequest", "RunResult", "hint_for", "run_embedded"]
 
-_SOURCES = frozenset({".c", ".cc", ".cpp", ".cxx", ".go", ".rs", ".zig"})
-_PROJECTS = ("go.mod", "Cargo.toml")
-_PYTHON = frozenset({".py", ".pyz"})
+_SOURCE_SUFFIXES = frozenset({".c", ".cc", ".cpp", ".cxx", ".go", ".rs", ".zig"})
+_PROJECT_FILES = ("go.mod", "Cargo.toml")
+_PYTHON_SUFFIXES = frozenset({".py", ".pyz"})
 
 
 @record(frozen=True, slots=True)
@@ -53,24 +53,24 @@ class RunRequest:
     """The program to run, with its arguments, grants and limits.
 
     Attributes:
-        program: the file, or the bytes of the program.
+        program: the program's path or bytes.
         name: the guest's name (`argv[0]`).
         arguments: the guest's arguments after its name.
-        environment: all the variables that the guest has.
-        grants: the directories that the guest has.
-        limits: the guest's limits, by the names of `wetware.Limits`; an absent limit has its default.
+        environment: the guest's complete environment.
+        grants: the directories to mount.
+        limits: keyword arguments for `wetware.Limits`; omitted limits have their defaults.
         stdin: whether the guest reads this process's stdin.
-        isolated: whether the guest has an operating-system process to itself.
+        isolated: whether the guest runs in a separate operating-system process.
         raw_output: whether the guest's output reaches a terminal unfiltered.
-        executor: whether the guest's session holds an executor; "all" for one of the whole node.
-        cap_store: whether the guest's session holds the capability store of the node.
-        trace: called with each message of the guest's connection, as one line.
+        executor: whether to grant an executor; "all" grants access to every process of the node.
+        cap_store: whether to grant the node's capability store.
+        trace: called with one line for each RPC message of the guest.
         http: the HTTP requests that the guest may send.
         tcp: the connections that the guest may open.
-        capabilities: the objects that the guest may call, by their names.
-        serve: the address and settings of a program that serves; else None.
-        compile_time: the longest that compiling may take, in seconds; None for the node's own limit.
-        fetch: whether to fetch the packages that the head of a Python file names.
+        capabilities: the objects that the guest may call, by name.
+        serve: the address and settings if the program is a web application, else None.
+        compile_time: the compile timeout in seconds; None for the node's default.
+        fetch: whether to download the packages listed in a Python file's script block.
     """
 
     program: Path | bytes
@@ -95,15 +95,15 @@ class RunRequest:
 
 @record(frozen=True, slots=True)
 class RunResult:
-    """The end of the program's process.
+    """How the program's process exited.
 
     Attributes:
         name: the program's name.
         exit_code: the exit code of `ww`.
-        reason: the exit reason, in words.
-        summary: the summary of the run, ready for JSON.
-        quiet: whether the exit code says it all (the guest ended by itself, with a code that fits a shell).
-        hint: a grant that the program may have lacked; empty where none is known.
+        reason: the exit reason as text.
+        summary: a JSON-serializable summary of the run.
+        quiet: whether the exit code is enough (the guest exited by itself, with a code of at most 255).
+        hint: a grant that the program may have lacked; empty if none is known.
     """
 
     name: str
@@ -115,7 +115,7 @@ class RunResult:
     stream: Literal["stdout", "stderr"] = "stderr"
 
     def blocks(self) -> Sequence[Block]:
-        """Return the exit reason, unless the exit code says it all, and the hint."""
+        """Return the exit reason, unless `quiet` is set, and the hint."""
         said = [] if self.quiet else [Text(f"ww: {self.name}: {self.reason}")]
         return [*said, Text(f"hint: {self.hint}")] if self.hint else said
 
@@ -125,16 +125,16 @@ class RunResult:
 
 
 class _Outputs:
-    """The streams of this command that programs write to."""
+    """Tracks the output streams of this command that guests write to."""
 
     def __init__(self, *, raw: bool) -> None:
         self._raw = raw
         self._streams: dict[int, SharedOutput] = {}
-        # the command itself reports lost output, with its exit code
+        # The command reports lost output itself, with a message and its exit code.
         logging.getLogger("wetware.wasm.streams.shared_output").setLevel(logging.ERROR)
 
     def clean(self, stream: SharedOutput) -> Callable[[bytes], bytes] | None:
-        """Make the filter for a process's output to a stream; None for a stream that is no terminal."""
+        """Return an escape filter for one process's output, or None if the stream is not a terminal."""
         self._streams[id(stream)] = stream
         if self._raw or stream.filetype != FILETYPE_CHARACTER_DEVICE:
             return None
@@ -143,13 +143,13 @@ class _Outputs:
         return EscapeFilter(sys.stdout.encoding).feed
 
     async def drain(self) -> None:
-        """Wait until the readers of all streams have taken the output."""
+        """Wait until all buffered output has been written."""
         for stream in self._streams.values():
             await stream.drain()
 
     @property
     def failure(self) -> OSError | None:
-        """The error with which output was lost; None if all was written."""
+        """The error that caused output to be lost, or None if all output was written."""
         return next((stream.failed for stream in self._streams.values() if stream.failed), None)
 
 
@@ -159,23 +159,23 @@ async def run_embedded(
     on_slow: Callable[[Callable[[], float | None]], object],
     on_loaded: Callable[[], object],
 ) -> RunResult:
-    """Run the program to its end on a node that lives as long.
+    """Start a node, run the program until it exits, and close the node.
 
     Args:
         request: the program, with its arguments, grants and limits.
-        on_slow: called when compiling takes longer than half a second, with a function that returns the
-            estimated progress, from 0 to 1; None where it is unknown.
-        on_loaded: called when the program is about to start.
+        on_slow: called if compiling takes longer than half a second. It receives a function that returns the
+            estimated progress from 0 to 1, or None if that is unknown.
+        on_loaded: called just before the program starts.
 
     Raises:
-        CommandError: the program cannot be run (126, 127), or a signal came before it ran.
+        CommandError: the program cannot be run (126, 127), or a signal arrived before it started.
         WetwareError: the node failed.
     """
     return await interruptible(lambda interrupts: _load_and_run(request, interrupts, on_slow, on_loaded))
 
 
 def _runs_alone(request: RunRequest) -> bool:
-    """Whether the node will run one core module alone."""
+    """Return whether the node will run a single core module and nothing else."""
     if request.executor or request.serve is not None:
         return False
     from wetware.wasm.loading.module import ModuleKind, kind_of
@@ -201,7 +201,7 @@ async def _load_and_run(
     async with Node(
         clean=outputs.clean, load_seconds=request.compile_time, command=_runs_alone(request)
     ) as node:
-        began = time.perf_counter()
+        started = time.perf_counter()
         with loading(request.name, lambda: hint_for(request)):
             program = await node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
         loaded = time.perf_counter()
@@ -209,7 +209,7 @@ async def _load_and_run(
         process = await _spawn(node, program, request)
         interrupts.on_first = process.kill
         if process.site is not None:
-            _tell_of(process.site, interrupts)
+            _announce_site(process.site, interrupts)
         reason = await process.monitor()
         ended = time.perf_counter()
         info = process.info()
@@ -234,40 +234,40 @@ async def _load_and_run(
             "exit_code": status,
             "code": reason.wait_code,
             "reason": {**reason.to_dict(), "text": words},
-            "seconds": {"load": loaded - began, "run": ended - loaded, "cpu": info.cpu},
+            "seconds": {"load": loaded - started, "run": ended - loaded, "cpu": info.cpu},
             "bytes": {"memory": info.memory, "output": info.output},
             "lost": lost or None,
         },
         # a reader that closes the pipe, as `head` does, needs no message about it
         quiet=interrupts.received is not None
         or (usual and (not lost or isinstance(failure, BrokenPipeError))),
-        hint=_missing(request, process, program, reason),
+        hint=_missing_grant_hint(request, process, program, reason),
     )
 
 
-def _tell_of(site: Site, interrupts: Interrupts) -> None:
-    """Print the address of a program that serves; have the first signal drain its site."""
+def _announce_site(site: Site, interrupts: Interrupts) -> None:
+    """Print a web application's address once it is ready, and make the first signal drain it."""
     from wetware.cli.render import note
     from wetware.serving.settings import GRACE
 
-    async def tell() -> None:
+    async def announce() -> None:
         if await site.ready():
             note(f"serving at {site.address}")
 
     def drain() -> None:
-        telling.cancel()
+        announcing.cancel()
         draining.append(asyncio.ensure_future(site.drain()))
 
-    telling = asyncio.ensure_future(tell())
+    announcing = asyncio.ensure_future(announce())
     draining: list[asyncio.Future[None]] = []
     interrupts.on_first = drain
     interrupts.patience += GRACE
 
 
-def _missing(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
-    """The hint for a program that has failed, and has used its session, which held no executor.
+def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
+    """Return a hint if a failed program requested its session but was not granted an executor.
 
-    Empty for Python programs: their interpreter explains a missing grant itself.
+    Python programs get no hint, because their interpreter explains a missing grant itself.
     """
     failed = isinstance(reason, Trapped) or (isinstance(reason, Exited) and reason.code != 0)
     asked = process.connection is not None and process.connection.asked
@@ -277,15 +277,15 @@ def _missing(request: RunRequest, process: Process, program: Program, reason: Ex
 
 
 def hint_for(request: RunRequest) -> str:
-    """The remedy for a program that cannot be run; empty where the message names it."""
+    """Return the remedy for a program that cannot run, or "" if the error message includes it."""
     program = request.program
     if not isinstance(program, bytes):
-        if program.suffix in _SOURCES or any((program / file).is_file() for file in _PROJECTS):
+        if program.suffix in _SOURCE_SUFFIXES or any((program / file).is_file() for file in _PROJECT_FILES):
             return f"build it first: ww build {shlex.quote(str(program))}"
         if program.is_dir() and not (program / "__main__.py").exists():
             return "use ww new to create a runnable project"
-        if program.is_dir() or program.suffix in _PYTHON:
-            return ""  # the message has it all
+        if program.is_dir() or program.suffix in _PYTHON_SUFFIXES:
+            return ""  # the error message includes the remedy
     return INSPECT
 
 
@@ -299,7 +299,7 @@ async def _spawn(node: Node, program: Program, request: RunRequest) -> Process:
             name=request.name,
             env=request.environment,
             dirs=[Dir(grant.host, grant.guest, writable=grant.writable) for grant in request.grants],
-            limits=Limits(**request.limits),  # type: ignore[arg-type]  # the options' types are the limits'
+            limits=Limits(**request.limits),  # type: ignore[arg-type]  # click has checked the types
             stdin="inherit" if request.stdin else "closed",
             executor=request.executor,
             cap_store=request.cap_store,

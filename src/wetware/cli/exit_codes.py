@@ -1,7 +1,7 @@
-"""The exit codes of `ww`; `docs/exit-codes.md` holds the same table, and a test compares the two.
+"""The exit codes of `ww`. A test checks that `docs/exit-codes.md` has the same table.
 
-0 to 255 belong to the guest wherever it ended by itself, as with `env`, `timeout` and every shell: a caller
-that must tell a guest's own 124 from a deadline asks for the summary (`ww run --json`).
+If the guest exits by itself, `ww` passes on its code from 0 to 255, like `env`, `timeout` and shells. To
+distinguish a guest's own 124 from a deadline, read the summary (`ww run --json`).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ __all__ = ["MEANINGS", "ExitCode", "markdown_table"]
 
 
 class ExitCode(IntEnum):
-    """The exit codes that `ww` itself gives."""
+    """The exit codes that `ww` itself produces."""
 
     OK = 0
     FAILED = 1
@@ -45,7 +45,7 @@ MEANINGS: dict[ExitCode, str] = {
 
 
 def markdown_table() -> str:
-    """Return the table of `docs/exit-codes.md`."""
+    """Return the table for `docs/exit-codes.md`."""
     rows = [f"| {code.value} | {MEANINGS[code]} |" for code in ExitCode]
     return "\n".join(
         ["| code | meaning |", "| ---: | --- |", *rows, "| any other | the guest's own exit code |"]

@@ -1,14 +1,14 @@
-"""All nodes of a cluster, for a command that has reached one of them.
+"""Access to all nodes of a cluster through the *entry node*, the first one that a command reaches.
 
-Rules that hold here:
+Invariants:
 
-1. The user is told of every node that could not be asked, by name and with the reason, on stderr and in the
-   exit code. The answers of the other nodes are shown all the same.
-2. A process that is named by its pid alone is looked for on every node, and has to be the only one with that
-   pid. If a node cannot be asked, that is unknown, and an error.
+1. Every unreachable node is reported by name and with the reason, on stderr and in the exit code. The
+   responses of the other nodes are still shown.
+2. A pid without a node is looked up on every node, and must be unique. If any node is unreachable, uniqueness
+   cannot be checked, which is an error.
 3. No call waits longer than `--timeout`.
-4. When the node that was reached first is lost, questions are repeated through another one
-   (`cluster_client.py`); calls that change something are not.
+4. If the entry node is lost, read-only calls are retried through another node (`cluster_client.py`). Calls
+   that change state are not retried.
 """
 
 from __future__ import annotations
@@ -39,17 +39,17 @@ __all__ = ["Fleet", "Unreachable", "fleet"]
 
 T = TypeVar("T")
 
-AT_ONCE = 64
-"""The number of nodes that are dialled at the same time."""
+MAX_CONCURRENT_DIALS = 64
+"""The maximum number of nodes that are dialled concurrently."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unreachable:
-    """A node that could not be asked.
+    """A node that did not respond.
 
     Attributes:
         row: the node.
-        why: the reason, in words.
+        why: the reason as text.
     """
 
     row: NodeRow
@@ -57,24 +57,24 @@ class Unreachable:
 
 
 class Fleet:
-    """The nodes of a cluster, as one node knows them.
+    """The nodes of a cluster, as seen by the entry node.
 
     Attributes:
         rows: all nodes.
-        short: the short names of the nodes, by peer id.
-        here: the node that was reached first.
-        timeout: seconds that each node has for an answer.
+        short: the nodes' short names, by peer id.
+        here: the entry node.
+        timeout: the time that each node has to respond, in seconds.
     """
 
     def __init__(self, client: ClusterClient, rows: list[NodeRow], timeout: float) -> None:
         self.timeout = timeout
         self.client = client
-        self._see(rows)
+        self._set_nodes(rows)
         self._through = client.connection
         self._nodes: dict[str, RemoteNode] = {}
-        self._dials = asyncio.Semaphore(AT_ONCE)
+        self._dials = asyncio.Semaphore(MAX_CONCURRENT_DIALS)
 
-    def _see(self, rows: list[NodeRow]) -> None:
+    def _set_nodes(self, rows: list[NodeRow]) -> None:
         client = self.client
         self.rows = rows
         self.here = next((row for row in rows if row.peer == str(client.node)), None) or NodeRow(
@@ -85,25 +85,25 @@ class Fleet:
         self.short = short_names(self.rows)
 
     async def look_again(self) -> None:
-        """Learn which nodes there are now. Raises as `ClusterClient.nodes`."""
-        self._see([NodeRow.of(record) for record in await self.client.nodes()])
+        """Refresh the list of nodes. Raises the same errors as `ClusterClient.nodes`."""
+        self._set_nodes([NodeRow.of(record) for record in await self.client.nodes()])
 
     def chosen(self, names: Iterable[str], where: Iterable[str]) -> list[NodeRow]:
-        """The named nodes, or all nodes if none is named, as far as they fit every condition."""
+        """Return the named nodes (all nodes if none is named) that match every condition."""
         conditions = [parse_condition(text) for text in where]
         named = list({row.peer: row for row in (find_node(name, self.rows) for name in names)}.values())
         return [row for row in named or self.rows if fits(row, conditions)]
 
     async def node(self, row: NodeRow) -> RemoteNode:
-        """Connect to a node, through the node that was reached first.
+        """Connect to a node through the entry node.
 
         Raises:
             BrokenError: the node cannot be reached.
-            RemoteError: the node does not let this account in, or the node between refuses to introduce it.
+            RemoteError: the node denies this account, or the entry node refuses to introduce it.
         """
         first = await self.client.reached()
         first.timeout = self.timeout
-        if self._through is not self.client.connection:  # nodes dialled over the lost one are lost, too
+        if self._through is not self.client.connection:  # nodes dialled over the lost connection are unusable
             self._through = self.client.connection
             self._nodes.clear()
         if row.peer == first.peer:
@@ -120,17 +120,17 @@ class Fleet:
     async def ask_all(
         self, rows: Iterable[NodeRow], question: Callable[[RemoteNode], Awaitable[T]]
     ) -> tuple[dict[str, T], list[Unreachable]]:
-        """Ask several nodes at once; returns the answers by peer id, and the nodes that gave none.
+        """Query several nodes concurrently. Return the responses by peer id, and the unreachable nodes.
 
         Args:
             rows: the nodes.
-            question: asks one node; it may be called twice, and so must change nothing.
+            question: queries one node. It may be retried, so it must not change anything.
         """
 
         async def ask(row: NodeRow) -> T | Unreachable:
             try:
                 async with asyncio.timeout(self.timeout):
-                    return await self.client.repeat(partial(self._ask, row, question))
+                    return await self.client.repeat(partial(self._query_node, row, question))
             except TimeoutError:
                 return Unreachable(row, f"no answer within {self.timeout:g} s")
             except WetwareError as error:
@@ -147,7 +147,7 @@ class Fleet:
                 good[row.peer] = answer
         return good, bad
 
-    async def _ask(
+    async def _query_node(
         self, row: NodeRow, question: Callable[[RemoteNode], Awaitable[T]], _first: RemoteNode
     ) -> T:
         return await question(await self.node(row))
@@ -155,34 +155,34 @@ class Fleet:
     async def processes(
         self, rows: Iterable[NodeRow], *, ended: bool = False
     ) -> tuple[dict[str, list[ProcessInfo]], list[Unreachable]]:
-        """The processes of nodes, by pid; with `ended`, also ended ones that the nodes remember."""
+        """List each node's processes in pid order. With `ended`, include exited ones that it remembers."""
 
         async def ask(node: RemoteNode) -> list[ProcessInfo]:
             living = await node.ps()
             if not ended:
                 return living
-            # a process that ends between the two questions is in both answers; the second one is newer
+            # A process that exits between the two calls is in both lists. The second is newer.
             both = {(info.pid, info.created): info for info in (*living, *await node.ended())}
             return [both[key] for key in sorted(both)]
 
         return await self.ask_all(rows, ask)
 
     async def named(self, target: Target) -> NamedProcess:
-        """The process that a target names, found again when the node between is lost. Raises as `process`."""
+        """Like `process`, but the returned handle finds the process again if the entry node is lost."""
         return NamedProcess(self.client, *await self._find(target))
 
     async def process(self, target: Target) -> RemoteProcess:
-        """The process that a target names.
+        """Find the process that a target refers to.
 
         Raises:
-            CommandError: no process, or several, have this name.
-            BrokenError: the process's node, or a node that may have the process, cannot be reached.
+            CommandError: no process matches the target, or several do.
+            BrokenError: a node that has, or might have, the process cannot be reached.
         """
         process, _ = await self._find(target)
         return process
 
     async def _find(self, target: Target) -> tuple[RemoteProcess, Connection]:
-        """The process, and the connection through which it was found."""
+        """Return the process, and the connection through which it was found."""
         if target.node:
             try:
                 row = find_node(target.node, self.rows)
@@ -224,12 +224,12 @@ class Fleet:
                     f"{self.short[row.peer]} ({row.host}): {error}", exit_code=ExitCode.NOT_FOUND
                 ) from None
 
-        return await self.client.repeat(partial(self._ask, row, find))
+        return await self.client.repeat(partial(self._query_node, row, find))
 
 
 @contextlib.asynccontextmanager
 async def fleet(*, timeout: float, **options: Any) -> AsyncIterator[Fleet]:  # noqa: ASYNC109 - an option of the command line
-    """Connect to the cluster that the options name."""
+    """Connect to the cluster that the command-line options select."""
     async with connected(timeout=timeout, reconnect=True, **options) as client:
         try:
             async with asyncio.timeout(timeout):

@@ -1,4 +1,4 @@
-"""Processes on other nodes, as if they ran here: their output, this command's input, and their end."""
+"""Attach to remote processes: show their output, forward this command's input, and wait for them to exit."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
 
-__all__ = ["drain", "feed", "follow", "kill", "tell_of"]
+__all__ = ["announce_site", "drain", "feed", "follow", "kill"]
 
 
-async def tell_of(process: RemoteProcess) -> None:
-    """Print the address at which a program serves, once it does."""
+async def announce_site(process: RemoteProcess) -> None:
+    """Print a web application's address once it is ready."""
     from wetware.cli.render import note
     from wetware.errors import WetwareError
 
     if process.site is not None:
-        with contextlib.suppress(WetwareError):  # the process has ended, which is reported elsewhere
+        with contextlib.suppress(WetwareError):  # the process has exited, which is reported elsewhere
             await process.site.ready()
             note(f"{process.address}: serving at {await process.site.address()}")
 
 
 async def drain(process: RemoteProcess) -> None:
-    """Have a program that serves answer the requests that it has begun, and end."""
+    """Let a web application finish its in-flight requests and exit. If that fails, kill it."""
     from wetware.errors import WetwareError
 
     try:
@@ -39,7 +39,7 @@ async def drain(process: RemoteProcess) -> None:
 
 
 async def kill(process: RemoteProcess) -> None:
-    """End a process; print an error where that fails."""
+    """Kill a process, and print an error if that fails."""
     from wetware.errors import WetwareError
 
     try:
@@ -51,7 +51,7 @@ async def kill(process: RemoteProcess) -> None:
 
 
 async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason:
-    """Show the output of a process until it has ended, and all of its output is here."""
+    """Stream a process's output until it has exited and all output has arrived. Return the exit reason."""
     from wetware.cli.streams import Destination
     from wetware.errors import BrokenError
     from wetware.spawn.process import CHUNK_BYTES
@@ -61,7 +61,7 @@ async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason
             while content := await read(CHUNK_BYTES):
                 destination.write(content)
         except BrokenError:
-            pass  # the process has ended, or its node is lost: `monitor` reports that
+            pass  # the process has exited, or its node is lost: `monitor` reports that
         finally:
             destination.close()
 
@@ -74,7 +74,7 @@ async def follow(process: RemoteProcess, label: str, *, raw: bool) -> ExitReason
 
 
 def feed(processes: Sequence[RemoteProcess]) -> asyncio.Task[None]:
-    """Copy this command's input to the process; of several processes, each gets all of it."""
+    """Start a task that copies this command's stdin to each of the processes."""
     from wetware.cli.local_input import chunks
     from wetware.errors import WetwareError
 

@@ -1,4 +1,4 @@
-"""`ww help`: the same text as `--help` of a command."""
+"""`ww help`: show the same text as a command's `--help`."""
 
 from __future__ import annotations
 
@@ -33,17 +33,17 @@ class Help:
         return {"help": self.text}
 
 
-def _complete(ctx: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
-    """The commands whose names begin with `begun`, of the group that is named already."""
+def _complete(ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[CompletionItem]:
+    """Return the subcommands of the group typed so far whose names start with `prefix`."""
     context = _context(ctx.find_root(), ctx.params.get("command") or ())
     group = context.command
     if not isinstance(group, click.Group):
         return []
-    return [CompletionItem(name) for name in group.list_commands(context) if name.startswith(begun)]
+    return [CompletionItem(name) for name in group.list_commands(context) if name.startswith(prefix)]
 
 
 def _context(context: click.Context, names: Sequence[str]) -> click.Context:
-    """The context of the command with these words.
+    """Return the click context of the command with this path.
 
     Raises:
         CommandError: the command does not exist.
@@ -64,5 +64,5 @@ def _context(context: click.Context, names: Sequence[str]) -> click.Context:
 @click.argument("command", nargs=-1, shell_complete=_complete)
 @click.pass_context
 def help_(ctx: click.Context, command: tuple[str, ...]) -> Help:
-    """Show the help of COMMAND, as its --help does; without one, the list of commands."""
+    """Show the help of COMMAND, or list the commands if none is given."""
     return Help(_context(ctx.find_root(), command).get_help())

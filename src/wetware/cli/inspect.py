@@ -1,4 +1,4 @@
-"""`ww inspect`: the kind of a program, what it imports, and whether it would run here."""
+"""`ww inspect`: show a program's type, imports and exports, and whether it can run here."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ if TYPE_CHECKING:
 
 __all__ = ["Inspection", "inspect", "inspect_bytes", "requests_of"]
 
-LARGEST = 1024 * 1024 * 1024
-"""The largest file that is read, in bytes: no node accepts such a program."""
-_SHOWN = 40  # rows of a table; a Go program exports one name, a careless C program thousands
+MAX_FILE_BYTES = 1024 * 1024 * 1024
+"""The maximum file size. No node accepts a larger program."""
+_MAX_ROWS = 40  # per table; a Go program exports one name, but a C program may export thousands
 
 # The purposes of WASI preview 1 functions. The longest prefix of a function's name decides.
-_GROUPS = {
+_WASI_PURPOSES = {
     "args_": "arguments",
     "clock_": "clock",
     "environ_": "environment",
@@ -51,20 +51,20 @@ _GROUPS = {
 
 @dataclass(frozen=True, slots=True)
 class Inspection:
-    """The declarations of a program's file, which is not run.
+    """What a program file declares, found without running it.
 
     Attributes:
-        name: the name of the file.
-        cid: the CID of the program; for WebAssembly text, that of its translation.
+        name: the file name.
+        cid: the program's CID; for WebAssembly text, the CID of the binary form.
         kind: "core module", "component", "WebAssembly text", "Python program" or "no WebAssembly".
-        size: the size of the file in bytes.
-        problems: the reasons why the program would not run; empty where it would.
-        memory: the size of all memories at the start, in bytes; None where it is unknown.
-        requests: the imported functions of WASI: purpose -> names.
-        imports: the other imports: (module, name, kind and type).
-        exports: the exports: (name, kind and type).
+        size: the file size in bytes.
+        problems: the reasons why the program cannot run; empty if it can.
+        memory: the total initial memory size in bytes; None if unknown.
+        requests: the imported WASI functions, grouped by purpose.
+        imports: the other imports, as (module, name, kind and type).
+        exports: the exports, as (name, kind and type).
         files: the files of a Python program.
-        packages: name and version of each package in a Python program.
+        packages: the name and version of each package in a Python program.
     """
 
     name: str
@@ -82,11 +82,11 @@ class Inspection:
 
     @property
     def exit_code(self) -> int:
-        """0 where the program would run, 126 where it would not."""
+        """0 if the program can run, else 126."""
         return ExitCode.NOT_RUNNABLE if self.problems else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the facts, then the imports and exports."""
+        """Return the summary, then the imports and exports."""
         rows = [("name", self.name), ("kind", self.kind), ("size", format_size(self.size)), ("cid", self.cid)]
         if self.memory is not None:
             rows.append(("memory", f"{format_size(self.memory)} at the start"))
@@ -102,11 +102,11 @@ class Inspection:
         if self.imports:
             blocks.append(_table("other imports", ("module", "name", "type"), self.imports))
         if self.exports:
-            blocks.append(_table("shows", ("name", "type"), self.exports))
+            blocks.append(_table("exports", ("name", "type"), self.exports))
         return blocks
 
     def to_json(self) -> dict[str, object]:
-        """Return everything, under the names of the attributes."""
+        """Return all attributes."""
         return {
             "name": self.name,
             "cid": self.cid,
@@ -126,9 +126,9 @@ class Inspection:
 
 
 def _table(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
-    shown = list(rows[:_SHOWN])
-    if len(rows) > _SHOWN:
-        shown.append([f"… and {len(rows) - _SHOWN} more (--json has all)", *[""] * (len(columns) - 1)])
+    shown = list(rows[:_MAX_ROWS])
+    if len(rows) > _MAX_ROWS:
+        shown.append([f"… and {len(rows) - _MAX_ROWS} more (--json has all)", *[""] * (len(columns) - 1)])
     return Table(title, columns, shown)
 
 
@@ -149,20 +149,20 @@ def inspect(*, file: str) -> Inspection:
         return _inspect_source(path)
     try:
         with path.open("rb") as stream:
-            content = stream.read(LARGEST + 1)
+            content = stream.read(MAX_FILE_BYTES + 1)
     except OSError as problem:
         missing = problem.errno in {errno.ENOENT, errno.ENOTDIR}
         raise CommandError(
             f"{file}: {problem.strerror}",
             exit_code=ExitCode.NOT_FOUND if missing else ExitCode.NOT_RUNNABLE,
         ) from None
-    if len(content) > LARGEST:
+    if len(content) > MAX_FILE_BYTES:
         raise CommandError(f"{file} is too large to be a program", exit_code=ExitCode.NOT_RUNNABLE)
     return inspect_bytes(Path(file).name, content)
 
 
 def _inspect_source(path: Path) -> Inspection:
-    """Inspect Python sources as the program that they become when they are run."""
+    """Bundle Python sources as `ww run` would, and inspect the result."""
     from wetware.wasm.python.bundle import BundleError, bundle
 
     if not path.exists():
@@ -174,7 +174,7 @@ def _inspect_source(path: Path) -> Inspection:
 
 
 def inspect_bytes(name: str, content: bytes) -> Inspection:
-    """Read what the content of a file declares."""
+    """Inspect the content of a program file."""
     from wetware.base.text import without_mark
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.module import ModuleKind, kind_of, read_module
@@ -263,6 +263,6 @@ def requests_of(functions: Sequence[str]) -> dict[str, list[str]]:
     """Group the names of WASI functions by purpose; unknown names are under "unknown"."""
     groups: dict[str, list[str]] = {}
     for function in sorted(functions):
-        prefix = max((p for p in _GROUPS if function.startswith(p)), key=len, default="")
-        groups.setdefault(_GROUPS.get(prefix, "unknown"), []).append(function)
+        prefix = max((p for p in _WASI_PURPOSES if function.startswith(p)), key=len, default="")
+        groups.setdefault(_WASI_PURPOSES.get(prefix, "unknown"), []).append(function)
     return dict(sorted(groups.items()))

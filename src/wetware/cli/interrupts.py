@@ -1,9 +1,9 @@
-"""The signals that end a command which runs a program.
+"""Signal handling for commands that run a program.
 
-Rules that hold here:
+Invariants:
 
-1. The first signal does what the command has set, which ends the program; the second one, or `PATIENCE`
-   seconds without an end (or as many as the command has set), ends this process at once.
+1. The first signal calls the command's handler, which stops the program. A second signal ends this process
+   immediately, as does a timeout after the first (`EXIT_TIMEOUT_SECONDS`, which a command can extend).
 2. A signal that is ignored (`nohup`) stays ignored.
 """
 
@@ -25,8 +25,8 @@ __all__ = ["SIGNALS", "Interrupts", "interruptible"]
 
 T = TypeVar("T")
 
-PATIENCE = 2.0
-"""Seconds from the first signal to the end in any case: a compilation cannot be interrupted."""
+EXIT_TIMEOUT_SECONDS = 2.0
+"""Time from the first signal to a forced exit, which is needed because compilation cannot be interrupted."""
 
 SIGNALS = {
     signal.SIGINT: ExitCode.INTERRUPTED,
@@ -36,55 +36,55 @@ SIGNALS = {
 
 
 class Interrupts:
-    """The signals that end a command, and their present effect.
+    """Handles the signals that stop a command.
 
     Args:
-        loop: the event loop of the command.
-        cancel: cancels the command's work: the effect of the first signal, unless `on_first` is changed.
+        loop: the command's event loop.
+        cancel: cancels the command's work. The first signal calls it, unless `on_first` is replaced.
 
     Attributes:
-        patience: seconds that the command has to end after the first signal.
+        patience: the time that the command has to exit after the first signal, in seconds.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, cancel: Callable[[], object]) -> None:
         self.received: signal.Signals | None = None
-        self.patience = PATIENCE
+        self.patience = EXIT_TIMEOUT_SECONDS
         self.cancel = self.on_first = cancel
         self._loop = loop
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
         """Handle the signals while the block runs. A signal that is ignored (`nohup`) stays ignored."""
-        mine = [number for number in SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
-        before = {number: signal.getsignal(number) for number in mine}
-        for number in mine:
+        handled = [number for number in SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
+        before = {number: signal.getsignal(number) for number in handled}
+        for number in handled:
             self._loop.add_signal_handler(number, self._receive, number)
         try:
             yield
         finally:
-            for number in mine:
+            for number in handled:
                 self._loop.remove_signal_handler(number)
                 signal.signal(number, before[number])
 
     def _receive(self, number: signal.Signals) -> None:
         if self.received is not None:
-            self._leave()
+            self._force_exit()
         self.received = number
-        self._loop.call_later(self.patience, self._leave)
+        self._loop.call_later(self.patience, self._force_exit)
         self.on_first()
 
-    def _leave(self) -> None:
+    def _force_exit(self) -> None:
         os._exit(SIGNALS[self.received or signal.SIGINT])
 
 
 async def interruptible(work: Callable[[Interrupts], Awaitable[T]]) -> T:
-    """Do the work of a command. The first signal cancels it, unless `Interrupts.on_first` is changed.
+    """Run a command's work. The first signal cancels it, unless `Interrupts.on_first` is replaced.
 
     Raises:
-        CommandError: a signal has ended the work.
+        CommandError: a signal interrupted the work.
     """
     task = asyncio.current_task()
-    if task is None:  # asyncio runs every coroutine in a task; this tells the type checker
+    if task is None:  # for the type checker: asyncio runs every coroutine in a task
         raise RuntimeError
     interrupts = Interrupts(asyncio.get_running_loop(), task.cancel)
     with interrupts.installed():

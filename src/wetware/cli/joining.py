@@ -1,4 +1,4 @@
-"""The options of every command that speaks with a cluster, and how a command connects to it."""
+"""The connection options shared by all commands that talk to a cluster."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class _Address(Kind):
         self._default_port = default_port
 
     def read(self, text: str) -> str:
-        """Return the address as it was written, if it is valid."""
+        """Validate an address and return it unchanged."""
         from wetware.cluster.net.addresses import parse_address
 
         try:
@@ -82,14 +82,14 @@ _timeout_option = click.option(
 
 
 def client_options(command: F) -> F:
-    """Add the options `peers`, `ns`, `cluster_key` and `timeout` to a command; `connected` takes them."""
+    """Add the options `peers`, `ns`, `cluster_key` and `timeout` to a command. Pass them to `connected`."""
     for option in (_timeout_option, cluster_key_option, ns_option, _peer_option):
         command = option(command)
     return command
 
 
 def ring_path(given: Path | None) -> Path | None:
-    """The file of the cluster key: the given one, or that of the user's data directory; None without one."""
+    """Return the cluster key file: the given path, else the one in the data directory, else None."""
     from wetware.cluster.keys.key_paths import cluster_key_path
 
     if given is not None:
@@ -104,7 +104,7 @@ def ring_path(given: Path | None) -> Path | None:
 def connected(
     *, peers: tuple[str, ...], ns: str, cluster_key: Path | None, timeout: float, reconnect: bool = False
 ) -> AbstractAsyncContextManager[ClusterClient]:
-    """Connect to a node of the cluster that the options name; `reconnect` is passed on to `connect`."""
+    """Connect to a node of the selected cluster. `reconnect` is passed on to `connect`."""
     from wetware.cluster.keys.key_paths import load_ring
     from wetware.cluster_client import connect
 

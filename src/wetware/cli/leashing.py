@@ -1,16 +1,16 @@
-"""`--leash FILE`: rules for what a program is given: the network, and objects of Python.
+"""`--leash FILE`: call policies for a program's network access and for Python objects granted to it.
 
     [http]
     max_calls = { POST = 5 }   # or 10, or { request = 10 }
-    ask = true                 # me, about further ones: `ww approve`
+    ask = true                 # further calls need `ww approve`
     until = "1h"
-    record = "requests.log"    # a line for each; "-" is standard error
+    record = "requests.log"    # one line per call; "-" is standard error
 
     [mail]                     # `mail.email(…)` for snippets, `granted("mail")` for programs
-    object = "tools.py:Mail"   # beside this file; a function, a class or an object
+    object = "tools.py:Mail"   # relative to this file; a function, a class or an object
     max_calls = { email = 5 }
 
-The tables are those of `leash`, by the names of the capabilities.
+Each table is named after a capability, and its keys are the arguments of `leash`.
 """
 
 from __future__ import annotations
@@ -50,13 +50,11 @@ leash_option = click.option(
 def on_leash(
     http: Http | None, tcp: Tcp | None, rules: Path | None
 ) -> tuple[Any, Any, dict[str, tuple[Leash, object]]]:
-    """The network of a program, on the leash that a file describes; and its objects, by their names.
-
-    Each object stands beside its leash.
+    """Apply a leash file. Return the HTTP grant, the TCP grant, and (leash, object) pairs by name.
 
     Raises:
-        CommandError: the file cannot be read, or the record cannot be written.
-        LocalError: a rule is not understood; the message says which.
+        CommandError: the file cannot be read, or the call record cannot be written.
+        LocalError: a rule is invalid.
     """
     if rules is None:
         return http, tcp, {}
@@ -73,8 +71,8 @@ def on_leash(
         if isinstance(table, dict) and "object" in table and name not in held:
             if not name.isidentifier():
                 raise click.UsageError(f"{rules}: invalid object name {name!r}: use a Python identifier")
-            thing = _loaded(table.pop("object"), f"{rules}: [{name}]", rules.parent)
-            objects[name] = _leashed(thing, table, f"{rules}: [{name}]", rules.parent, name), thing
+            thing = _load_object(table.pop("object"), f"{rules}: [{name}]", rules.parent)
+            objects[name] = _make_leash(thing, table, f"{rules}: [{name}]", rules.parent, name), thing
             continue
         if held.get(name) is None:
             given = " and ".join(f"[{each}]" for each, what in held.items() if what is not None)
@@ -82,28 +80,28 @@ def on_leash(
                 f"{rules} has rules for [{name}], which is not granted (granted: {given or 'nothing'}); "
                 "grant it, or add an `object` key to the table"
             )
-        leashed[name] = _leashed(held[name], table, f"{rules}: [{name}]", rules.parent, name)
+        leashed[name] = _make_leash(held[name], table, f"{rules}: [{name}]", rules.parent, name)
     return leashed.get("http", http), leashed.get("tcp", tcp), objects
 
 
-def _loaded(place: object, where: str, folder: Path) -> object:
-    """A function, a class or an object of a Python file, from its name `FILE.py:NAME`."""
+def _load_object(place: object, where: str, folder: Path) -> object:
+    """Import a function, class or object given as `FILE.py:NAME`."""
     file, _, name = place.rpartition(":") if isinstance(place, str) else ("", "", "")
     if not file or not name:
         raise click.UsageError(f'{where}: object must be a string such as "tools.py:Mail"')
     try:
-        module = _imported(folder / file)
+        module = _import_file(folder / file)
     except OSError as error:
         raise CommandError(f"{where}: cannot read {folder / file}: {error.strerror}") from None
     except Exception as error:
-        raise CommandError(f"{where}: {file} has failed: {type(error).__name__}: {error}") from error
+        raise CommandError(f"{where}: importing {file} failed: {type(error).__name__}: {error}") from error
     if not hasattr(module, name):
         raise click.UsageError(f"{where}: {file} has no {name!r}")
     return getattr(module, name)
 
 
-def _imported(path: Path) -> ModuleType:
-    """A Python file as a module of its own, which finds others beside it."""
+def _import_file(path: Path) -> ModuleType:
+    """Import a Python file as a module that can import its siblings."""
     import importlib.util
 
     spec = importlib.util.spec_from_file_location(f"leashed_{path.stem}", path)
@@ -117,7 +115,7 @@ def _imported(path: Path) -> ModuleType:
 
 
 def described(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
-    """The objects in words, for the model of an agent: how they are called."""
+    """Describe the objects' call signatures for an agent's model."""
     from wetware.spawn.host_objects import exported
 
     lines = []
@@ -129,7 +127,7 @@ def described(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
     return lines
 
 
-def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:
+def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) -> Leash:
     from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
     from wetware.errors import LocalError
     from wetware.leashes.leash import leash
@@ -151,8 +149,8 @@ def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> 
         raise click.UsageError(f"{where}: record must be a file name")
     given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}
     try:
-        told = None if record is None else _recorder(record, folder)
-        made = leash(thing, only=only, record=told, shown=True, **given)
+        recorder = None if record is None else _recorder(record, folder)
+        made = leash(thing, only=only, record=recorder, shown=True, **given)
     except (LocalError, TypeError) as error:
         raise click.UsageError(f"{where}: {error}") from None
     if made.shown is not None:
@@ -161,7 +159,7 @@ def _leashed(thing: object, table: Any, where: str, folder: Path, name: str) -> 
 
 
 def _recorder(name: str, folder: Path) -> Callable[[LeashedCall], None]:
-    """A function that writes a line for each call."""
+    """Return a function that logs one line per call."""
     path = None if name == "-" else folder / name
 
     def write(line: str) -> None:

@@ -1,4 +1,4 @@
-"""The errors of commands whose program cannot be loaded."""
+"""Conversion of program loading errors to command errors."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ INSPECT: Final = "`ww inspect` shows what the file is"
 
 @contextlib.contextmanager
 def loading(name: str, hint: Callable[[], str]) -> Iterator[None]:
-    """Turn the errors of a program that is loaded in the block into errors of the command.
+    """Convert loader errors raised in the block to `CommandError`.
 
     Args:
-        name: the program as the user has named it.
-        hint: gives the remedy where the file is no program.
+        name: the program's name, as the user gave it.
+        hint: returns the remedy if the file is not a program.
 
     Raises:
-        CommandError: the file does not exist (127), or is no program that can run (126).
+        CommandError: the file does not exist (127), or is not a runnable program (126).
     """
     from wetware.wasm.loading.loader import NotFoundError, NotRunnableError, UnreadableError
 
@@ -38,5 +38,5 @@ def loading(name: str, hint: Callable[[], str]) -> Iterator[None]:
         raise CommandError(str(problem), exit_code=ExitCode.NOT_RUNNABLE) from None
     except NotRunnableError as problem:
         raise CommandError(f"{name}: {problem}", exit_code=ExitCode.NOT_RUNNABLE, hint=hint()) from None
-    except LimitError as problem:  # the file is larger than any program may be
+    except LimitError as problem:  # the file exceeds the maximum program size
         raise CommandError(f"{name}: {problem}", exit_code=ExitCode.NOT_RUNNABLE) from None

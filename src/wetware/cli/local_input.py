@@ -1,4 +1,4 @@
-"""This command's own stdin, read piece by piece without blocking the event loop or the end of the command."""
+"""Reads this command's stdin in chunks, without blocking the event loop or delaying the exit."""
 
 from __future__ import annotations
 
@@ -13,36 +13,37 @@ if TYPE_CHECKING:
 
 __all__ = ["chunks"]
 
-PIECE: Final = 64 << 10
+CHUNK_BYTES: Final = 64 << 10
 
 
 async def chunks(descriptor: int = 0) -> AsyncIterator[bytes]:
-    """The content of a descriptor, piece by piece, until its end. The descriptor stays blocking."""
+    """Yield a file descriptor's content in chunks until EOF. The descriptor stays in blocking mode."""
     if stat.S_ISREG(os.fstat(descriptor).st_mode):
-        while piece := await asyncio.to_thread(os.read, descriptor, PIECE):
-            yield piece
+        while chunk := await asyncio.to_thread(os.read, descriptor, CHUNK_BYTES):
+            yield chunk
         return
     loop = asyncio.get_running_loop()
-    pieces: asyncio.Queue[bytes] = asyncio.Queue(1)
-    room = threading.Semaphore(1)
+    queue: asyncio.Queue[bytes] = asyncio.Queue(1)
+    may_read = threading.Semaphore(1)
 
     def read() -> None:
-        # a daemon thread, since a read of a terminal cannot be interrupted: it would keep the command from
-        # ending
+        # This runs in a daemon thread. A read from a terminal cannot be interrupted, so any other thread
+        # would keep the command from exiting.
         while True:
-            room.acquire()
+            # Backpressure: read ahead by one chunk at most, or a fast producer would fill the memory.
+            may_read.acquire()
             try:
-                piece = os.read(descriptor, PIECE)
+                chunk = os.read(descriptor, CHUNK_BYTES)
             except OSError:
-                piece = b""
+                chunk = b""
             try:
-                loop.call_soon_threadsafe(pieces.put_nowait, piece)
+                loop.call_soon_threadsafe(queue.put_nowait, chunk)
             except RuntimeError:
                 return
-            if not piece:
+            if not chunk:
                 return
 
     threading.Thread(target=read, name="stdin", daemon=True).start()
-    while piece := await pieces.get():
-        yield piece
-        room.release()
+    while chunk := await queue.get():
+        yield chunk
+        may_read.release()

@@ -1,4 +1,4 @@
-"""The node's warnings, printed as all other messages of `ww` on stderr."""
+"""Prints the node's warnings on stderr, in the same form as other `ww` messages."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from wetware.cli.render import note
 __all__ = ["show_warnings"]
 
 
-class _Notes(logging.Handler):
+class _NoteHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
-        """Print the message alone: where it comes from says nothing to a user."""
+        """Print only the message: the logger name means nothing to a user."""
         note(record.getMessage())
 
 
 def show_warnings() -> None:
-    """Print log records of the node from warnings on."""
+    """Print the node's log records of level WARNING and above."""
     logger = logging.getLogger("wetware")
-    if not any(isinstance(handler, _Notes) for handler in logger.handlers):
-        logger.addHandler(_Notes(logging.WARNING))
+    if not any(isinstance(handler, _NoteHandler) for handler in logger.handlers):
+        logger.addHandler(_NoteHandler(logging.WARNING))
         logger.propagate = False

@@ -1,4 +1,4 @@
-"""`ww logs`: the output of a detached process, which its node keeps."""
+"""`ww logs`: show the output of a detached process, which its node retains."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ __all__ = ["logs"]
 
 @dataclass(frozen=True, slots=True)
 class Shown(Silent):
-    """The output was written already."""
+    """An empty result: the output was already written."""
 
     stream: Literal["stdout", "stderr"] = "stderr"
 

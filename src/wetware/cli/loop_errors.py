@@ -1,10 +1,10 @@
-"""Errors in the event loop of a node that no command handles: one line for each cause.
+"""Reports unhandled exceptions in a node's event loop, one line per cause.
 
-Rules that hold here:
+Invariants:
 
-1. A cause is printed once in `QUIET` seconds, however often it occurs.
-2. No traceback reaches the user, unless WW_DEBUG asks for it.
-3. The limit on open files is raised as far as this user may: what is usual is a limit for shells.
+1. Each cause is printed at most once per `REPEAT_INTERVAL_SECONDS`.
+2. No traceback reaches the user, unless WW_DEBUG is set.
+3. The open file limit is raised to the hard limit, because the default is sized for shells, not servers.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ if TYPE_CHECKING:
 
 __all__ = ["LoopErrors", "raise_open_files"]
 
-QUIET: Final = 60.0
+REPEAT_INTERVAL_SECONDS: Final = 60.0
 
 
 def raise_open_files() -> int:
-    """Raise the soft limit on open files to the hard one; returns the new limit, 0 for an unknown one."""
+    """Raise the soft limit on open files to the hard limit. Return the new limit, or 0 if unknown."""
     try:
         import resource
     except ImportError:  # not a Unix
@@ -38,12 +38,12 @@ def raise_open_files() -> int:
 
 
 class LoopErrors:
-    """The exception handler of a node's event loop.
+    """The exception handler for a node's event loop.
 
     Args:
-        say: is given each line.
-        open_files: the limit, for the message.
-        clock: seconds.
+        say: called with each line.
+        open_files: the open file limit, to quote in the message.
+        clock: returns the time in seconds.
     """
 
     def __init__(
@@ -52,7 +52,7 @@ class LoopErrors:
         self._say = say
         self._open_files = open_files
         self._clock = clock
-        self._told: dict[str, float] = {}
+        self._last_printed: dict[str, float] = {}
 
     def __call__(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         """Print an exception that was not caught."""
@@ -61,14 +61,14 @@ class LoopErrors:
             return
         problem = context.get("exception")
         if isinstance(problem, OSError) and problem.errno in {errno.EMFILE, errno.ENFILE}:
-            words = (
+            message = (
                 "cannot accept more connections: this node has reached its open file limit "
                 f"({self._open_files}); restart it with a higher limit (ulimit -n)"
             )
         else:
             what = problem.__class__.__name__ + f": {problem}" if problem else context.get("message", "")
-            words = f"internal error ({what}): please report it with the output of WW_DEBUG=1"
+            message = f"internal error ({what}): please report it with the output of WW_DEBUG=1"
         now = self._clock()
-        if now - self._told.get(words, float("-inf")) >= QUIET:
-            self._told[words] = now
-            self._say(words)
+        if now - self._last_printed.get(message, float("-inf")) >= REPEAT_INTERVAL_SECONDS:
+            self._last_printed[message] = now
+            self._say(message)

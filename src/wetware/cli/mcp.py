@@ -1,4 +1,4 @@
-"""`ww mcp`: a server of the Model Context Protocol on stdin and stdout, for agents that run Python."""
+"""`ww mcp`: a Model Context Protocol server on stdin and stdout that lets agents run Python."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ __all__ = ["mcp"]
 
 @click.command(epilog="Example: ww mcp --memory 128MiB --package jinja2")
 @click.option("--package", multiple=True, help="A package that snippets may import. Repeatable.")
-@click.option("--keep", is_flag=True, help="Save sessions, and go on with them after a restart (ww session).")
+@click.option("--keep", is_flag=True, help="Save sessions and resume them after a restart (see ww session).")
 @dir_option
 @network_options
 @leash_option
 @limit_options
 def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **options: Any) -> Silent:  # noqa: A002 - as `run`
-    """Serve the tool run_python to an agent, on stdin and stdout.
+    """Serve the run_python tool to an agent over the Model Context Protocol, on stdin and stdout.
 
-    Snippets have what is given here, and nothing else. The limits hold for each of them.
+    Snippets can access only what you grant here. The limits apply to each snippet.
     """
     os.environ["WW_HINTS_FOR"] = "agent"
-    # the model need not know the addresses of hosts
+    # The model needs only the host names, not the addresses that they map to.
     network = [place.partition("=")[0] for place in (*options["http"], *options["connect"])]
     http, tcp, objects = on_leash(*network_given(options), options.pop("rules"))
     try:
@@ -39,7 +39,7 @@ def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **optio
     except ModuleNotFoundError as error:
         if error.name is None or error.name.partition(".")[0] != "mcp":
             raise
-        raise LocalError(f"the protocol needs its package: {install_command('mcp>=2,<3')}") from None
+        raise LocalError(f"ww mcp requires the mcp package: {install_command('mcp>=2,<3')}") from None
 
     async def serve() -> None:
         from wetware.node import Node

@@ -1,12 +1,12 @@
-"""The tool `run_python` of the Model Context Protocol, which `ww mcp` serves to agents.
+"""The Model Context Protocol tool `run_python`, which `ww mcp` serves to agents.
 
-Rules that hold here:
+Invariants:
 
-1. The grants of snippets are set at the start of the server, and the model is told of them. The client sends
-   source, input and files.
-2. There are at most `MAX_SESSIONS` lasting interpreters; the one that was used least recently ends first. The
-   next answer under its name says that it is gone.
-3. The protocol's package cancels as anyio does, again and again: starting and ending are `uninterrupted`.
+1. Grants are fixed when the server starts, and are described to the model. The client sends only source code,
+   input and files.
+2. There are at most `MAX_SESSIONS` persistent interpreters, and the least recently used one is closed first.
+   The next response for its name says that it was closed.
+3. The `mcp` package cancels repeatedly, as anyio does, so starting and closing are `uninterrupted`.
 """
 
 from __future__ import annotations
@@ -47,48 +47,48 @@ if TYPE_CHECKING:
 __all__ = ["MAX_SESSIONS", "server"]
 
 MAX_SESSIONS: Final = 8
-IDLE: Final = 1800.0
-"""Seconds without a snippet after which a session ends."""
-_MAX_NAMES: Final = 1000
-"""Names of sessions that have ended."""
+IDLE_TIMEOUT_SECONDS: Final = 1800.0
+"""A session is closed after this long without a snippet."""
+_MAX_CLOSED_SESSIONS: Final = 1000
+"""The maximum number of closed sessions to remember."""
 
-_AFTER_END: Final = "the next one begins without its variables and files"
-_TOOL: Final = """Run Python source; gives what it prints, the value of its last expression and its new files.
+_AFTER_END: Final = "the next one starts without its variables and files"
+_TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
 
 Args:
-    source: the source; `await` is allowed at the top level.
-    session: a name: variables and files stay for the next call with the same one. Without it, the
-        interpreter is new.
-    stdin: what the source can read from standard input.
+    source: the code; `await` is allowed at the top level.
+    session: an optional name. Variables and files persist between calls with the same name. Without
+        it, the code runs in a new interpreter.
+    stdin: the code's standard input.
     files: text files by name, in the current directory.
 
-The answer has new text files as `files`, and others as `files_base64`. Images that values show, as in
-a notebook, are part of it (`display(value)`, or the value of the last expression). Charts in HTML are not:
+The result has new text files in `files`, and binary ones in `files_base64`. It includes images, as in
+a notebook (`display(value)`, or the value of the last expression). HTML charts are not included:
 write them to a file.
 """
-_IMAGES: Final = ("image/png", "image/jpeg", "image/svg+xml")
-"""The forms in which the client is given what was shown: of several, the first."""
+_IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/svg+xml")
+"""The image formats that are sent to the client, in order of preference."""
 
 
 class _Sessions:
-    """The lasting interpreters, by the names that the client gives them.
+    """The persistent interpreters, by the names that the client gives them.
 
-    With `keep`, they outlive this program (`sandbox/kept_interpreter.py`).
+    With `keep`, they are saved and outlive this process (`sandbox/kept_interpreter.py`).
     """
 
     def __init__(self, node: Node | RemoteNode, spec: RunSpec, *, keep: bool) -> None:
         self._node = node
         self._spec: Any = spec
         self._keep = keep
-        self._kept: OrderedDict[str, Interpreter] = OrderedDict()
-        self._gone: OrderedDict[str, str] = OrderedDict()  # why, until the client is told
+        self._interpreters: OrderedDict[str, Interpreter] = OrderedDict()
+        self._close_reasons: OrderedDict[str, str] = OrderedDict()  # why a session closed, until reported
         self._starting = asyncio.Lock()
         self._running: set[asyncio.Task[Result]] = set()
 
     async def of(self, name: str) -> tuple[Interpreter, str]:
-        """The interpreter of a session; and, if it is a new one, the reason for which the last one ended."""
+        """Return a session's interpreter and, if it is new, the reason why the previous one was closed."""
         async with self._starting:  # without the lock, two calls with a new name would start two interpreters
-            return await uninterrupted(self._found_or_started(name))
+            return await uninterrupted(self._get_or_start(name))
 
     async def run(self, python: Interpreter, source: str, **inputs: Any) -> Result:
         """Run a snippet in a task of its own, which a cancelled call cancels exactly once.
@@ -104,32 +104,36 @@ class _Sessions:
         finally:
             task.cancel()
 
-    async def _found_or_started(self, name: str) -> tuple[Interpreter, str]:
-        python = self._kept.pop(name, None)
+    async def _get_or_start(self, name: str) -> tuple[Interpreter, str]:
+        python = self._interpreters.pop(name, None)
         if python is not None and python.ended is not None:
             await self._end(name, python, f"it {python.ended}")
             python = None
         if python is None:
-            while len(self._kept) >= MAX_SESSIONS:
-                await self._end(*self._kept.popitem(last=False), f"{MAX_SESSIONS} others were used since")
+            while len(self._interpreters) >= MAX_SESSIONS:
+                await self._end(
+                    *self._interpreters.popitem(last=False), f"{MAX_SESSIONS} others were used since"
+                )
             kept: Any = {"keep": name} if self._keep else {}
-            python = await self._node.interpreter(idle=IDLE, **kept, **self._spec).__aenter__()
-        self._kept[name] = python
-        return python, self._gone.pop(name, "")
+            python = await self._node.interpreter(
+                idle=IDLE_TIMEOUT_SECONDS, **kept, **self._spec
+            ).__aenter__()
+        self._interpreters[name] = python
+        return python, self._close_reasons.pop(name, "")
 
     async def _end(self, name: str, python: Interpreter, why: str) -> None:
         lost = not (self._keep and python.alive)
         await python.__aexit__()
         if lost:
-            self._gone[name] = why
-        if len(self._gone) > _MAX_NAMES:
-            self._gone.popitem(last=False)
+            self._close_reasons[name] = why
+        if len(self._close_reasons) > _MAX_CLOSED_SESSIONS:
+            self._close_reasons.popitem(last=False)
 
     async def close(self) -> None:
         if self._running:
             await asyncio.wait(self._running)
-        while self._kept:
-            await self._kept.popitem()[1].__aexit__()
+        while self._interpreters:
+            await self._interpreters.popitem()[1].__aexit__()
 
 
 def server(
@@ -140,14 +144,14 @@ def server(
     keep: bool = False,
     **spec: Unpack[RunSpec],
 ) -> MCPServer[None]:
-    """An MCP server with the tool `run_python`, for snippets with the grants of `spec`.
+    """Create an MCP server whose `run_python` tool runs snippets with the grants in `spec`.
 
-    `network` names the hosts in these grants, `functions` says how their objects are called. With `keep`,
-    sessions outlive the server.
+    `network` lists the granted hosts and `functions` the signatures of the granted objects, both for the
+    model. With `keep`, sessions outlive the server.
     """
     sessions = _Sessions(node, spec, keep=keep)
-    after = "the next one goes on from where it was saved last" if keep else _AFTER_END
-    granted = _grants(network, functions, spec)
+    after = "the next one resumes from the last saved state" if keep else _AFTER_END
+    granted = _describe_grants(network, functions, spec)
 
     @asynccontextmanager
     async def lifespan(_server: MCPServer[None]) -> AsyncIterator[None]:
@@ -160,7 +164,7 @@ def server(
         "wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING"
     )
 
-    @made.tool(description=f"{_TOOL}\n{granted}")
+    @made.tool(description=f"{_TOOL_DESCRIPTION}\n{granted}")
     async def run_python(
         source: str, session: str = "", stdin: str = "", files: dict[str, str] | None = None
     ) -> Annotated[CallToolResult, dict[str, Any]]:
@@ -168,25 +172,25 @@ def server(
             if not session:
                 given: RunSpec = {**spec, "stdin": stdin, "files": files}
                 result = await node.run(source, **given)
-                return _answer(result, _described(result))
+                return _response(result, _result_json(result))
             python, gone = await sessions.of(session)
             result = await sessions.run(python, source, stdin=stdin, files=files)
-            answer = _described(result)
-        except WetwareError as error:  # of any other, the package tells the model nothing
+            answer = _result_json(result)
+        except WetwareError as error:  # `mcp` hides other exceptions' messages from the model
             raise ToolError(str(error)) from error
         if python.ended is not None:
             answer["session"] = f"ended with this call: {after}"
         elif gone and keep:
-            answer["session"] = f"as it was saved last, or new; since then, {gone}"
+            answer["session"] = f"restored from its last saved state, or new; since then, {gone}"
         elif gone:
             answer["session"] = f"new, without the variables and files of the one before: {gone}"
-        return _answer(result, answer)
+        return _response(result, answer)
 
     return made
 
 
-def _grants(network: Sequence[str], functions: Sequence[str], spec: RunSpec) -> str:
-    """The grants of snippets, in words for the model."""
+def _describe_grants(network: Sequence[str], functions: Sequence[str], spec: RunSpec) -> str:
+    """Describe the grants and limits for the model."""
     dirs: Any = spec.get("dirs") or ()
     given = [f"the package {package}" for package in spec.get("packages") or ()]
     given += [f"the directory {each.guest}, to {'write' if each.writable else 'read'}" for each in dirs]
@@ -194,7 +198,7 @@ def _grants(network: Sequence[str], functions: Sequence[str], spec: RunSpec) -> 
     given += [f"the function {function}" for function in functions]
     limits = with_default_limits(spec.get("limits"))
     bounds = [f"{format_size(limits.memory)} of memory", f"{format_size(limits.output or 0)} of output"]
-    bounds += [f"{format_duration(limits.cpu)} of processor time"] if limits.cpu is not None else []
+    bounds += [f"{format_duration(limits.cpu)} of CPU time"] if limits.cpu is not None else []
     return (
         "Snippets run in Python 3.14 in a sandbox, which has the standard library"
         + "".join(f"; {each}" for each in given)
@@ -202,16 +206,16 @@ def _grants(network: Sequence[str], functions: Sequence[str], spec: RunSpec) -> 
     )
 
 
-def _answer(result: Result, described: dict[str, Any]) -> CallToolResult:
-    """The answer to the client: the result as JSON, and the images that it shows."""
+def _response(result: Result, described: dict[str, Any]) -> CallToolResult:
+    """Build the response: the result as JSON, plus the displayed images."""
     text = TextContent(text=json.dumps(described, ensure_ascii=False))
     images = [image for forms in result.display if (image := _image(forms)) is not None]
     return CallToolResult(content=[text, *images], structured_content=described)
 
 
 def _image(forms: Mapping[str, str | bytes]) -> ContentBlock | None:
-    """The picture of a shown thing for a model. Models take no images in SVG, but read it as text."""
-    media_type = next((each for each in _IMAGES if each in forms), "")
+    """Convert a displayed value for the model. SVG is sent as text, since models reject it as an image."""
+    media_type = next((each for each in _IMAGE_TYPES if each in forms), "")
     content = forms.get(media_type)
     if isinstance(content, bytes):
         return ImageContent(data=base64.b64encode(content).decode(), mime_type=media_type)
@@ -221,19 +225,19 @@ def _image(forms: Mapping[str, str | bytes]) -> ContentBlock | None:
     return EmbeddedResource(resource=resource)
 
 
-def _described(result: Result) -> dict[str, Any]:
-    """A result as JSON, without empty fields."""
+def _result_json(result: Result) -> dict[str, Any]:
+    """Return a result as JSON, omitting empty fields."""
     files, others = {}, {}
     for name, content in result.files.items():
         try:
             files[name] = content.decode()
         except UnicodeDecodeError:
             others[name] = base64.b64encode(content).decode()
-    told = {
+    fields = {
         "stdout": result.stdout,
         "stderr": result.stderr,
         "value": result.value_repr if result.value is None else repr(result.value),
         "files": files,
         "files_base64": others,
     }
-    return {"end": str(result.reason), **{name: what for name, what in told.items() if what}}
+    return {"end": str(result.reason), **{name: what for name, what in fields.items() if what}}

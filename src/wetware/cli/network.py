@@ -1,4 +1,4 @@
-"""The options that give programs HTTP and connections: of `ww run`, and of `ww start` for a node's grants."""
+"""The options that grant HTTP and TCP access, shared by `ww run`, `ww start` and other commands."""
 
 from __future__ import annotations
 
@@ -56,10 +56,10 @@ def network_options(command: F) -> F:
 
 
 def network_given(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
-    """The grants that the network options stand for. The options are removed from `options`.
+    """Remove the network options from `options`, and return the grants that they describe.
 
     Raises:
-        click.UsageError: a value cannot be read, or an option refines `--http` where there is none.
+        click.UsageError: a value is invalid, or an `--http-…` option is given without `--http`.
     """
     http, methods, secrets, size, seconds, connect = (options.pop(name) for name in _NAMES)
     if not http and (methods or secrets or size is not None or seconds is not None):
@@ -83,7 +83,7 @@ def network_given(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
 
 
 def headers_by_host(given: Sequence[str], called: str) -> dict[str, dict[str, str]]:
-    """Read `HEADER=NAME@HOST`, repeated; `called` is the word of `--help` for NAME."""
+    """Parse `HEADER=NAME@HOST` values. `called` is the placeholder for NAME in error messages."""
     hosts: dict[str, dict[str, str]] = {}
     for text in given:
         header, equals, rest = text.partition("=")
@@ -95,7 +95,7 @@ def headers_by_host(given: Sequence[str], called: str) -> dict[str, dict[str, st
 
 
 def _secrets(given: Sequence[str]) -> dict[str, dict[str, str]]:
-    """Read `HEADER=VARIABLE@HOST`, repeated. The value stands in no command line: others can read those."""
+    """Parse `HEADER=VARIABLE@HOST` values. Secrets come from variables since command lines are public."""
     secrets = headers_by_host(given, "VARIABLE")
     for headers in secrets.values():
         for header, variable in headers.items():

@@ -1,4 +1,4 @@
-"""`ww new`: a small project for a guest, which builds and runs as it is."""
+"""`ww new`: create a small guest project that is ready to build and run."""
 
 from __future__ import annotations
 
@@ -22,21 +22,21 @@ if TYPE_CHECKING:
 __all__ = ["NewProject", "files_of", "go_sdk", "new"]
 
 _TEMPLATES: Final = Path(__file__).parent / "templates"
-_ENDING: Final = ".txt"  # the templates are no sources of wetware's
-_LARGEST_NAME: Final = 100
-_TESTS: Final = {"go": "go test .", "c": "python -m unittest", "rust": "cargo test"}
+_TEMPLATE_SUFFIX: Final = ".txt"  # keeps tools from treating the templates as wetware's sources
+_MAX_NAME_LENGTH: Final = 100
+_TEST_COMMANDS: Final = {"go": "go test .", "c": "python -m unittest", "rust": "cargo test"}
 
 
 @dataclass(frozen=True, slots=True)
 class NewProject:
-    """The project that was made.
+    """A newly created project.
 
     Attributes:
-        path: the folder of the project.
-        language: the language of the sources.
-        files: the files of the project, by their paths below the folder.
-        steps: the next commands, each with its purpose.
-        warning: the tools that the next commands lack here; empty where none is missing.
+        path: the project's folder.
+        language: the source language.
+        files: the project's files, relative to the folder.
+        steps: (command, purpose) for each suggested next step.
+        warning: a message about missing tools; empty if none is missing.
     """
 
     path: Path
@@ -48,14 +48,14 @@ class NewProject:
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> Sequence[Block]:
-        """Return the path, and the next commands."""
+        """Return the path and the next steps."""
         blocks: list[Block] = [Text(f"created a {self.language} project in {self.path}")]
         if self.warning:
             blocks.append(Text(self.warning))
         return [*blocks, Table("next steps", ("command", "what it does"), self.steps)]
 
     def to_json(self) -> dict[str, object]:
-        """Return everything, under the names of the attributes."""
+        """Return all attributes."""
         return {
             "path": str(self.path),
             "language": self.language,
@@ -97,7 +97,7 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
         if language != "rust":
             granted = f"ww run --grant executor {built}.wasm Ada"
             steps.append((granted, "lets it use the executor of its session"))
-        steps.append((_TESTS[language], "tests it"))
+        steps.append((_TEST_COMMANDS[language], "tests it"))
     if language == "go" and find_go() is None:
         warning = f"no Go compiler was found: {go_missing()}"
     if language == "rust":
@@ -109,34 +109,34 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
 
 
 def project_name(folder: Path) -> str:
-    """The name of the project in a folder.
+    """Derive a project name from a folder.
 
     Raises:
-        click.UsageError: no name can be made of the folder's.
+        click.UsageError: the folder's name has no usable characters, or is too long.
     """
     name = re.sub(r"[^A-Za-z0-9_-]+", "-", folder.absolute().resolve().name).strip("-_")
-    if not name or len(name) > _LARGEST_NAME:
+    if not name or len(name) > _MAX_NAME_LENGTH:
         raise click.UsageError(f"cannot derive a project name from {folder}: use letters and digits")
     return name
 
 
 def files_of(language: str, name: str, built: str = "") -> dict[str, bytes]:
-    """The files of a new project by their paths in it.
+    """Return the files of a new project, by relative path.
 
     Args:
-        language: the language of the sources.
-        name: the name of the project.
-        built: the file name that `ww build` gives the program; a name that cannot stand in a source is
-            replaced.
+        language: the source language.
+        name: the project's name.
+        built: the file name that `ww build` gives the program. If it is not safe to put in source code,
+            `name` is used instead.
     """
     file = built if re.fullmatch(r"[\w.-]+", built) else name
     root = _TEMPLATES / language
     files = {
-        path.relative_to(root).as_posix().removesuffix(_ENDING): path.read_bytes()
+        path.relative_to(root).as_posix().removesuffix(_TEMPLATE_SUFFIX): path.read_bytes()
         .replace(b"@NAME@", name.encode())
         .replace(b"@CRATE@", (f"program-{name}" if name[0].isdigit() else name).encode())
         .replace(b"@FILE@", file.encode())
-        for path in sorted(root.rglob(f"*{_ENDING}"))
+        for path in sorted(root.rglob(f"*{_TEMPLATE_SUFFIX}"))
     }
     if language == "go":
         sdk = go_sdk()
@@ -149,10 +149,10 @@ def files_of(language: str, name: str, built: str = "") -> dict[str, bytes]:
 
 
 def go_sdk() -> Path:
-    """The folder of the SDK's Go module: in the installed package, or in the repository.
+    """Return the folder of the SDK's Go module, in the installed package or in the repository.
 
     Raises:
-        CommandError: the folder is in neither.
+        CommandError: the folder is missing.
     """
     package = Path(wetware.__file__).parent
     for place in (package / "sdk" / "go", package.parent.parent / "sdk" / "go"):
@@ -162,7 +162,7 @@ def go_sdk() -> Path:
 
 
 def _go_mod(name: str, sdk: str) -> str:
-    """The go.mod of a project beside its copy of the SDK, with the requirements of the SDK."""
+    """Return the go.mod for a project that contains a copy of the SDK, with the SDK's requirements."""
     version = re.search(r"^go .*$", sdk, re.MULTILINE)
     requires = re.findall(r"^(?:require )?\s*(\S+ v\S+(?: // indirect)?)$", sdk, re.MULTILINE)
     lines = "".join(f"\t{each}\n" for each in ["ww v0.0.0", *requires])

@@ -1,10 +1,10 @@
-"""The logs of nodes in the background: `logs/PEER.log` in the data directory, and `PEER.names` beside it.
+"""The logs of background nodes: `logs/PEER.log` in the data directory, with `PEER.names` next to it.
 
-Rules that hold here:
+Invariants:
 
-1. A full log, of `LARGEST` bytes, becomes `PEER.log.1`, in place of the one before.
-2. The logs of the last `KEPT` nodes are kept.
-3. Only this user can read the directory and the files: they name peers and addresses.
+1. A log that reaches `MAX_LOG_BYTES` is renamed to `PEER.log.1`, replacing the previous one.
+2. Only the logs of the last `MAX_LOGS` nodes are retained.
+3. Only this user can read the directory and the files, because they contain peer ids and addresses.
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-__all__ = ["KEPT", "LARGEST", "NodeLog", "find_log", "log_directory", "show_file"]
+__all__ = ["MAX_LOGS", "MAX_LOG_BYTES", "NodeLog", "find_log", "log_directory", "show_file"]
 
-LARGEST: Final = 4 << 20
-KEPT: Final = 20
-_LOOK: Final = 0.2
-"""Seconds between two looks whether a log has grown."""
+MAX_LOG_BYTES: Final = 4 << 20
+MAX_LOGS: Final = 20
+_POLL_INTERVAL_SECONDS: Final = 0.2
+"""How often to check a followed log for new lines."""
 
 
 def log_directory() -> Path:
-    """The directory of the logs, which may not exist yet."""
+    """Return the log directory, which may not exist yet."""
     from wetware.cluster.keys.key_paths import data_path
 
     return data_path() / "logs"
 
 
 class NodeLog:
-    """The log of this process's node, which takes the place of stdout and stderr.
+    """The log file of this process's node, to which stdout and stderr are redirected.
 
     Attributes:
         path: the path of the log.
@@ -50,11 +50,11 @@ class NodeLog:
         """Open the log for appending, and remove the oldest logs.
 
         Args:
-            peer: the peer id of the node.
-            names: the names of the node, from its metadata `name`.
+            peer: the node's peer id.
+            names: the values of the node's `name` metadata.
 
         Raises:
-            LocalError: the directory cannot be made, or is open to others.
+            LocalError: the directory cannot be created, or other users can access it.
         """
         from wetware.base.private_directory import private_directory
 
@@ -62,10 +62,10 @@ class NodeLog:
         self.path = directory / f"{peer}.log"
         self._open()
         if said := "\n".join(names):
-            _names(self.path).touch(mode=0o600)
-            _names(self.path).write_text(said, encoding="utf-8")
-        for old in _newest_first(directory)[KEPT:]:
-            for path in (old, _before(old), _names(old)):
+            _names_path(self.path).touch(mode=0o600)
+            _names_path(self.path).write_text(said, encoding="utf-8")
+        for old in _newest_first(directory)[MAX_LOGS:]:
+            for path in (old, _rotated_path(old), _names_path(old)):
                 path.unlink(missing_ok=True)
 
     def _open(self) -> None:
@@ -75,27 +75,27 @@ class NodeLog:
         os.close(descriptor)
 
     def rotate(self) -> None:
-        """Begin a new file if this one is full."""
-        with contextlib.suppress(OSError):  # a full disk is no reason to end a node
-            if os.fstat(2).st_size >= LARGEST:
-                self.path.replace(_before(self.path))
+        """Start a new file if this one is full."""
+        with contextlib.suppress(OSError):  # a full disk must not stop the node
+            if os.fstat(2).st_size >= MAX_LOG_BYTES:
+                self.path.replace(_rotated_path(self.path))
                 self._open()
 
 
 def find_log(name: str) -> Path:
-    """Find a log by the node's name, or by the beginning of its peer id, with or without 12D3KooW.
+    """Find a log by node name, or by a prefix of the peer id, with or without 12D3KooW.
 
-    Of several nodes with the same name, the latest log counts.
+    If several nodes have the same name, the newest log is used.
 
     Raises:
-        CommandError: there is no such log (127), or there are several.
+        CommandError: no log matches (127), or several do.
     """
     directory = log_directory()
     known = _newest_first(directory)
     paths = [path for path in known if path.stem.startswith((name, COMMON + name))]
     for path in known:
-        with contextlib.suppress(OSError):  # an earlier version has kept no names
-            if name in _names(path).read_text(encoding="utf-8").split("\n"):
+        with contextlib.suppress(OSError):  # earlier versions wrote no names file
+            if name in _names_path(path).read_text(encoding="utf-8").split("\n"):
                 return path
     if len(paths) > 1:
         raise CommandError(
@@ -113,11 +113,11 @@ def find_log(name: str) -> Path:
 
 
 def show_file(path: Path, *, follow: bool, raw: bool) -> None:
-    """Write a log to stdout; with `follow`, go on with new lines until Ctrl-C.
+    """Copy a log to stdout.
 
     Args:
         path: the path of the log.
-        follow: whether to wait for new lines.
+        follow: whether to keep printing new lines until Ctrl-C.
         raw: whether escape sequences reach a terminal.
     """
     stream = sys.stdout.buffer
@@ -131,15 +131,15 @@ def show_file(path: Path, *, follow: bool, raw: bool) -> None:
                 if not follow:
                     return
                 if path.exists() and path.stat().st_ino != os.fstat(file.fileno()).st_ino:
-                    break  # the file was full, and the log goes on in a new one
-                time.sleep(_LOOK)
+                    break  # the log was rotated: open the new file
+                time.sleep(_POLL_INTERVAL_SECONDS)
 
 
-def _before(path: Path) -> Path:
+def _rotated_path(path: Path) -> Path:
     return path.with_name(path.name + ".1")
 
 
-def _names(path: Path) -> Path:
+def _names_path(path: Path) -> Path:
     return path.with_suffix(".names")
 
 

@@ -1,12 +1,12 @@
-"""Nodes as a client knows them, and the conditions and names that select them.
+"""A client's view of nodes, and their selection by name or by condition. This module does no I/O.
 
-Rules that hold here:
+Invariants:
 
-1. A name means one node or is an error, which lists the nodes that it could mean: no command ever acts on a
-   node that was not meant.
-2. Text that comes from a node is a claim: it is shown and compared, and never run.
+1. A name matches exactly one node, or is an error that lists the candidates. A command never acts on a node
+   that the user did not mean.
+2. Text from a node is untrusted: it is displayed and compared, but never executed.
 
-Without I/O; the tests are in `tests/cli/test_cli_nodes.py`.
+Tested in `tests/cli/test_cli_nodes.py`.
 """
 
 from __future__ import annotations
@@ -41,22 +41,22 @@ __all__ = [
 
 OWN: Final = "ww."
 COMMON: Final = "12D3KooW"
-"""The common beginning of the peer ids of all Ed25519 keys; the rest distinguishes them."""
+"""The prefix that all Ed25519 peer ids share."""
 SHORTEST: Final = 6
-"""The fewest characters of a node's short name."""
+"""The minimum length of a node's short name."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeRow:
-    """A node, as another node sees it.
+    """A node, as seen by another node.
 
     Attributes:
-        peer: the peer id of the node.
-        server: the random number that the node drew at its start.
-        host: the name of its host.
-        addresses: the addresses that the node states.
-        meta: the metadata that the node's owner has set, `key=value` each.
-        own: the metadata that wetware itself publishes, `ww.key=value` each.
+        peer: the node's peer id.
+        server: the random number that the node chose at startup.
+        host: its host name.
+        addresses: its advertised addresses.
+        meta: the `key=value` metadata set by its operator.
+        own: the `ww.key=value` metadata that wetware itself publishes.
     """
 
     peer: str
@@ -68,7 +68,7 @@ class NodeRow:
 
     @classmethod
     def of(cls, record: View_Record) -> NodeRow:
-        """Read a record of the view."""
+        """Convert a record of the cluster view."""
         beat = record.heartbeat
         meta = tuple(beat.meta)
         return cls(
@@ -82,7 +82,7 @@ class NodeRow:
 
     @property
     def has_store(self) -> bool:
-        """Whether the node keeps a copy of a store that is in use. To ask another one would found a store."""
+        """Whether the node has a replica of a non-empty store. Querying without one would create a store."""
         from wetware.kv.core.group import Copy
 
         copy = Copy.of(self.own)
@@ -90,7 +90,7 @@ class NodeRow:
 
     @property
     def votes(self) -> bool:
-        """Whether the node is one of those that decide on the store; earlier versions do not tell."""
+        """Whether the node is a voting member of the store. Earlier versions do not report this."""
         from wetware.kv.core.group import VOTER
 
         return VOTER in self.own
@@ -102,7 +102,7 @@ class NodeRow:
 
     @property
     def tail(self) -> str:
-        """The part of the peer id in which nodes differ."""
+        """The peer id without the common prefix."""
         return self.peer.removeprefix(COMMON)
 
     @property
@@ -111,7 +111,7 @@ class NodeRow:
         return Candidate(self.peer, self.host, self.server, (*self.meta, *self.own))
 
     def to_json(self) -> dict[str, object]:
-        """The row as JSON."""
+        """Return the row as JSON."""
         return {
             "peer": self.peer,
             "server": f"{self.server:016x}",
@@ -123,13 +123,13 @@ class NodeRow:
 
 
 def parse_condition(text: str) -> Condition:
-    """Read `KEY=VALUE` or `KEY=VALUE*`.
+    """Parse `KEY=VALUE` or `KEY=VALUE*`.
 
     Raises:
-        click.UsageError: the text is no condition.
+        click.UsageError: the text has neither form.
     """
     key, equals, value = text.partition("=")
-    if key == "meta":  # ww ls --where meta=key=value says the same
+    if key == "meta":  # `--where meta=key=value` is the same as `--where key=value`
         key, equals, value = value.partition("=")
     if not key or not equals:
         raise click.UsageError(f"invalid condition {text!r}: use KEY=VALUE, such as host=anna or gpu=yes")
@@ -137,12 +137,12 @@ def parse_condition(text: str) -> Condition:
 
 
 def fits(row: NodeRow, conditions: Iterable[Condition]) -> bool:
-    """Whether a node is all of that."""
+    """Return whether a node matches all conditions."""
     return all(condition.holds(row.candidate) for condition in conditions)
 
 
 def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Give a command `where`."""
+    """Add the `--where` option to a command."""
     return click.option(
         "--where",
         multiple=True,
@@ -153,11 +153,11 @@ def where_option(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 class Target(NamedTuple):
-    """A process by its pid, with or without its node.
+    """A process given by its pid, and optionally its node.
 
     Attributes:
         pid: the pid.
-        node: a name of the node; empty where none was given.
+        node: a name of the node; empty if none was given.
     """
 
     pid: int
@@ -168,7 +168,7 @@ class Target(NamedTuple):
 
 
 def parse_target(text: str) -> Target:
-    """Read `PID` or `PID@NODE`.
+    """Parse `PID` or `PID@NODE`.
 
     Raises:
         LocalError: the text has neither form.
@@ -183,31 +183,31 @@ def parse_target(text: str) -> Target:
 
 
 class NoNodeError(CommandError):
-    """No node of the cluster is called so."""
+    """No node in the cluster has the given name."""
 
 
 def find_node(name: str, rows: Iterable[NodeRow]) -> NodeRow:
-    """The node that a name means.
+    """Find the node that a name refers to.
 
-    A whole peer id; the beginning of its tail (what follows 12D3KooW), or of its server number; or its host's
-    name, or what it says of itself under `name`.
+    The name can be a full peer id, a prefix of the part after 12D3KooW, a prefix of the server number, a host
+    name, or the node's `name` metadata.
 
     Raises:
-        NoNodeError: none.
-        CommandError: several.
+        NoNodeError: no node matches.
+        CommandError: several nodes match.
     """
     rows = list(rows)
     exact = [row for row in rows if name in (row.peer, row.tail, f"{row.server:016x}")]
     if exact:
         return exact[0]
     named = [row for row in rows if name == row.host or name in row.candidate.values("name")]
-    begun = [row for row in rows if row.tail.startswith(name) or f"{row.server:016x}".startswith(name)]
+    by_prefix = [row for row in rows if row.tail.startswith(name) or f"{row.server:016x}".startswith(name)]
     if name.startswith(COMMON):
-        begun = [row for row in rows if row.peer.startswith(name)]
-    for found in (named, begun):
+        by_prefix = [row for row in rows if row.peer.startswith(name)]
+    for found in (named, by_prefix):
         if len(found) == 1:
             return found[0]
-    several = named or begun
+    several = named or by_prefix
     if several:
         short = short_names(rows)
         raise CommandError(
@@ -223,7 +223,7 @@ def find_node(name: str, rows: Iterable[NodeRow]) -> NodeRow:
 
 
 def short_names(rows: Sequence[NodeRow]) -> dict[str, str]:
-    """A short name for each node, by peer id: as much of the tail's beginning as tells it from all others."""
+    """Return each node's short name by peer id: the shortest prefix of its `tail` that is unique."""
     tails = sorted(row.tail for row in rows)
     needed = dict.fromkeys(tails, SHORTEST)
     for one, other in pairwise(tails):

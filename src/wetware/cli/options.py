@@ -1,4 +1,4 @@
-"""The types of option values, with their error messages, and the options that several commands share."""
+"""Option value types with their error messages, and the options that several commands share."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ F = TypeVar("F", bound="Callable[..., Any]")
 
 @record(frozen=True, slots=True)
 class Grant:
-    """A directory of this machine that a guest is given.
+    """A local directory that is granted to a guest.
 
     Attributes:
         host: the path on this machine.
@@ -58,14 +58,14 @@ class Grant:
 
 
 def parse_grant(text: str) -> Grant:
-    r"""Read `HOST[:GUEST][:ro|:rw]`; read-only unless it says otherwise, GUEST as HOST is written.
+    r"""Parse `HOST[:GUEST][:ro|:rw]`. The default is read-only, and GUEST defaults to HOST as written.
 
     A colon in a name is written `\:`.
 
     Raises:
-        ValueError: the text cannot be read, or HOST is no directory.
+        ValueError: the text is malformed, or HOST is not a directory.
     """
-    given, guest, writable = _paths(text, "HOST")
+    given, guest, writable = _split_mount(text, "HOST")
     host = Path(given)
     if not host.is_dir():
         raise ValueError(f"{given!r} {'is not a directory' if host.exists() else 'does not exist'}")
@@ -74,11 +74,11 @@ def parse_grant(text: str) -> Grant:
 
 @record(frozen=True, slots=True)
 class VolumeGrant:
-    """A directory of a node's volume that a program is given.
+    """A directory in a node's volume that is granted to a program.
 
     Attributes:
         volume: the name of the volume on the node.
-        inside: the names of the directories that lead to the directory.
+        inside: the components of the directory's path within the volume.
         guest: the path in the guest.
         writable: whether the guest may write to the directory.
     """
@@ -90,19 +90,19 @@ class VolumeGrant:
 
 
 def parse_volume(text: str) -> VolumeGrant:
-    """Read `VOLUME[/DIRECTORY…][:GUEST][:ro|:rw]`; read-only unless it says otherwise, GUEST `/VOLUME…`.
+    """Parse `VOLUME[/DIRECTORY…][:GUEST][:ro|:rw]`. The defaults are read-only and `/VOLUME…`.
 
     Raises:
-        ValueError: the text cannot be read.
+        ValueError: the text is malformed.
     """
-    given, guest, writable = _paths(text, "VOLUME")
+    given, guest, writable = _split_mount(text, "VOLUME")
     volume, *inside = given.split("/")
     if not all((volume, *inside)):
         raise ValueError(f"{given!r} is not VOLUME or VOLUME/DIRECTORY")
     return VolumeGrant(volume, tuple(inside), guest or f"/{given}", writable)
 
 
-def _paths(text: str, what: str) -> tuple[str, str, bool]:
+def _split_mount(text: str, what: str) -> tuple[str, str, bool]:
     parts = [part.replace("\\:", ":") for part in re.split(r"(?<!\\):", text)]
     mode = parts.pop().lower() if len(parts) > 1 and parts[-1].lower() in {"ro", "rw"} else "ro"
     if len(parts) > 2 or not all(parts):
@@ -113,9 +113,9 @@ def _paths(text: str, what: str) -> tuple[str, str, bool]:
 
 
 def environment(pairs: Sequence[str]) -> dict[str, str]:
-    """Read `NAME=VALUE`, or `NAME` alone for the value in this environment; the last value of a name counts.
+    """Parse `NAME=VALUE` pairs. If a name is repeated, the last value wins.
 
-    A name alone that is not set here is left out.
+    A bare `NAME` takes its value from this process's environment, and is skipped if it is unset.
 
     Raises:
         ValueError: a name is empty.
@@ -131,13 +131,13 @@ def environment(pairs: Sequence[str]) -> dict[str, str]:
 
 
 def environment_file(path: str) -> dict[str, str]:
-    """Read the variables of a file, as docker's `--env-file` does.
+    """Read environment variables from a file in the format of Docker's `--env-file`.
 
-    A line is `NAME=VALUE`, where everything after the first `=` is the value, quotes and blanks included; or
-    `NAME`, as in `environment`. Empty lines, and those that begin with `#`, are skipped.
+    Each line is `NAME=VALUE` or a bare `NAME`, as in `environment`. Everything after the first `=` is the
+    value, including quotes and spaces. Empty lines and lines that start with `#` are skipped.
 
     Raises:
-        ValueError: the file cannot be read, or a line has neither form.
+        ValueError: the file cannot be read, or a line is malformed.
     """
     from wetware.base.text import NotTextError, decoded
 
@@ -170,10 +170,10 @@ else:
 
 
 class Kind(_ParamType):
-    """A click type around a function that reads text and raises `ValueError`."""
+    """Base class for click types whose `read` method parses text and raises `ValueError`."""
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:  # click's
-        """Convert the text of an option. A value that was converted already is returned as it is."""
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Parse an option's text. A value that is already converted is returned unchanged."""
         if not isinstance(value, str):
             return value
         try:
@@ -182,7 +182,7 @@ class Kind(_ParamType):
             self.fail(str(problem), param, ctx)
 
     def read(self, text: str) -> object:
-        """Read the text. Raises `ValueError` with the message for the user."""
+        """Parse the text. Raises `ValueError` with a message for the user."""
         raise NotImplementedError
 
 
@@ -190,7 +190,7 @@ class _Size(Kind):
     name = "size"
 
     def read(self, text: str) -> int:
-        """Bytes."""
+        """Parse a size into bytes."""
         return parse_size(text)
 
 
@@ -198,7 +198,7 @@ class _Duration(Kind):
     name = "duration"
 
     def read(self, text: str) -> float:
-        """Seconds."""
+        """Parse a duration into seconds."""
         return parse_duration(text)
 
 
@@ -225,7 +225,7 @@ class _Volume(Kind):
     name = "volume[:guest][:rw]"
 
     def read(self, text: str) -> VolumeGrant:
-        """Return the directory of a volume that the text names."""
+        """Parse a volume grant."""
         return parse_volume(text)
 
 
@@ -250,7 +250,7 @@ class _EnvironmentFile(Kind):
         param: click.Parameter,  # noqa: ARG002
         incomplete: str,
     ) -> list[CompletionItem]:
-        """Files."""
+        """Complete with file names."""
         from click.shell_completion import CompletionItem
 
         return [CompletionItem(incomplete, type="file")]
@@ -279,8 +279,10 @@ _ENVIRONMENT_OPTIONS = (
 )
 
 
-def _one_each(ctx: click.Context, param: click.Parameter, grants: tuple[Grant, ...]) -> tuple[Grant, ...]:
-    """Refuse two directories with one path in the guest, which could see only one of them."""
+def _check_unique_mounts(
+    ctx: click.Context, param: click.Parameter, grants: tuple[Grant, ...]
+) -> tuple[Grant, ...]:
+    """Reject two directories with the same guest path, since the guest could see only one."""
     from wetware.spawn.arguments import two_at_one_path
 
     if (pair := two_at_one_path(grants)) is not None:
@@ -292,7 +294,7 @@ def _one_each(ctx: click.Context, param: click.Parameter, grants: tuple[Grant, .
 dir_option = click.option(
     "--dir",
     type=GRANT,
-    callback=_one_each,
+    callback=_check_unique_mounts,
     metavar="HOST[:GUEST][:rw]",
     multiple=True,
     help="Mount a directory, read-only unless :rw is added. Repeatable.",
@@ -300,13 +302,13 @@ dir_option = click.option(
 stdin_option = click.option(
     "--stdin", is_flag=True, help="Let the program read this command's standard input."
 )
-_NONE = "; by default no limit."
-# the defaults are those of `wetware.Limits`, which is not imported for a help text
+_NO_LIMIT = "; by default no limit."
+# The defaults repeat those of `wetware.Limits`, which is too slow to import for a help text.
 _LIMIT_OPTIONS = (
     click.option("--memory", type=SIZE, help="Maximum memory, such as 64MiB; by default 256MiB."),
-    click.option("--deadline", type=DURATION, help=f"Maximum wall-clock time, such as 10s{_NONE}"),
-    click.option("--cpu", type=DURATION, help=f"Maximum CPU time, such as 5s{_NONE}"),
-    click.option("--output", type=SIZE, help=f"Maximum output, such as 10MB{_NONE}"),
+    click.option("--deadline", type=DURATION, help=f"Maximum wall-clock time, such as 10s{_NO_LIMIT}"),
+    click.option("--cpu", type=DURATION, help=f"Maximum CPU time, such as 5s{_NO_LIMIT}"),
+    click.option("--output", type=SIZE, help=f"Maximum output, such as 10MB{_NO_LIMIT}"),
     click.option(
         "--max-children", type=click.IntRange(min=0), help="Maximum live child processes; by default 1000."
     ),
@@ -316,13 +318,17 @@ _LIMIT_OPTIONS = (
     click.option(
         "--total-processes",
         type=click.IntRange(min=1),
-        help=f"Maximum live processes, counting the program and all its descendants{_NONE}",
+        help=f"Maximum live processes, counting the program and all its descendants{_NO_LIMIT}",
     ),
     click.option(
-        "--total-memory", type=SIZE, help=f"Maximum total memory of the program and its descendants{_NONE}"
+        "--total-memory",
+        type=SIZE,
+        help=f"Maximum total memory of the program and its descendants{_NO_LIMIT}",
     ),
     click.option(
-        "--total-cpu", type=DURATION, help=f"Maximum total CPU time of the program and its descendants{_NONE}"
+        "--total-cpu",
+        type=DURATION,
+        help=f"Maximum total CPU time of the program and its descendants{_NO_LIMIT}",
     ),
 )
 
@@ -335,7 +341,7 @@ def environment_options(command: F) -> F:
 
 
 def environment_given(options: dict[str, Any]) -> dict[str, str]:
-    """The variables that the options of `environment_options` set. They are removed from `options`."""
+    """Remove `--env` and `--env-file` from `options`, and return the variables that they set."""
     files, single = options.pop("env_file"), options.pop("env")
     return {name: value for given in (*files, *single) for name, value in given.items()}
 
@@ -348,5 +354,5 @@ def limit_options(command: F) -> F:
 
 
 def limits_of(given: dict[str, Any]) -> dict[str, Any]:
-    """The values of `limit_options` that were given, by the names of `wetware.Limits`."""
+    """Return the limit options that were given, as keyword arguments for `wetware.Limits`."""
     return {name.removeprefix("max_"): value for name, value in given.items() if value is not None}

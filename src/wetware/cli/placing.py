@@ -1,4 +1,4 @@
-"""The choice of nodes on which `ww cluster run` starts its processes."""
+"""Selects the nodes on which `ww cluster run` starts its processes."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ def placed(
     where: tuple[str, ...],
     missing: Mapping[str, float] | None = None,
 ) -> list[NodeRow]:
-    """The node of each process.
+    """Return the node for each process.
 
     Args:
         cluster: the nodes.
-        on: the node that the user names.
-        spread: the number of processes that are to be spread over the nodes.
-        where: the conditions that the nodes have to meet.
-        missing: the nodes that have the volumes, by peer id, each with the share of the files that it has to
-            be sent; None where the program is given neither.
+        on: the node that the user named, if any.
+        spread: the number of processes to spread over the nodes.
+        where: the conditions that the nodes must match.
+        missing: for each node that has the volumes, by peer id, the fraction of the files that must be
+            uploaded to it. None if the program has no volumes or directories.
 
     Raises:
-        CommandError: no node fits.
+        CommandError: no node matches.
     """
     from wetware.client.core.placement import least_loaded
     from wetware.client.core.placement import spread as spread_evenly
@@ -43,7 +43,7 @@ def placed(
     if not rows:
         raise CommandError("no node of the cluster matches --where", exit_code=ExitCode.USAGE)
     having = [row for row in rows if row.peer in (missing or ())]
-    if missing is not None and having:  # if no node has the volumes, the spawn says so
+    if missing is not None and having:  # if no node has the volumes, spawning reports that
         rows = having
         least = min(missing[row.peer] for row in rows)
         if spread is None and not where and missing.get(cluster.here.peer) != least:

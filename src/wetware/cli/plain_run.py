@@ -1,7 +1,7 @@
-"""`ww run FILE ARGUMENTS…` without any option, the most frequent command line: it needs no parser.
+"""A fast path for `ww run FILE ARGUMENTS…` without options, the most common command line.
 
-Importing click takes as long as running a small program. Every other command line goes the usual way
-(`app.py`), which does the same with these.
+Importing click takes as long as running a small program, so this path avoids it. All other command lines go
+through `app.py`, which would give the same result for this one.
 """
 
 from __future__ import annotations
@@ -11,19 +11,19 @@ from pathlib import Path
 
 __all__ = ["run_plainly"]
 
-_SHORTEST_CID = 60
-_OPTIONS = ("WW_RUN_", "_WW_")
-"""The prefixes of variables that stand for options, or by which a shell asks for completions."""
+_MIN_CID_LENGTH = 60
+_OPTION_PREFIXES = ("WW_RUN_", "_WW_")
+"""Prefixes of the variables that set options or request shell completion."""
 
 
 def run_plainly(arguments: list[str]) -> int | None:
-    """Run the program and return the exit code; None, with nothing done, for a command line with options."""
+    """Run the program and return the exit code, or return None if the command line needs the full parser."""
     if len(arguments) < 2 or arguments[0] != "run":
         return None
     file = arguments[1]
-    if not file or file[0] == "-" or (len(file) >= _SHORTEST_CID and file.isalnum()):
+    if not file or file[0] == "-" or (len(file) >= _MIN_CID_LENGTH and file.isalnum()):
         return None
-    if any(name.startswith(_OPTIONS) for name in os.environ):
+    if any(name.startswith(_OPTION_PREFIXES) for name in os.environ):
         return None
     try:
         from wetware.wasm.quick_asyncio import import_without_tls

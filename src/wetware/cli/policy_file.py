@@ -35,7 +35,7 @@ class PolicyFile:
         return self._parse(self._seen)
 
     def poll(self) -> Policy | None:
-        """Return the new policy if the file has changed. Raises as `load`, once for each change."""
+        """Return the new policy if the file has changed. Raises like `load`, once per change."""
         before, self._seen = self._seen, self._read()
         # Wait until two reads agree: a half-written file can be a valid policy that denies accounts.
         if self._seen != before or self._seen == self._handled:

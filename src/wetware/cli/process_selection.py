@@ -1,12 +1,12 @@
-"""The processes that `ww ps` shows, and the form of each line: `--filter` and `--format`.
+"""The `--filter` and `--format` options of `ww ps`. This module does no I/O.
 
-Rules that hold here:
+Invariants:
 
-1. Both know a process by the keys that `ww ps --json` gives it (docs/cluster.md); any other key is an error.
-2. Values of one key are alternatives, those of several keys all have to hold.
-3. Text that others have written, such as arguments, stays on its line, with its control characters escaped.
+1. Both options use the keys of `ww ps --json` (docs/cluster.md). Any other key is an error.
+2. Filters on the same key are combined with OR, and filters on different keys with AND.
+3. Untrusted text, such as arguments, stays on one line and has its control characters escaped.
 
-Without I/O; the tests are in `tests/cli/test_cli_process_selection.py`.
+Tested in `tests/cli/test_cli_process_selection.py`.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ KEYS: Final = (
     *("process", "node", "server", "host", "pid", "ppid", "state", "created", "cid", "name", "args"),
     *("cpu", "memory", "output", "reason", "exit_code"),
 )
-"""Of each process, in the order of the JSON."""
+"""The keys of a process, in JSON order."""
 
 _STATES: Final = get_args(Shown)
-_PLACE: Final = re.compile(r"\{\{|\}\}|\{([^{}]*)\}|\\([tn\\])")
+_PLACEHOLDER: Final = re.compile(r"\{\{|\}\}|\{([^{}]*)\}|\\([tn\\])")
 _ESCAPES: Final = {"t": "\t", "n": "\n", "\\": "\\"}
 
 
@@ -42,7 +42,7 @@ class Filter:
     Raises `click.UsageError` for an invalid condition.
 
     Attributes:
-        wants_ended: whether it asks for processes that have ended.
+        wants_ended: whether the filter selects exited processes.
     """
 
     def __init__(self, conditions: Iterable[str]) -> None:
@@ -51,22 +51,22 @@ class Filter:
             key, equals, value = text.partition("=")
             if not equals:
                 raise click.UsageError(f"invalid filter {text!r}: use KEY=VALUE, such as state=paused")
-            _check(key)
-            if key == "state" and not any(_fits(state, value) for state in _STATES):
+            _check_key(key)
+            if key == "state" and not any(_matches(state, value) for state in _STATES):
                 raise click.UsageError(f"unknown state {value!r}: use one of {', '.join(_STATES)}")
             self._wanted.setdefault(key, []).append(value)
-        self.wants_ended = any(_fits(EXITED, value) for value in self._wanted.get("state", ()))
+        self.wants_ended = any(_matches(EXITED, value) for value in self._wanted.get("state", ()))
 
     def holds(self, facts: Mapping[str, object], row: NodeRow) -> bool:
-        """Whether a process matches the filter.
+        """Return whether a process matches the filter.
 
         Args:
             facts: the process as `ww ps --json` shows it.
-            row: the node of the process, which may be named as in `--on`.
+            row: the process's node, which the filter may name as `--on` does.
         """
         return all(
             any(
-                _fits(as_text(facts[key]), value) or (key == "node" and is_called(row, value))
+                _matches(as_text(facts[key]), value) or (key == "node" and is_called(row, value))
                 for value in values
             )
             for key, values in self._wanted.items()
@@ -74,19 +74,19 @@ class Filter:
 
 
 class Template:
-    r"""The line that `--format` makes of a process: `{KEY}`, `{{` for a brace, `\t` and `\n`.
+    r"""A `--format` template, which may contain `{KEY}`, `{{` for a brace, `\t` and `\n`.
 
     Raises `click.UsageError` for an unknown key.
     """
 
     def __init__(self, text: str) -> None:
-        for place in _PLACE.finditer(text):
+        for place in _PLACEHOLDER.finditer(text):
             if place[1] is not None:
-                _check(place[1])
+                _check_key(place[1])
         self._text = text
 
     def line(self, facts: Mapping[str, object], visible: Callable[[str], str]) -> str:
-        """The line of one process.
+        """Format one process.
 
         Args:
             facts: the process as `ww ps --json` shows it.
@@ -98,11 +98,11 @@ class Template:
                 return visible(as_text(facts[place[1]])).replace("\n", "\\n")
             return _ESCAPES[place[2]] if place[2] else place[0][0]
 
-        return _PLACE.sub(value, self._text)
+        return _PLACEHOLDER.sub(value, self._text)
 
 
 def is_called(row: NodeRow, name: str) -> bool:
-    """Whether a node may be named so: by its host, its meta name, or the beginning of its id."""
+    """Return whether `name` is the node's host, its meta name, or a prefix of its id."""
     return name != "" and (
         name in (row.host, *row.candidate.values("name"))
         or row.tail.startswith(name)
@@ -112,7 +112,7 @@ def is_called(row: NodeRow, name: str) -> bool:
 
 
 def as_text(value: object) -> str:
-    """A value of the JSON as plain text: nothing for null, words separated by blanks for a list."""
+    """Format a JSON value as plain text: null becomes "", and lists are joined with spaces."""
     if isinstance(value, list):
         return " ".join(map(str, value))
     if isinstance(value, dict):
@@ -120,10 +120,10 @@ def as_text(value: object) -> str:
     return "" if value is None else str(value)
 
 
-def _fits(text: str, value: str) -> bool:
+def _matches(text: str, value: str) -> bool:
     return text.startswith(value[:-1]) if value.endswith("*") else text == value
 
 
-def _check(key: str) -> None:
+def _check_key(key: str) -> None:
     if key not in KEYS:
         raise click.UsageError(f"unknown key {key!r}: use one of {', '.join(KEYS)}")

@@ -1,4 +1,4 @@
-"""The progress of a transfer, in a line on the terminal that is replaced again and again."""
+"""A progress line for transfers, which is updated in place on the terminal."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ if TYPE_CHECKING:
 
 __all__ = ["Progress"]
 
-EVERY: Final = 0.2
-"""Seconds between two lines."""
-QUIET: Final = 0.5
-"""Seconds in which most is done, without a word."""
+UPDATE_INTERVAL_SECONDS: Final = 0.2
+"""The minimum time between updates."""
+INITIAL_DELAY_SECONDS: Final = 0.5
+"""Nothing is shown for this long, since most transfers finish sooner."""
 
 
 class Progress:
-    """The progress line of one transfer, where stderr is a terminal. It disappears at the end of the block.
+    """The progress line of one transfer, shown if stderr is a terminal and removed when the block exits.
 
     Args:
-        what: the transfer in words, such as `sending data`.
+        what: a description of the transfer, such as `sending data`.
         unit: what is counted, such as `keys`; by default bytes.
     """
 
     def __init__(self, what: str, unit: str = "") -> None:
         self._unit = unit
         self._what = what
-        self._began = self._last = time.monotonic()
+        self._started = self._last = time.monotonic()
         self._first: int | None = None
         self._shown = False
 
@@ -45,16 +45,20 @@ class Progress:
             transient("")
 
     def __call__(self, done: int, total: int) -> None:
-        """Show the number of bytes that have been transferred, and of all."""
+        """Show that `done` of `total` units have been transferred."""
         now = time.monotonic()
         if self._first is None:
-            self._first = done  # bytes that were there before count for the share, and not for the speed
-        if now - self._began < QUIET or now - self._last < EVERY or not sys.stderr.isatty():
+            self._first = done  # resumed bytes count toward the percentage, but not the speed
+        if (
+            now - self._started < INITIAL_DELAY_SECONDS
+            or now - self._last < UPDATE_INTERVAL_SECONDS
+            or not sys.stderr.isatty()
+        ):
             return
         self._last, self._shown = now, True
         if self._unit:
             transient(f"{self._what}: {done} of {total} {self._unit}")
             return
         part = done * 100 // total if total else 100
-        speed = format_size((done - self._first) / (now - self._began))
+        speed = format_size((done - self._first) / (now - self._started))
         transient(f"{self._what}: {part} % of {format_size(total)}, {speed}/s")

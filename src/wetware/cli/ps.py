@@ -1,4 +1,4 @@
-"""`ww ps`: the processes of the whole cluster."""
+"""`ww ps`: list the processes of the whole cluster."""
 
 from __future__ import annotations
 
@@ -30,22 +30,22 @@ if TYPE_CHECKING:
 
 __all__ = ["Listing", "in_tree_order", "process_json", "ps"]
 
-PATIENCE = 2.0
-"""Seconds that the store has to tell of services."""
+SERVICES_TIMEOUT_SECONDS = 2.0
+"""How long to wait for the key-value store to list the services."""
 
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """The processes of nodes, and the nodes that could not be asked.
+    """The processes of each node, and the unreachable nodes.
 
     Attributes:
-        rows: the nodes that were asked, in order.
+        rows: the nodes that were queried, in order.
         short: the nodes' short names, by peer id.
         found: the nodes' processes, by peer id.
-        silent: the nodes that gave no answer.
-        failing: the services whose copies do not stay: a process of theirs may not be there just now.
+        silent: the nodes that did not respond.
+        failing: the services whose replicas keep exiting, and so may be missing from the list.
         tree: whether the table shows the processes as a tree.
-        line: makes a line of each process, in place of the table.
+        line: formats each process as a line, instead of the table.
     """
 
     rows: Sequence[NodeRow]
@@ -59,11 +59,11 @@ class Listing:
 
     @property
     def exit_code(self) -> int:
-        """1 if a node gave no answer: its processes are missing."""
+        """1 if a node did not respond, since the list is then incomplete; else 0."""
         return ExitCode.FAILED if self.silent else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table, or a line of each process in the form that was asked for."""
+        """Return the table, or one line per process in the requested format."""
         if self.line is not None:
             lines = [self.line(row, info) for row in self.rows for info in self.found.get(row.peer, ())]
             return [Text("\n".join(lines), clean=True)] if lines else []
@@ -85,7 +85,7 @@ class Listing:
         return [Table("processes", ("Executor", "PID", "PPID", "State", "Creation", "CID", "Args"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return all processes, and the nodes that gave no answer."""
+        """Return all processes, and the nodes that did not respond."""
         return {
             "processes": [
                 process_json(row, info) for row in self.rows for info in self.found.get(row.peer, ())
@@ -95,18 +95,18 @@ class Listing:
 
 
 def short_cid(cid: str) -> Shortened:
-    """A CID, shortened to its beginning and end on a terminal."""
+    """Return a CID that is abbreviated in the middle on a terminal."""
     return Shortened(cid, f"{cid[:4]}…{cid[-8:]}")
 
 
 def created(seconds: float) -> Shortened:
-    """A time in local time, shortened to day, hour and minute on a terminal."""
+    """Format a timestamp in local time, abbreviated to day, hour and minute on a terminal."""
     time = dt.datetime.fromtimestamp(seconds, dt.UTC).astimezone()
     return Shortened(time.strftime("%a %b %e %H:%M:%S %Z %Y"), time.strftime("%b %e %H:%M"))
 
 
 def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
-    """A process as JSON; the keys are listed in docs/cluster.md."""
+    """Return a process as JSON. The keys are listed in docs/cluster.md."""
     return {
         "process": f"{info.pid}@{row.peer}",
         "node": row.peer,
@@ -128,9 +128,9 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
 
 
 def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]:
-    """The processes of one node as a tree: each before its children, with the lines to draw before its pid.
+    """Return one node's processes in tree order, each with the branch lines to draw before its pid.
 
-    A process whose parent is not among them is a root: this account may not see the parent.
+    A process whose parent is not listed is a root: this account may be unable to see the parent.
     """
     by_pid = {info.pid: info for info in infos}
     children: dict[int, list[ProcessInfo]] = {}
@@ -151,7 +151,7 @@ def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]
             (below + ("└─" if number == last else "├─"), below + ("  " if number == last else "│ "), child)
             for number, child in reversed(list(enumerate(mine)))
         ]
-    # processes whose parents form a ring have no root; a node may claim such ones, and they are shown, too
+    # A faulty node could report a cycle of parents, which has no root. Show those processes too.
     out += [("", info) for left in children.values() for info in left]
     return out
 
@@ -167,7 +167,7 @@ def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]
     "filters",
     multiple=True,
     metavar="KEY=VALUE",
-    shell_complete=lambda _context, _option, begun: [f"{key}=" for key in KEYS if key.startswith(begun)],
+    shell_complete=lambda _context, _option, prefix: [f"{key}=" for key in KEYS if key.startswith(prefix)],
     help=f"Only matching processes; VALUE* matches a prefix. Repeatable. Keys: {', '.join(KEYS)}.",
 )
 @click.option(
@@ -235,19 +235,19 @@ async def _list(ended: bool, on: tuple[str, ...], where: tuple[str, ...], option
         rows = cluster.chosen(on, where)
         client = cluster.client if any(row.has_store for row in cluster.rows) else None
         (found, silent), failing = await asyncio.gather(
-            cluster.processes(rows, ended=ended), _failing(client)
+            cluster.processes(rows, ended=ended), _failing_services(client)
         )
         return Listing(rows, cluster.short, found, silent, failing)
 
 
-async def _failing(client: ClusterClient | None) -> Sequence[ServiceState]:
-    """The services of this account that have copies which ended just now; none without an answer."""
+async def _failing_services(client: ClusterClient | None) -> Sequence[ServiceState]:
+    """Return this account's services that have failing replicas, or none if the store does not respond."""
     from wetware.errors import WetwareError
 
     if client is None:  # there is no store
         return ()
     with contextlib.suppress(WetwareError, TimeoutError):
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(SERVICES_TIMEOUT_SECONDS):
             return [
                 each for each in await client.services() if any(c.state == "failing" for c in each.copies)
             ]

@@ -1,4 +1,4 @@
-"""`ww cluster publish` and `ww cluster subscribe`: messages by topic, from and to the shell."""
+"""`ww cluster publish` and `ww cluster subscribe`: use pub/sub topics from the shell."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Published", "publish", "subscribe"]
 
-LONGEST_LINE = 1 << 20
-"""The most bytes of a line of stdin: those of the largest message."""
+MAX_LINE_BYTES = 1 << 20
+"""The maximum length of a line of stdin, which is the maximum message size."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) 
 
 
 async def _lines() -> AsyncIterator[bytes]:
-    """The lines of stdin without their line ends, in any of the usual encodings."""
+    """Yield the lines of stdin without their line endings, decoding any common text encoding."""
     from wetware.base.text import SavedStream
     from wetware.cli.local_input import chunks
 
@@ -78,8 +78,10 @@ async def _lines() -> AsyncIterator[bytes]:
         *lines, rest = (rest + stream.feed(chunk)).split(b"\n")
         for line in lines:
             yield line.removesuffix(b"\r")
-        if len(rest) > LONGEST_LINE:
-            raise click.UsageError(f"a line of stdin exceeds the maximum message size ({LONGEST_LINE} bytes)")
+        if len(rest) > MAX_LINE_BYTES:
+            raise click.UsageError(
+                f"a line of stdin exceeds the maximum message size ({MAX_LINE_BYTES} bytes)"
+            )
     if rest := rest + stream.feed(b"", final=True):
         yield rest
 
@@ -101,7 +103,7 @@ def subscribe(
     If this subscriber falls behind, dropped messages are counted on stderr. --json prints one object per
     line, with `content` (or `base64` for binary data), `node`, and the number of messages `lost` before it.
     """
-    as_json = bool(ctx.meta.pop(JSON, False))  # each message is a result: none follows at the end
+    as_json = bool(ctx.meta.pop(JSON, False))  # messages are printed as JSON, but no summary follows
     return asyncio.run(_subscribe(topic, count, as_json, raw_output, options))
 
 
@@ -113,18 +115,18 @@ async def _subscribe(
     from wetware.services.pubsub.topic import join, router_of
 
     destination = Destination(sys.stdout.buffer, raw=raw)
-    heard, begun = 0, False
+    received, subscribed = 0, False
 
     async def follow(node: RemoteNode) -> None:
-        nonlocal heard, begun
+        nonlocal received, subscribed
         topic = await join(router_of(node.session), name)
         async with topic.subscribe(buffer=8192) as messages:
             note(
                 f"the node was lost; resubscribed through {node.name}, so messages may be missing here"
-                if begun
+                if subscribed
                 else f"subscribed to {name}"
             )
-            begun = True
+            subscribed = True
             async for message in messages:
                 if as_json:
                     destination.write(json.dumps(_as_json(message)).encode() + b"\n")
@@ -132,13 +134,13 @@ async def _subscribe(
                     if message.lost:
                         note(f"{counted(message.lost, 'message is', 'messages are')} missing here")
                     destination.write(message.content + b"\n")
-                heard += 1
-                if heard == count:
+                received += 1
+                if received == count:
                     break
 
     async with connected(reconnect=True, **options) as client:
         await client.repeat(follow)
-    return Published(name, heard)
+    return Published(name, received)
 
 
 def _as_json(message: Received) -> dict[str, object]:

@@ -19,7 +19,7 @@ class Removal:
     """The names that were removed, and those that were not found.
 
     Attributes:
-        KEY: the key of the removed names in JSON.
+        KEY: the JSON key for the removed names.
     """
 
     KEY: ClassVar[str]
@@ -30,13 +30,13 @@ class Removal:
 
     @property
     def exit_code(self) -> int:
-        """Success only where all were there."""
+        """127 if any name was not found, else 0."""
         return ExitCode.NOT_FOUND if self.missing else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the names that were not found; silence is success."""
+        """Return the names that were not found. Success prints nothing."""
         return [Fields([(name, "not found") for name in self.missing])] if self.missing else []
 
     def to_json(self) -> dict[str, object]:
-        """Return both."""
+        """Return the removed and the missing names."""
         return {self.KEY: list(self.names), "missing": list(self.missing)}

@@ -1,11 +1,11 @@
-"""The one place that prints: results as text, tables or JSON, and errors.
+"""All printing of results (as text, tables or JSON) and errors.
 
-Rules that hold here:
+Invariants:
 
-1. Colours and boxes go to a terminal only, and not where NO_COLOR or TERM=dumb is set; only then is rich
-   imported.
-2. Control characters are escaped in all text: much of it was written by others.
-3. JSON is one object and a newline, in ASCII, on the result's stream.
+1. Colours and boxes are used only on a terminal, and not if NO_COLOR or TERM=dumb is set. Otherwise `rich` is
+   not imported.
+2. Control characters are escaped in all text, because much of it is untrusted.
+3. JSON output is one object and a newline, in ASCII, on the result's stream.
 """
 
 from __future__ import annotations
@@ -24,21 +24,21 @@ if TYPE_CHECKING:
 
 __all__ = ["error", "error_json", "event_json", "is_rich", "note", "show", "transient", "visible"]
 
-# Besides controls: marks that reorder what a person reads, and what cannot be encoded (undecodable paths).
-# Compiled when something is first shown: most programs that run have nothing said about them.
+# Control characters, bidirectional marks that reorder text, and surrogates from undecodable paths. The
+# pattern is compiled on first use, because most runs print nothing.
 _INVISIBLE = "[\x00-\x09\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
 
 
 def visible(text: str) -> str:
-    r"""Return `text` with every control character but newline written out (`\x1b`).
+    r"""Escape every control character except newline, as in `\x1b`.
 
-    Names in a module, paths and trap messages come from others.
+    Names in modules, paths and trap messages are untrusted.
     """
     return re.sub(_INVISIBLE, lambda found: found[0].encode("unicode_escape").decode("ascii"), text)
 
 
 def is_rich(stream: TextIO) -> bool:
-    """Say whether `stream` is a terminal that wants colours and boxes."""
+    """Return whether `stream` is a terminal that should get colours and boxes."""
     return stream.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
@@ -46,8 +46,8 @@ def show(result: Result, *, as_json: bool) -> None:
     """Print a command's result on its stream.
 
     Raises:
-        CommandError: the result cannot be written, as on a full disk.
-        BrokenPipeError: the reader of the stream has gone.
+        CommandError: the result cannot be written, for example on a full disk.
+        BrokenPipeError: the reader closed the stream.
     """
     try:
         _show(result, as_json=as_json)
@@ -60,8 +60,8 @@ def show(result: Result, *, as_json: bool) -> None:
 def _show(result: Result, *, as_json: bool) -> None:
     stream = sys.stdout if result.stream == "stdout" else sys.stderr
     if as_json:
-        # on stderr, the JSON follows the guest's own output: as one line, so that the last line is the
-        # summary
+        # On stderr the JSON follows the guest's output. Keep it on one line, so that callers can parse the
+        # last line.
         print(_json(result.to_json(), indent=2 if stream is sys.stdout else None), file=stream, flush=True)
         return
     blocks = result.blocks()
@@ -82,31 +82,31 @@ def error(message: str, *, hint: str = "") -> None:
 
 
 def error_json(content: dict[str, object]) -> None:
-    """Print an error for programs: one line on stderr."""
+    """Print an error as one line of JSON on stderr."""
     with contextlib.suppress(OSError):
         _write(sys.stderr, _json(content))
 
 
 def event_json(content: dict[str, object]) -> None:
-    """Print an event for programs: one line on stdout. Where nobody reads it any more, the event is lost."""
+    """Print an event as one line of JSON on stdout. If stdout is closed, the event is dropped."""
     with contextlib.suppress(OSError):
         _write(sys.stdout, _json(content))
 
 
 def note(message: str) -> None:
-    """Print a line on stderr about something that is under way."""
+    """Print a status message on stderr."""
     _stderr_line("", "", message)
 
 
 def transient(message: str) -> None:
-    """Show a line on the terminal that the next one replaces; an empty text removes it."""
+    """Show a terminal line that the next one overwrites. An empty message clears it."""
     with contextlib.suppress(OSError):
         sys.stderr.write(f"\r\x1b[2K{'ww: ' if message else ''}{visible(message)}")
         sys.stderr.flush()
 
 
 def _stderr_line(label: str, style: str, message: str) -> None:
-    with contextlib.suppress(OSError):  # where stderr cannot be written to, the exit code has to suffice
+    with contextlib.suppress(OSError):  # if stderr is not writable, the exit code must suffice
         if is_rich(sys.stderr) and style:
             from rich.console import Console
             from rich.text import Text as Line

@@ -1,4 +1,4 @@
-"""The results of commands: data that can be printed for a person or for a program."""
+"""Command results: data that can be printed as text or as JSON."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Text:
 
     Attributes:
         text: the lines.
-        clean: whether the control characters are wetware's own; if not, all are escaped.
+        clean: whether the text's control characters are trusted. If not, they are escaped.
     """
 
     text: str
@@ -27,14 +27,14 @@ class Text:
 
 @record(frozen=True, slots=True)
 class Fields:
-    """Names and values, one pair a line. A value may be several lines."""
+    """Name and value pairs, one per line. A value may span several lines."""
 
     rows: Sequence[tuple[str, str]]
 
 
 @record(frozen=True, slots=True)
 class Table:
-    """A title, the columns' names, and rows as long as there are columns."""
+    """A table with a title, column names, and rows that have one cell per column."""
 
     title: str
     columns: Sequence[str]
@@ -42,17 +42,17 @@ class Table:
 
 
 class Shortened(str):
-    """A cell with a short form for terminals; everywhere else, all of it is shown.
+    """A table cell that is abbreviated on terminals, and shown in full elsewhere.
 
     Attributes:
-        short: the short form.
+        short: the abbreviated form.
     """
 
     __slots__ = ("short",)
     short: str
 
     def __new__(cls, text: str, short: str) -> Self:
-        """Make one of the whole text and its short form."""
+        """Create a cell from the full text and its abbreviation."""
         cell = super().__new__(cls, text)
         cell.short = short
         return cell
@@ -70,37 +70,37 @@ class Result(Protocol):
 
     @property
     def stream(self) -> Literal["stdout", "stderr"]:
-        """The stream on which the result is printed; stderr where stdout belongs to a guest."""
+        """The stream to print the result on: stderr if stdout belongs to a guest."""
 
     def blocks(self) -> Sequence[Block]:
-        """Return the parts of the result that a person sees, from top to bottom."""
+        """Return the human-readable parts of the result, from top to bottom."""
 
     def to_json(self) -> dict[str, object]:
-        """Return the result for programs: a JSON object whose keys are part of the interface."""
+        """Return the result as a JSON object. Its keys are part of the public interface."""
 
 
 def counted(number: int, one: str, many: str) -> str:
-    """A number with its noun: `1 node`, `3 nodes`."""
+    """Format a number with a singular or plural noun: `1 node`, `3 nodes`."""
     return f"{number} {one if number == 1 else many}"
 
 
 class Silent:
-    """A result that prints nothing for a person."""
+    """A result that prints nothing unless JSON is requested."""
 
     __slots__ = ()
 
     @property
     def exit_code(self) -> int:
-        """Success."""
+        """Always 0."""
         return 0
 
     @property
     def stream(self) -> Literal["stdout", "stderr"]:
-        """The stream for JSON, if it is asked for."""
+        """The stream for JSON output."""
         return "stderr"
 
     def blocks(self) -> Sequence[Block]:
-        """Return nothing: everything was printed already, or silence is success."""
+        """Return nothing: the output was already printed, or success is silent."""
         return []
 
     def to_json(self) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""`ww run`: one program as a process on a node of its own; the exit code is the program's."""
+"""`ww run`: run one program on an embedded node, and exit with its exit code."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
 
 __all__ = ["run"]
 
-LARGEST_PIPED_PROGRAM = 512 * 1024 * 1024
-"""The most bytes of a program that are read from stdin: the node would refuse a larger one."""
+MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
+"""The maximum size of a program read from stdin. The node would reject a larger one."""
 
 
 @click.command(
@@ -159,7 +159,7 @@ def run(
             request = replace(request, program=asyncio.run(interruptible(lambda _: fetch(cid))))
         result = run_to_its_end(request)
     except Exception as problem:
-        with contextlib.suppress(CommandError):  # the first problem matters more than the missing summary
+        with contextlib.suppress(CommandError):  # the original error matters more than the summary
             write_summary(json_file, as_command_error(problem).to_json())
         raise
     write_summary(json_file, result.to_json())
@@ -167,10 +167,10 @@ def run(
 
 
 def write_summary(file: TextIO | None, content: dict[str, object]) -> None:
-    """Write the summary, or the error in its place, where a file was asked for.
+    """Write the summary, or an error instead of it, to the `--json-file` if there is one.
 
     Raises:
-        CommandError: the summary cannot be written, as on a full disk.
+        CommandError: the summary cannot be written, for example on a full disk.
     """
     if file is not None:
         import json
@@ -184,32 +184,32 @@ def write_summary(file: TextIO | None, content: dict[str, object]) -> None:
 
 
 def trace_line(line: str) -> None:
-    """Show a message of the program's connection, with its sender."""
+    """Print one RPC message of the program, with its sender."""
     sender, _, message = line.partition(" ")
-    # an error's text comes from the program, and a terminal would obey escape sequences in it
+    # Error texts come from the program, and a terminal would interpret escape sequences in them.
     plain = "".join(c if c.isprintable() else " " for c in message)
     sys.stderr.write(f"ww: trace: {'program' if sender == 'got' else 'host'}: {plain}\n")
     sys.stderr.flush()
 
 
 def read_program(stream: BinaryIO) -> bytes:
-    """Read a program from stdin. Text that is neither WebAssembly nor another language counts as Python.
+    """Read a program from stdin. Text that is not WebAssembly or another known language is taken as Python.
 
     Raises:
-        click.UsageError: stdin is a terminal, or has more bytes than any program.
+        click.UsageError: stdin is a terminal, or exceeds the maximum program size.
     """
     if stream.isatty():
         raise click.UsageError("cannot read the program from a terminal; pipe it in: ww run - < FILE")
-    program = stream.read(LARGEST_PIPED_PROGRAM + 1)
-    if len(program) > LARGEST_PIPED_PROGRAM:
-        raise click.UsageError(f"the program on stdin is too large (maximum {LARGEST_PIPED_PROGRAM} bytes)")
+    program = stream.read(MAX_PIPED_PROGRAM_BYTES + 1)
+    if len(program) > MAX_PIPED_PROGRAM_BYTES:
+        raise click.UsageError(f"the program on stdin is too large (maximum {MAX_PIPED_PROGRAM_BYTES} bytes)")
     from wetware.wasm.loading.module import ModuleKind, kind_of
 
     return _python_program(program) if kind_of(program) is ModuleKind.OTHER else program
 
 
 def _python_program(content: bytes) -> bytes:
-    """Pack a source text as a Python program; other content stays as it is, and the loader refuses it."""
+    """Bundle source text as a Python program. Return other content unchanged, for the loader to reject."""
     from wetware.base.text import without_mark
     from wetware.wasm.loading.unlike_wasm import HEAD, may_be_python
     from wetware.wasm.python.bundle import MAIN, pack

@@ -1,4 +1,4 @@
-"""The running of a program by `ww run`, without the parser of command lines (see `plain_run.py`)."""
+"""The part of `ww run` that does not need the command-line parser (see `plain_run.py`)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["run_to_its_end"]
 
 
 def run_to_its_end(request: RunRequest) -> RunResult:
-    """Run a program, and tell the user the reason for a long wait. Raises as `run_embedded`."""
+    """Run a program, explaining any long wait to the user. Raises the same errors as `run_embedded`."""
     show_warnings()
     if request.fetch and (program := with_packages(request.program, request.name)) is not request.program:
         from dataclasses import replace
@@ -29,15 +29,15 @@ def run_to_its_end(request: RunRequest) -> RunResult:
             embedded.run_embedded(
                 request,
                 on_slow=lambda progress: waiting.begin(
-                    lambda: _what_takes_long(request.program, request.name), progress=progress
+                    lambda: _slow_load_reason(request.program, request.name), progress=progress
                 ),
                 on_loaded=waiting.end,
             )
         )
 
 
-def _what_takes_long(program: Path | bytes, name: str) -> str:
-    """The reason for which loading a program takes long; empty where there is no particular one."""
+def _slow_load_reason(program: Path | bytes, name: str) -> str:
+    """Return why loading the program is slow, or "" if there is no specific reason."""
     if isinstance(program, Path) and (program.suffix in {".py", ".pyz"} or program.is_dir()):
         from wetware.wasm.python.runner import is_building
 

@@ -1,11 +1,11 @@
-"""Rust for guests: the compiler of this machine that has a target for WASI, and what it makes of a project.
+"""Finds a local Rust compiler with a WASI target, and builds guests with it.
 
-Rules that hold here:
+Invariants:
 
-1. The target is called `wasm32-wasip1`, and `wasm32-wasi` by compilers before 1.78, such as Debian's. The
-   cargo on the PATH goes first; where it has neither target, the system's own is taken.
-2. A project's own settings for its toolchain and its crates are used: cargo is run in the project's folder.
-3. The program contains neither the path of the sources nor that of the crates.
+1. The target is `wasm32-wasip1`, or `wasm32-wasi` before Rust 1.78 (as on Debian). The cargo on the PATH is
+   tried first; if it has neither target, the system's is used.
+2. Cargo runs in the project's folder, so that the project's toolchain and crate settings apply.
+3. The built program contains no paths of sources or crates.
 """
 
 from __future__ import annotations
@@ -28,20 +28,20 @@ if TYPE_CHECKING:
 __all__ = ["Rust", "compile_rust", "find_rust", "rust_missing"]
 
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
-_SYSTEM: Final = "/usr/bin"
-_UNREACHABLE: Final = "cargo needs to download each crate once: try again when its registry is reachable"
+_SYSTEM_BIN: Final = "/usr/bin"
+_OFFLINE_HINT: Final = "cargo needs to download each crate once: try again when its registry is reachable"
 _HINTS: Final = {
-    "failed to download": _UNREACHABLE,
-    "failed to fetch": _UNREACHABLE,
-    "Could not resolve host": _UNREACHABLE,
-    "spurious network error": _UNREACHABLE,
+    "failed to download": _OFFLINE_HINT,
+    "failed to fetch": _OFFLINE_HINT,
+    "Could not resolve host": _OFFLINE_HINT,
+    "spurious network error": _OFFLINE_HINT,
     "linker `rust-lld` not found": "apt install lld, as root",
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Rust:
-    """A compiler with a target for WASI."""
+    """A Rust toolchain with a WASI target."""
 
     cargo: str
     rustc: str
@@ -49,10 +49,13 @@ class Rust:
 
 
 def find_rust(folder: Path | None = None) -> Rust | None:
-    """The compiler for the project in a folder, or for any."""
+    """Find a toolchain, using the settings of the project in `folder` if given.
+
+    Return None if none exists.
+    """
     for cargo, rustc in _installed():
         for target in _TARGETS:
-            asked = subprocess.run(  # noqa: S603 - a fixed program, its arguments are not a shell's
+            probe = subprocess.run(  # noqa: S603 - a fixed program, its arguments are not a shell's
                 [rustc, "--print", "target-libdir", "--target", target],
                 cwd=folder,
                 stdin=subprocess.DEVNULL,
@@ -60,14 +63,14 @@ def find_rust(folder: Path | None = None) -> Rust | None:
                 text=True,
                 check=False,
             )
-            if not asked.returncode and any(Path(asked.stdout.strip()).glob("libstd-*.rlib")):
+            if not probe.returncode and any(Path(probe.stdout.strip()).glob("libstd-*.rlib")):
                 return Rust(cargo, rustc, target)
     return None
 
 
 def _installed() -> Iterator[tuple[str, str]]:
     seen = set()
-    for path in (None, _SYSTEM):
+    for path in (None, _SYSTEM_BIN):
         cargo, rustc = shutil.which("cargo", path=path), shutil.which("rustc", path=path)
         if cargo and rustc and cargo not in seen:
             seen.add(cargo)
@@ -75,7 +78,7 @@ def _installed() -> Iterator[tuple[str, str]]:
 
 
 def rust_missing() -> str:
-    """The command that installs the missing compiler."""
+    """Return instructions for installing the missing toolchain."""
     if shutil.which("rustup"):
         return "rustup target add wasm32-wasip1"
     debian = "apt install cargo libstd-rust-dev-wasm32 lld, as root"
@@ -109,9 +112,9 @@ def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> Non
     }
     command = [rust.cargo, "build", "--release", "--bins", "--target", rust.target]
     run_compiler(command, folder, environment)
-    # nothing is compiled again: this only tells where the programs are
-    told = run_compiler([*command, "--quiet", "--message-format=json"], folder, environment)
-    programs = _programs(told)
+    # This compiles nothing: it only reports the paths of the binaries.
+    messages = run_compiler([*command, "--quiet", "--message-format=json"], folder, environment)
+    programs = _programs(messages)
     if len(programs) != 1:
         raise CommandError(
             f"this project has {len(programs)} programs: {', '.join(sorted(programs))}"
@@ -126,20 +129,20 @@ def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> Non
 
 
 def _flags() -> str:
-    """The user's compiler flags, with a flag that keeps the path of the crates out of the program.
+    """Return the user's compiler flags, plus one that keeps crate paths out of the program.
 
-    The project's own files have relative names anyway. Of cargo's variables for flags this one gives way to
-    all others; it is split at spaces.
+    The project's own files already have relative paths. This variable has the lowest precedence of cargo's
+    flag variables, and cargo splits it at spaces.
     """
     flags = os.environ.get("CARGO_BUILD_RUSTFLAGS", "")
     home = os.environ.get("CARGO_HOME") or str(Path.home() / ".cargo")
     return flags if len(home.split()) != 1 else f"{flags} --remap-path-prefix={home}=cargo".strip()
 
 
-def _programs(told: str) -> dict[str, str]:
-    """The programs that cargo tells of, by name."""
+def _programs(messages: str) -> dict[str, str]:
+    """Parse cargo's JSON messages, and return the paths of the binaries by name."""
     found = {}
-    for line in told.splitlines():
+    for line in messages.splitlines():
         if not line.startswith("{"):
             continue
         message = json.loads(line)

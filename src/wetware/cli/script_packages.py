@@ -1,6 +1,6 @@
-"""The packages that the head of a Python file names (PEP 723), fetched before the program is run or sent.
+"""Downloads the packages in a Python file's script block (PEP 723) before the program is run or uploaded.
 
-Only `ww run` and `ww cluster run` fetch them, for files of their user. A node never fetches packages for a
+Only `ww run` and `ww cluster run` do this, for their user's own files. A node never downloads packages for a
 program that was sent to it.
 """
 
@@ -12,16 +12,16 @@ __all__ = ["with_packages"]
 
 
 def with_packages(program: Path | bytes, name: str) -> Path | bytes:
-    """Add the packages that the head of a Python file names; any other program is returned as it is.
+    """Bundle a Python file with the packages in its script block. Return any other program unchanged.
 
     Args:
-        program: the path of the program, or the bytes that `read_program` returned.
+        program: the program's path, or the bytes that `read_program` returned.
         name: the program's name in messages.
 
     Raises:
-        CommandError: the packages cannot be fetched.
+        CommandError: the packages cannot be downloaded.
     """
-    if isinstance(program, Path) and program.suffix != ".py":  # most programs: they cost no import here
+    if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
         return program
     source = _source(program)
     if b"///" not in source or b"script" not in source:
@@ -53,7 +53,7 @@ def _note(line: str) -> None:
 
 
 def _source(program: Path | bytes) -> bytes:
-    """The text of a program that is a single Python file; empty for any other program."""
+    """Return the source of a program that is a single Python file, or empty bytes for any other program."""
     from wetware.base.text import without_mark
 
     if isinstance(program, Path):

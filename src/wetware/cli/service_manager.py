@@ -1,4 +1,4 @@
-"""Messages to a service manager such as systemd, by the protocol of sd_notify(3)."""
+"""Notifications to a service manager such as systemd, using the sd_notify(3) protocol."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ __all__ = ["tell_service_manager"]
 
 
 def tell_service_manager(*lines: str) -> None:
-    """Send lines such as `READY=1` to the service manager; no effect where there is none."""
+    """Send lines such as `READY=1` to the service manager. Does nothing if there is none."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if not address.startswith(("/", "@")):
         return
     if address.startswith("@"):
         address = f"\0{address[1:]}"
-    # the manager may be gone, and a node lives without one
+    # The manager may have exited, and a node must keep running without it.
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
         sender.setblocking(False)
         sender.sendto("\n".join(lines).encode(), address)

@@ -1,4 +1,4 @@
-"""The options of `ww run` and `ww cluster run` for programs that serve."""
+"""The options of `ww run` and `ww cluster run` for web applications."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ F = TypeVar("F", bound="Callable[..., Any]")
 
 _FILE = click.Path(dir_okay=False)
 _NAMES = ("app", "processes", "fresh", "tls_cert", "tls_key", "request_size", "answer_time")
-# the defaults are those of `wetware.Serve`, which is not imported for a help text
+# The defaults repeat those of `wetware.Serve`, which is too slow to import for a help text.
 _OPTIONS = (
     click.option(
         "--serve",
@@ -41,8 +41,8 @@ _OPTIONS = (
     click.option("--request-size", type=SIZE, help="Maximum request body size; by default 64MiB."),
     click.option("--answer-time", type=DURATION, help="Response timeout; by default 1m."),
 )
-FRESH = 8
-"""The number of processes that are kept ready where each request gets a process of its own."""
+DEFAULT_FRESH_PROCESSES = 8
+"""The default number of processes kept ready with `--fresh`, where each request gets a new process."""
 
 
 def serving_options(command: F) -> F:
@@ -53,10 +53,10 @@ def serving_options(command: F) -> F:
 
 
 def serving_given(options: dict[str, Any]) -> Serve | None:
-    """The settings that the options stand for. The options are removed from `options`.
+    """Remove the serving options from `options`, and return the settings, or None without `--serve`.
 
     Raises:
-        click.UsageError: a value cannot be read, or an option refines `--serve` where there is none.
+        click.UsageError: a value is invalid, or a related option is given without `--serve`.
     """
     address = options.pop("serve")
     app, processes, fresh, certificate, key, size, seconds = (options.pop(name) for name in _NAMES)
@@ -72,21 +72,21 @@ def serving_given(options: dict[str, Any]) -> Serve | None:
         return Serve(
             address,
             app or "app",
-            processes=processes or (FRESH if fresh else 1),
+            processes=processes or (DEFAULT_FRESH_PROCESSES if fresh else 1),
             fresh=fresh,
-            certificate=_content(certificate),
-            key=_content(key),
+            certificate=_read_file(certificate),
+            key=_read_file(key),
             **{name: value for name, value in more.items() if value is not None},
         )
     except LocalError as problem:
         raise click.UsageError(str(problem)) from None
 
 
-def _content(path: Path | str | None) -> bytes:
+def _read_file(path: Path | str | None) -> bytes:
     if path is None:
         return b""
     try:
-        with open(path, "rb") as file:  # noqa: PTH123 - `pathlib` is for those who need it
+        with open(path, "rb") as file:  # noqa: PTH123 - avoids importing `pathlib`
             return file.read()
     except OSError as problem:
         raise click.UsageError(f"{path} cannot be read: {problem.strerror}") from None

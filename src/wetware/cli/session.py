@@ -1,4 +1,4 @@
-"""`ww session`: saved sessions of snippets."""
+"""`ww session`: manage saved Python sessions."""
 
 from __future__ import annotations
 
@@ -43,23 +43,23 @@ __all__ = [
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
         "ls": ("wetware.cli.session", "ls", "List the saved sessions."),
-        "show": ("wetware.cli.session", "show", "Show what a saved session has."),
+        "show": ("wetware.cli.session", "show", "Show the details of a saved session."),
         "fork": (
             "wetware.cli.session",
             "fork",
-            "Give a saved session a second name, to go on from it twice.",
+            "Copy a saved session under a new name.",
         ),
         "rm": ("wetware.cli.session", "rm", "Remove saved sessions."),
         "export": ("wetware.cli.session", "export", "Write a saved session to a file."),
-        "import": ("wetware.cli.session", "import_", "Keep a session from such a file."),
+        "import": ("wetware.cli.session", "import_", "Import a session from a file."),
     }
 
 
 @click.group(cls=_Commands, epilog="Example: ww session ls")
 def session() -> None:
-    """Saved sessions of snippets, as the nodes of this user keep them.
+    """Manage the Python sessions that your nodes have saved.
 
-    A SESSION is the name under which one is kept (`node.interpreter(keep=NAME)`), or its CID.
+    SESSION is the name that a session was saved under (`node.interpreter(keep=NAME)`), or its CID.
     """
 
 
@@ -67,7 +67,7 @@ blobs_option = click.option(
     "--blobs",
     metavar="DIR",
     type=click.Path(path_type=Path, file_okay=False),
-    help="Where the node keeps its blobs, if not in your data directory.",
+    help="The node's blob directory; by default the one in your data directory.",
 )
 
 
@@ -79,8 +79,8 @@ def _store(blobs: Path | None) -> BlobStore:
 
 
 @contextlib.contextmanager
-def _kept(blobs: Path | None) -> Iterator[KeptSessions]:
-    """The saved sessions; a name that none has is told as every such mistake is."""
+def _saved_sessions(blobs: Path | None) -> Iterator[KeptSessions]:
+    """Yield the saved sessions, converting an unknown name to a "not found" command error."""
     from wetware.sandbox.snapshots.kept_sessions import KeptSessions, NoSessionError
 
     try:
@@ -101,7 +101,7 @@ def _row(found: KeptSession) -> dict[str, object]:
     }
 
 
-def _when(moment: float) -> str:
+def _format_time(moment: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M", time.localtime(moment))
 
 
@@ -114,12 +114,12 @@ class Listed:
 
     @property
     def exit_code(self) -> int:
-        """0, also for an empty list."""
+        """Always 0, even if the list is empty."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table, with the latest session on top."""
-        rows = [(row.name, format_size(row.size), _when(row.saved), str(row.cid)) for row in self.rows]
+        """Return the table, newest first."""
+        rows = [(row.name, format_size(row.size), _format_time(row.saved), str(row.cid)) for row in self.rows]
         return [Table("sessions", ("name", "size", "saved", "cid"), rows)]
 
     def to_json(self) -> dict[str, object]:
@@ -131,8 +131,8 @@ class Listed:
 @blobs_option
 @json_option
 def ls(*, blobs: Path | None) -> Listed:
-    """List the saved sessions of this user. What they share is counted with each of them."""
-    with _kept(blobs) as kept:
+    """List your saved sessions. Data that sessions share counts toward the size of each."""
+    with _saved_sessions(blobs) as kept:
         return Listed(kept.all())
 
 
@@ -146,19 +146,19 @@ class Shown:
 
     @property
     def exit_code(self) -> int:
-        """0: there is one."""
+        """Always 0: the session exists."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the fields, a line each."""
+        """Return the fields, one per line."""
         found, files = self.description, [file for file in self.description.files if file.content is not None]
         return [
             Fields(
                 [
                     ("name", self.session.name),
                     ("cid", str(self.session.cid)),
-                    ("saved", _when(self.session.saved)),
-                    ("expires", _when(self.session.expires) if self.session.expires else "never"),
+                    ("saved", _format_time(self.session.saved)),
+                    ("expires", _format_time(self.session.expires) if self.session.expires else "never"),
                     ("memory", f"{format_size(found.memory)} of {format_size(found.limits.memory)}"),
                     ("cpu", f"{found.cpu_ns / 1e9:.1f} s"),
                     ("files", "\n".join(file.path for file in files) or "none"),
@@ -167,7 +167,7 @@ class Shown:
         ]
 
     def to_json(self) -> dict[str, object]:
-        """Return the same, in bytes and seconds."""
+        """Return the fields, with sizes in bytes and times in seconds."""
         found = self.description
         return {
             **_row(self.session),
@@ -178,22 +178,22 @@ class Shown:
         }
 
 
-@click.command(short_help="Show what a saved session has.", epilog="Example: ww session show ada")
+@click.command(short_help="Show the details of a saved session.", epilog="Example: ww session show ada")
 @click.argument("session")
 @blobs_option
 @json_option
 def show(*, session: str, blobs: Path | None) -> Shown:
-    """Show the memory, the processor time and the files of SESSION."""
+    """Show the memory, CPU time and files of SESSION."""
     from wetware.sandbox.snapshots.session_files import SessionFiles
 
-    with _kept(blobs) as kept:
+    with _saved_sessions(blobs) as kept:
         found = kept.find(session)
         return Shown(found, SessionFiles(_store(blobs), found.cid).describe())
 
 
 @dataclass(frozen=True, slots=True)
 class Named:
-    """A session that got a name."""
+    """A session that was saved under a new name."""
 
     name: str
     cid: str
@@ -201,7 +201,7 @@ class Named:
 
     @property
     def exit_code(self) -> int:
-        """0: it is kept."""
+        """Always 0: the session is saved."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -213,21 +213,21 @@ class Named:
         return {"name": self.name, "cid": self.cid}
 
 
-@click.command(short_help="Give a saved session a second name.", epilog="Example: ww session fork ada eve")
+@click.command(short_help="Copy a saved session under a new name.", epilog="Example: ww session fork ada eve")
 @click.argument("session")
 @click.argument("name")
 @blobs_option
 @json_option
 def fork(*, session: str, name: str, blobs: Path | None) -> Named:
-    """Keep SESSION under NAME, too: what goes on under one of the names changes nothing under the other."""
-    with _kept(blobs) as kept:
+    """Copy SESSION to a new session called NAME. The two then evolve independently."""
+    with _saved_sessions(blobs) as kept:
         found = kept.find(session)
         kept.put(found.cid, name, found.expires, new=True, forked=True)
         return Named(name, str(found.cid))
 
 
 class Removed(Removal):
-    """The sessions that were removed, and the names that none had."""
+    """The sessions that were removed, and the names that were not found."""
 
     KEY = "removed"
 
@@ -237,12 +237,12 @@ class Removed(Removal):
 @blobs_option
 @json_option
 def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> Removed:
-    """Remove saved sessions. The exit code is 127 where there is none of a name; the others are removed."""
+    """Remove saved sessions. The exit code is 127 if any does not exist; the others are still removed."""
     from wetware.sandbox.snapshots.kept_sessions import NoSessionError
 
     done: list[str] = []
     missing: list[str] = []
-    with _kept(blobs) as kept:
+    with _saved_sessions(blobs) as kept:
         for name in sessions:
             try:
                 kept.remove(name)
@@ -260,7 +260,7 @@ class Copied(Silent):
     path: str
 
     def to_json(self) -> dict[str, object]:
-        """Return both."""
+        """Return the session's name and the file's path."""
         return {"name": self.name, "path": self.path}
 
 
@@ -272,10 +272,10 @@ class Copied(Silent):
 @blobs_option
 @json_option
 def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
-    """Write SESSION to FILE, where nothing may be yet, with the interpreter that it runs in."""
+    """Write SESSION and its interpreter to FILE, which must not exist."""
     from wetware.sandbox.snapshots.session_files import SessionFiles
 
-    with _kept(blobs) as kept:
+    with _saved_sessions(blobs) as kept:
         found = kept.find(session)
         try:
             SessionFiles(_store(blobs), found.cid).write_archive(file)
@@ -285,19 +285,19 @@ def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
 
 
 @click.command(
-    "import", short_help="Keep a session from a file.", epilog="Example: ww session import ada.session ada"
+    "import", short_help="Import a session from a file.", epilog="Example: ww session import ada.session ada"
 )
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("name", default="")
 @blobs_option
 @json_option
 def import_(*, file: Path, name: str, blobs: Path | None) -> Named:
-    """Keep the session in FILE, which `ww session export` has written, under NAME; by default, its CID."""
+    """Import a FILE written by `ww session export`, and save it as NAME (by default, its CID)."""
     from wetware.sandbox.snapshots.session_files import read_archive
 
     if not file.exists():
         raise CommandError(f"there is no file {file}", exit_code=ExitCode.NOT_FOUND)
-    with _kept(blobs) as kept:
+    with _saved_sessions(blobs) as kept:
         cid = read_archive(_store(blobs), file)
         kept.put(cid, name, new=bool(name))
         return Named(name or str(cid), str(cid))

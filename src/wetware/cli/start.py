@@ -1,12 +1,12 @@
-"""`ww start`: a node that runs until a signal ends it.
+"""`ww start`: run a node until a signal stops it.
 
-Rules that hold here:
+Invariants:
 
-1. SIGTERM, SIGINT and SIGHUP drain the node: it refuses new logins, ends its processes, tells the callers
-   that wait for them, and leaves the cluster; the exit code is 0. A second signal, or `PATIENCE` seconds,
-   ends the node at once.
-2. The log is for the person who runs the node: on stderr in words, or with --json on stdout, one object a
-   line, whose keys are part of the interface (docs/nodes.md).
+1. SIGTERM, SIGINT and SIGHUP drain the node: it refuses new logins, ends its processes, notifies the callers
+   waiting for them, and leaves the cluster. The exit code is then 0. A second signal, or exceeding
+   `DRAIN_TIMEOUT_SECONDS`, stops the node immediately.
+2. The log is for the operator. It is text on stderr or, with --json, one object per line on stdout, whose
+   keys are part of the public interface (docs/nodes.md).
 """
 
 from __future__ import annotations
@@ -52,11 +52,11 @@ if TYPE_CHECKING:
 
 __all__ = ["start"]
 
-PATIENCE = 10.0
-"""Seconds that draining may take after the grace period of jobs."""
+DRAIN_TIMEOUT_SECONDS = 10.0
+"""The time allowed for draining, in addition to the grace period for jobs."""
 
-_KEY_EVERY = 2.0
-"""Seconds between two looks at the file of the cluster key."""
+_KEY_POLL_INTERVAL_SECONDS = 2.0
+"""How often to check the cluster key file for changes."""
 
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
@@ -75,14 +75,14 @@ class Stopped(Silent):
 
 
 class Log:
-    """The node's log: words on stderr, or JSON lines on stdout."""
+    """The node's log: text on stderr, or JSON lines on stdout."""
 
     def __init__(self, *, as_json: bool, background: Background | None = None) -> None:
         self.as_json = as_json
         self.background = background
 
     def say(self, event: str, words: str, **facts: Any) -> None:
-        """Log an event: in words, or as JSON with its facts."""
+        """Log an event, as the message `words` or as JSON with the fields `facts`."""
         time = dt.datetime.now(dt.UTC).isoformat(timespec="milliseconds")
         if self.as_json:
             event_json({"time": time, "event": event, **facts})
@@ -92,7 +92,7 @@ class Log:
             self.background.written()
 
     def install(self) -> None:
-        """Include the warnings that the node's modules log."""
+        """Route the warnings of the `wetware` logger to this log."""
         handler = _Warnings(self)
         logger = logging.getLogger("wetware")
         logger.addHandler(handler)
@@ -113,34 +113,35 @@ class _Entry(Kind):
     name = "key=value"
 
     def read(self, text: str) -> str:
-        """Return the entry as it was written, once it has a key."""
+        """Check that the entry has a key, and return it unchanged."""
         if text.find("=") < 1:
             raise ValueError(f"{text!r} is not KEY=VALUE")
         return text
 
 
 @click.command(
-    short_help="Start a node, which joins the others that it finds.",
+    short_help="Start a node and join a cluster.",
     epilog="Example: ww start --peer anna:7000 --meta gpu=yes",
 )
 @click.option(
     "--listen",
     type=ADDRESS_TO_LISTEN,
     metavar="HOST:PORT",
-    help="Where to listen; by default on loopback, or everywhere with a cluster key. Port 0 is any free one.",
+    help="The address to listen on; by default loopback, or all interfaces with a cluster key. Port 0 picks "
+    "a free port.",
 )
 @click.option(
     "--advertise",
     type=ADDRESS_TO_LISTEN,
     metavar="HOST[:PORT]",
-    help="The address that others are told.",
+    help="The address to advertise to other nodes.",
 )
 @click.option(
     "--meta",
     type=_Entry(),
     multiple=True,
     metavar="KEY=VALUE",
-    help="What the node says of itself. Repeatable.",
+    help="Label the node with metadata, for use with --where. Repeatable.",
 )
 @ns_option
 @click.option(
@@ -150,75 +151,77 @@ class _Entry(Kind):
     type=ADDRESS,
     multiple=True,
     metavar="HOST:PORT",
-    help="A node to join by. Repeatable.",
+    help="Join the cluster through this node. Repeatable.",
 )
 @click.option(
     "--data",
     type=click.Path(path_type=Path),
-    help="Keep the node's key here; by default each start is a new node.",
+    help="Persist the node's key and data in this directory; without it, each start is a new node.",
 )
 @click.option(
     "--volume",
     "volumes",
     multiple=True,
     metavar="NAME=DIR",
-    help="A directory of this machine that programs may be given here, by its name. Repeatable.",
+    help="Offer a local directory to programs as a named volume. Repeatable.",
 )
-@click.option("--policy", type=click.Path(path_type=Path), help="The file that says which account gets what.")
+@click.option(
+    "--policy", type=click.Path(path_type=Path), help="The policy file: each account's grants and limits."
+)
 @click.option(
     "--compile-time",
     type=DURATION,
-    help="The longest that compiling a program that was sent may take, such as 5m; by default 1m.",
+    help="Time limit for compiling an uploaded program, such as 5m; by default 1m.",
 )
-@click.option("--compile-memory", type=SIZE, help="The most memory that it may take; by default 2GiB.")
+@click.option("--compile-memory", type=SIZE, help="Memory limit for compiling a program; by default 2GiB.")
 @click.option(
     "--store",
     default="",
     metavar="etcd://HOST:2379",
-    help="Keep the cluster's keys and values in this etcd; by default nodes with --data do.",
+    help="Use this etcd as the key-value store; by default nodes with --data replicate it themselves.",
 )
 @click.option(
     "--blobs",
     type=click.Path(path_type=Path),
-    help="Keep blobs here; by default in --data, or in your data directory.",
+    help="Store blobs in this directory; by default in --data, or in your data directory.",
 )
-@click.option("--blob-space", type=SIZE, help="The most that they may take there; by default 20GiB.")
+@click.option("--blob-space", type=SIZE, help="Maximum disk space for blobs; by default 20GiB.")
 @network_options
 @click.option(
     "--serve",
     metavar="HOST:PORT",
     multiple=True,
-    help="Let programs answer HTTP requests at an address of this machine; HOST:* is every port. Repeatable.",
+    help="Allow programs to serve HTTP at this local address; HOST:* allows every port. Repeatable.",
 )
 @click.option(
     "--metrics",
     type=ADDRESS_TO_LISTEN,
     metavar="HOST:PORT",
-    help="Answer /metrics (for Prometheus), /healthz and /readyz there.",
+    help="Serve /metrics (for Prometheus), /healthz and /readyz at this address.",
 )
 @click.option(
     "--log-format",
     type=click.Choice(["text", "json"]),
     default="text",
-    help="The form of the log; json is as --json.",
+    help="The log format; json is the same as --json.",
 )
 @click.option(
     "--grace",
     type=DURATION,
     default=5.0,
     show_default="5s",
-    help="How long running jobs may finish when the node stops.",
+    help="How long running jobs get to finish when the node stops.",
 )
 @cluster_key_option
-@click.option("--multicast/--no-multicast", default=None, help="Look for nodes in the local network.")
-@click.option("--detach", "-d", is_flag=True, help="Leave it in the background, and print its peer id.")
+@click.option("--multicast/--no-multicast", default=None, help="Discover nodes on the local network.")
+@click.option("--detach", "-d", is_flag=True, help="Run in the background and print the peer id.")
 @json_option
 @click.pass_context
 def start(ctx: click.Context, /, *, detach: bool, log_format: str, **options: Any) -> Stopped | Detached:
-    """Start a node, and keep it running until it is told to stop (SIGTERM, Ctrl-C, `ww stop`).
+    """Start a node, and run it until it is stopped with SIGTERM, Ctrl-C or `ww stop`.
 
-    Without a cluster key it serves this user on this machine alone; with one (`ww cluster key create`), all
-    who hold the key.
+    Without a cluster key, the node accepts only the current user on this machine. With one (see `ww cluster
+    key create`), it accepts anyone who has the key.
     """
     os.environ["WW_HINTS_FOR"] = "cluster"
     background = None
@@ -237,7 +240,7 @@ def start(ctx: click.Context, /, *, detach: bool, log_format: str, **options: An
     http, tcp = network_given(options)
     stopped = asyncio.run(_serve(log, http=http, tcp=tcp, **options))
     if background is not None:
-        ctx.meta[JSON] = False  # the log has told it, and every line of the log is an event
+        ctx.meta[JSON] = False  # already logged, and the log may contain only events
     return stopped
 
 
@@ -338,7 +341,7 @@ async def _serve(
 
 def _say_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
     if ring is None:
-        reach = "for this user on this machine alone, since there is no cluster key"
+        reach = "for this user on this machine only, because there is no cluster key"
     else:
         reach = f"for all who hold the cluster key {ring.keys[0].id.hex()}"
     log.say(
@@ -355,7 +358,7 @@ def _say_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
 
 
 async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
-    """Load the file of the cluster key again when it changes: a rotated key needs no restart."""
+    """Reload the cluster key file when it changes, so that key rotation needs no restart."""
     from wetware.cluster.keys.key_paths import load_ring
 
     def state() -> tuple[int, int] | None:
@@ -367,7 +370,7 @@ async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
 
     seen = state()
     while True:
-        await asyncio.sleep(_KEY_EVERY)
+        await asyncio.sleep(_KEY_POLL_INTERVAL_SECONDS)
         now = state()
         if now == seen:
             continue
@@ -375,7 +378,7 @@ async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
         try:
             ring = load_ring(path)
         except LocalError as error:
-            log.say("warning", f"the cluster key stays as it was: {error}", message=str(error))
+            log.say("warning", f"keeping the previous cluster key: {error}", message=str(error))
             continue
         cluster.use_ring(ring)
         names = [key.id.hex() for key in ring.keys]
@@ -385,30 +388,30 @@ async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
 
 @contextlib.contextmanager
 def _signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
-    """Handle the signals: the first one sets `stop`, the second one ends this process at once."""
+    """Handle the signals: the first sets `stop`, and the second ends this process immediately."""
     loop = asyncio.get_running_loop()
 
     def receive(number: signal.Signals) -> None:
         if stop.done():
             os._exit(128 + number)
         stop.set_result(number)
-        loop.call_later(grace + PATIENCE, os._exit, 128 + number)
+        loop.call_later(grace + DRAIN_TIMEOUT_SECONDS, os._exit, 128 + number)
 
-    mine = [number for number in _SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
-    before = {number: signal.getsignal(number) for number in mine}
-    for number in mine:
+    handled = [number for number in _SIGNALS if signal.getsignal(number) is not signal.SIG_IGN]
+    before = {number: signal.getsignal(number) for number in handled}
+    for number in handled:
         loop.add_signal_handler(number, receive, number)
     try:
         yield
     finally:
-        for number in mine:
+        for number in handled:
             loop.remove_signal_handler(number)
             signal.signal(number, before[number])
 
 
 @contextlib.contextmanager
 def _node_key(data: Path | None) -> Any:
-    """The node's key: from its data directory, which one node at a time may use; without one, a new key."""
+    """Yield the node's key from its data directory, which is locked meanwhile, or an ephemeral key."""
     from wetware.base.locks import lock
     from wetware.cluster.keys.key_file import ephemeral_key, load_or_create_key
 
@@ -419,24 +422,25 @@ def _node_key(data: Path | None) -> Any:
     with (data / "node.lock").open("ab") as file:
         if not lock(file):
             raise CommandError(
-                f"another node runs with the key in {data}", hint="give each node a directory of its own"
+                f"another node is running with the key in {data}",
+                hint="give each node its own --data directory",
             )
         yield key
 
 
 def _volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
-    """Parse `NAME=DIR`, repeated. Raises `CommandError` where programs would reach the node's own files."""
+    """Parse `NAME=DIR` pairs. Raises `CommandError` if a volume would expose the node's own files."""
     from wetware.base.private_directory import overlap
 
     volumes: dict[str, Path] = {}
     for pair in pairs:
         name, equals, path = pair.partition("=")
         if not (name and equals and path) or name in volumes:
-            raise CommandError(f"--volume {pair!r} is not NAME=DIR, with a name of its own")
+            raise CommandError(f"invalid --volume {pair!r}: use NAME=DIR, with a unique name")
         volumes[name] = at = Path(path)
         for own in kept:
             if overlap(own, at):
-                raise CommandError(f"--volume {pair}: programs would reach {own}, which the node relies on")
+                raise CommandError(f"--volume {pair}: would expose the node's own files in {own} to programs")
     return volumes
 
 
@@ -444,7 +448,7 @@ def _volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
 async def _metrics(
     log: Log, address: str | None, node: Node, cluster: Cluster, stop: asyncio.Future[signal.Signals]
 ) -> AsyncIterator[None]:
-    """Answer questions about the node at an address, if one is given."""
+    """Serve metrics and health checks at `address`, if it is given."""
     if address is None:
         yield
         return

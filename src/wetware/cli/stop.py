@@ -1,4 +1,4 @@
-"""`ww stop`: ends nodes of this user on this machine, in order."""
+"""`ww stop`: gracefully stop this user's nodes on this machine."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Stopped", "stop"]
 
-_LOOK = 0.05
-"""Seconds between two checks whether a node has ended."""
+_POLL_INTERVAL_SECONDS = 0.05
+"""How often to check whether the nodes have exited."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stopped(Silent):
-    """Nodes that have ended, by peer id."""
+    """The peer ids of the stopped nodes."""
 
     peers: Sequence[str]
     stream: Literal["stdout", "stderr"] = "stdout"
@@ -67,7 +67,7 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
         raise click.UsageError("--all cannot be combined with node names")
     directory = RuntimeDirectory()
     here = {str(entry.peer): entry for entry in directory.entries(ns)}
-    chosen = _chosen(here, nodes, everyone=everyone, ns=ns)
+    chosen = _select_nodes(here, nodes, everyone=everyone, ns=ns)
     for entry in chosen:
         os.kill(entry.pid, signal.SIGTERM)
     left = {(entry.peer, entry.started) for entry in chosen}
@@ -78,15 +78,15 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
                 f"still running after {timeout:g} s: {', '.join((str(peer) for peer, _ in left))}",
                 hint="run `ww stop` again to stop a node immediately",
             )
-        time.sleep(_LOOK)
+        time.sleep(_POLL_INTERVAL_SECONDS)
     return Stopped([str(entry.peer) for entry in chosen])
 
 
-def _chosen(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns: str) -> list[Entry]:
-    """The nodes that are meant.
+def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns: str) -> list[Entry]:
+    """Select the local nodes to stop.
 
     Raises:
-        CommandError: no node, or several, have this name; or the node is on another machine.
+        CommandError: a name matches no node or several, or the node is on another machine.
     """
     if not here:
         raise CommandError("you have no nodes running on this machine", exit_code=ExitCode.NOT_FOUND)
@@ -103,8 +103,8 @@ def _chosen(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns:
         return list(here.values())
     found = {}
     for name in names:
-        begun = [row for row in rows if row.tail.startswith(name) or row.peer.startswith(name)]
-        row = begun[0] if len(begun) == 1 else find_node(name, _rows_of_cluster(ns) or rows)
+        by_prefix = [row for row in rows if row.tail.startswith(name) or row.peer.startswith(name)]
+        row = by_prefix[0] if len(by_prefix) == 1 else find_node(name, _rows_of_cluster(ns) or rows)
         if row.peer not in here:
             raise CommandError(
                 f"{name} runs on another machine, {row.host}, or for another user",
@@ -116,10 +116,7 @@ def _chosen(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns:
 
 
 def _rows_of_cluster(ns: str) -> list[NodeRow]:
-    """The nodes of the cluster with their names, as a node of this machine knows them.
-
-    Empty where none answers.
-    """
+    """Return the cluster's nodes as seen by a local node, or an empty list if none responds."""
     from wetware.cli.fleet import fleet
 
     async def ask() -> list[NodeRow]:

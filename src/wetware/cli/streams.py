@@ -1,10 +1,10 @@
-"""Output of programs that run elsewhere, on its way to this terminal, pipe or file.
+"""Writes the output of remote programs to this command's terminal, pipe or file.
 
-Rules that hold here:
+Invariants:
 
-1. Output for a terminal passes the filter of `terminal.py`, unless the user asked for it raw.
-2. Of several programs each line stands alone, behind the name of its program; a line that does not end is
-   held back, up to `LONGEST_LINE` bytes (test_lines_do_not_mix).
+1. Output to a terminal is filtered by `terminal.py`, unless the user asked for raw output.
+2. Lines from several programs never mix, and each is prefixed with its program's name. An incomplete line is
+   buffered, up to `MAX_LINE_BYTES`.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 
     from wetware.cli.terminal import EscapeFilter
 
-__all__ = ["LONGEST_LINE", "Destination", "filtered", "put"]
+__all__ = ["MAX_LINE_BYTES", "Destination", "filtered", "put"]
 
-LONGEST_LINE: Final = 16 << 10
+MAX_LINE_BYTES: Final = 16 << 10
 
 
 def filtered(stream: BinaryIO) -> EscapeFilter | None:
-    """The filter for a stream; None unless the stream leads to a terminal or another device."""
+    """Return an escape filter if the stream is a terminal or another character device, else None."""
     try:
         if not stat.S_ISCHR(os.fstat(stream.fileno()).st_mode):
             return None
@@ -39,11 +39,11 @@ def filtered(stream: BinaryIO) -> EscapeFilter | None:
 
 
 def put(stream: BinaryIO, content: bytes) -> None:
-    """Write to a stream of this command at once.
+    """Write to one of this command's streams, and flush it.
 
     Raises:
-        CommandError: the stream cannot be written to, as on a full disk.
-        BrokenPipeError: the reader of the stream has gone.
+        CommandError: the write failed, for example on a full disk.
+        BrokenPipeError: the reader closed the stream.
     """
     try:
         stream.write(content)
@@ -58,9 +58,9 @@ class Destination:
     """The destination of one output stream of a program.
 
     Args:
-        stream: the stream of this command that is written to.
-        raw: whether escape sequences pass.
-        label: the text before each line; empty where the program is the only one.
+        stream: the stream to write to.
+        raw: whether to pass escape sequences through.
+        label: the prefix for each line; empty if there is only one program.
     """
 
     __slots__ = ("_clean", "_label", "_rest", "_stream")
@@ -72,19 +72,19 @@ class Destination:
         self._rest = b""
 
     def write(self, content: bytes) -> None:
-        """Write the next piece of the output."""
+        """Write the next chunk of output."""
         if self._clean is not None:
             content = self._clean.feed(content)
         if self._label:
             *lines, self._rest = (self._rest + content).split(b"\n")
             content = b"".join([self._label + line + b"\n" for line in lines])
-            if len(self._rest) > LONGEST_LINE:
+            if len(self._rest) > MAX_LINE_BYTES:
                 content += self._label + self._rest + b"\n"
                 self._rest = b""
         put(self._stream, content)
 
     def close(self) -> None:
-        """Write the rest of the output."""
+        """Write any buffered output."""
         rest = b"" if self._clean is None else self._clean.close()
         self._rest += rest if self._label else b""
         if self._rest:

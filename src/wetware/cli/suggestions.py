@@ -16,10 +16,10 @@ if TYPE_CHECKING:
 
 __all__ = ["unknown_command", "usage_error"]
 
-_PROGRAMS: Final = frozenset({".wasm", ".wat", ".py", ".pyz"})
-_ALIKE: Final = 0.65
-"""The similarity, of 1, from which on a word is suggested."""
-_ELSEWHERE: Final = {
+_PROGRAM_SUFFIXES: Final = frozenset({".wasm", ".wat", ".py", ".pyz"})
+_MIN_SIMILARITY: Final = 0.65
+"""The minimum similarity, from 0 to 1, for a word to be suggested."""
+_SYNONYMS: Final = {
     "exec": "run",
     "init": "new",
     "compile": "build",
@@ -33,31 +33,31 @@ _ELSEWHERE: Final = {
     "key": "cluster key",
     "version": "--version",
 }
-"""The names of `ww`'s commands in other tools, and of commands in its groups."""
+"""Names that other tools use for `ww`'s commands, and subcommands that users may type at the top level."""
 
 
 def unknown_command(name: str, path: str, known: Iterable[str]) -> CommandError:
-    """The error for a command that does not exist.
+    """Return the error for an unknown command, with suggestions.
 
     Args:
         name: the word that was typed.
-        path: the group in which it was looked for, such as `ww cluster`.
+        path: the group in which it was looked up, such as `ww cluster`.
         known: the commands of that group.
     """
-    meant = [f"{path} {each}" for each in get_close_matches(name, known, cutoff=_ALIKE)]
-    if path == "ww" and name in _ELSEWHERE:
-        meant = [f"ww {_ELSEWHERE[name]}"]
-    elif path == "ww" and PurePath(name).suffix in _PROGRAMS:
+    meant = [f"{path} {each}" for each in get_close_matches(name, known, cutoff=_MIN_SIMILARITY)]
+    if path == "ww" and name in _SYNONYMS:
+        meant = [f"ww {_SYNONYMS[name]}"]
+    elif path == "ww" and PurePath(name).suffix in _PROGRAM_SUFFIXES:
         meant = [f"ww run {name}"]
     return _error(f"no such command {name!r}", meant, f"{path} --help lists the commands")
 
 
 def usage_error(problem: click.UsageError) -> CommandError:
-    """The error for a command line that click refuses."""
+    """Convert click's usage error, adding suggestions."""
     path = problem.ctx.command_path if problem.ctx else "ww"
     message, meant = problem.format_message(), list[str]()
     if isinstance(problem, click.MissingParameter):
-        message = " ".join(message.split())  # click lists choices one a line
+        message = " ".join(message.split())  # click lists the choices one per line
     if isinstance(problem, click.NoSuchOption):
         message, meant = f"no such option {problem.option_name!r}", list(problem.possibilities or ())
     return _error(message, meant, f"{path} --help shows its usage")

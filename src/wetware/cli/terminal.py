@@ -1,18 +1,18 @@
-"""The filter that makes output of guests harmless for a terminal.
+"""A filter that makes guest output safe for a terminal.
 
-A terminal obeys escape sequences: they move the cursor, rename the window, write to the clipboard, or answer
-as if the user had typed. A guest holds none of these authorities, so the filter removes the sequences.
+Escape sequences can move the cursor, rename the window, write to the clipboard, or inject input as if the
+user had typed it. A guest was granted none of this, so the filter removes them.
 
-Rules that hold here:
+Invariants:
 
-1. The filtered text has no control character but newline, carriage return, tab and backspace: no ESC, no C1
-   control (neither as the code points U+0080 to U+009F nor as bare bytes), however the input was cut into
-   pieces.
-2. A well-formed escape sequence disappears whole; of a malformed one, the text stays.
-3. Memory is bounded: a sequence that does not end is given up after `LONGEST` characters, or at its line's
-   end.
+1. The output contains no control characters except newline, carriage return, tab and backspace. In particular
+   it has no ESC and no C1 controls (as code points U+0080 to U+009F or as raw bytes), however the input is
+   split into chunks.
+2. A well-formed escape sequence is removed entirely. The printable text of a malformed one is kept.
+3. Memory is bounded: an unterminated sequence is abandoned after `MAX_SEQUENCE_LENGTH` characters, or at the
+   end of its line.
 
-Sources: ECMA-48 (5th edition), sections 5.3 to 5.6; for the recovery, Paul Williams' parser of the DEC VT
+Sources: ECMA-48 (5th edition), sections 5.3 to 5.6; for error recovery, Paul Williams' parser for the DEC VT
 family.
 """
 
@@ -21,9 +21,9 @@ from __future__ import annotations
 import codecs
 import re
 
-__all__ = ["LONGEST", "EscapeFilter"]
+__all__ = ["MAX_SEQUENCE_LENGTH", "EscapeFilter"]
 
-LONGEST = 4096  # characters; the longest sequences in use are clipboard and hyperlink strings
+MAX_SEQUENCE_LENGTH = 4096  # characters; the longest sequences in use are clipboard and hyperlink strings
 
 _CONTROL = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 _SEQUENCE = re.compile(
@@ -35,7 +35,7 @@ _SEQUENCE = re.compile(
     """,
     re.VERBOSE,
 )
-_OPEN = re.compile(
+_INCOMPLETE_SEQUENCE = re.compile(
     r"""
       (?:\x1b\[|\x9b) [0-?]* [\ -/]*
     | (?:\x1b[\]PX^_]|[\x90\x98\x9d-\x9f]) [^\x07\x18\x1a\x1b\x9c\n]* \x1b?
@@ -46,26 +46,26 @@ _OPEN = re.compile(
 
 
 class EscapeFilter:
-    """Filters one stream of bytes, piece by piece, on its way to a terminal.
+    """Incrementally filters one byte stream on its way to a terminal.
 
-    The guarantees of this module hold for any input cut in any way: tests/cli/test_terminal.py.
+    The module's invariants hold for any input and chunking; see tests/cli/test_cli_terminal.py.
     """
 
     def __init__(self, encoding: str = "utf-8") -> None:
-        """Make a filter for a terminal that reads `encoding`.
+        """Create a filter for a terminal that uses `encoding`.
 
-        For any other than UTF-8, all that is not ASCII becomes `?`: its bytes could be controls there.
+        Unless that is UTF-8, non-ASCII characters become `?`, because their bytes could be control codes.
         """
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
         self._encoding = "utf-8" if codecs.lookup(encoding).name == "utf-8" else "ascii"
-        self._held = ""  # an escape sequence that has begun
+        self._held = ""  # an incomplete escape sequence
 
     def feed(self, data: bytes) -> bytes:
-        """Return the harmless text of `data`, behind the text that was held back before."""
+        """Filter the next chunk, and return the text that is safe to write so far."""
         return self._filter(self._decoder.decode(data), final=False)
 
     def close(self) -> bytes:
-        """Return the text that is still held back, at the end of the stream."""
+        """Return any buffered text at the end of the stream."""
         return self._filter(self._decoder.decode(b"", final=True), final=True)
 
     def _filter(self, text: str, *, final: bool) -> bytes:
@@ -84,12 +84,15 @@ class EscapeFilter:
             if whole := _SEQUENCE.match(text, start):
                 at = whole.end()
                 continue
-            unfinished = _OPEN.match(text, start)
-            if unfinished and unfinished.end() == len(text) and not final and len(text) - start <= LONGEST:
+            unfinished = _INCOMPLETE_SEQUENCE.match(text, start)
+            if (
+                unfinished
+                and unfinished.end() == len(text)
+                and not final
+                and len(text) - start <= MAX_SEQUENCE_LENGTH
+            ):
                 self._held = text[start:]
                 return "".join(kept)
-            at = (
-                start + 1
-            )  # a lone control, or the start of a broken sequence: only this character is removed
+            at = start + 1  # a lone control or a malformed sequence: remove only this character
         kept.append(text[at:])
         return "".join(kept)

@@ -1,12 +1,12 @@
-"""SIGTERM and SIGHUP end every command as Ctrl-C does: what it has begun is undone, and no child is left.
+"""Makes SIGTERM and SIGHUP behave like Ctrl-C in every command: it cleans up and leaves no child processes.
 
-Rules that hold here:
+Invariants:
 
-1. The first process of a container is sent only those signals that it handles: without this, `docker stop`
-   would wait for ten seconds and kill.
-2. Commands that end in a way of their own (`interrupts.py`, `start.py`) take the signals from the event loop,
-   and give them back.
-3. A command that is stuck has ended `PATIENCE` seconds after the first signal.
+1. The signals always have a handler. PID 1 of a container receives only signals that it handles, so `docker
+   stop` would otherwise wait ten seconds and then kill.
+2. Commands with their own shutdown (`interrupts.py`, `start.py`) handle the signals in the event loop, and
+   restore these handlers afterwards.
+3. A stuck command is ended `EXIT_TIMEOUT_SECONDS` after the first signal.
 4. A signal that is ignored (`nohup`) stays ignored.
 """
 
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
 
 __all__ = ["exit_code", "install"]
 
-PATIENCE: Final = 5.0
+EXIT_TIMEOUT_SECONDS: Final = 5.0
 _received: list[int] = []
 
 
 def install() -> None:
-    """Handle the signals. Only the main thread can; a call from another thread has no effect."""
+    """Install the signal handlers. Does nothing outside the main thread."""
     with contextlib.suppress(ValueError):
         for name in ("SIGTERM", "SIGHUP"):
             number = getattr(signal, name, None)
@@ -36,10 +36,7 @@ def install() -> None:
 
 
 def exit_code(interrupted: int) -> int:
-    """The exit code of an interrupted command.
-
-    128 + the signal that was handled here, or else `interrupted`.
-    """
+    """Return 128 plus the number of the signal received here, or `interrupted` if there was none."""
     return 128 + _received[0] if _received else interrupted
 
 
@@ -48,11 +45,11 @@ def _receive(number: int, frame: FrameType | None) -> None:
         import threading
 
         _received.append(number)
-        timer = threading.Timer(PATIENCE, os._exit, (128 + number,))
+        timer = threading.Timer(EXIT_TIMEOUT_SECONDS, os._exit, (128 + number,))
         timer.daemon = True
         timer.start()
     interrupt = signal.getsignal(signal.SIGINT)
-    if callable(interrupt):  # asyncio's, which cancels its main task, or Python's own
+    if callable(interrupt):  # asyncio's handler, which cancels the main task, or Python's default
         interrupt(signal.SIGINT, frame)
-    else:  # Ctrl-C is ignored, as in the background of a script
+    else:  # SIGINT is ignored, as in a script's background job
         raise KeyboardInterrupt

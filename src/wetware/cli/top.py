@@ -1,4 +1,4 @@
-"""`ww top`: the busiest processes of the cluster, updated again and again."""
+"""`ww top`: a live list of the cluster's busiest processes."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Shares", "Usage", "below", "shares", "top"]
 
-SHORTEST = 0.1
-LINES = 20
+MIN_INTERVAL_SECONDS = 0.1
+MAX_ROWS = 20
 
 
 @dataclass(frozen=True, slots=True)
 class Usage:
-    """A process, and its share of one processor between two looks (1.0: a whole processor)."""
+    """A process and its CPU usage between two samples, where 1.0 is one full core."""
 
     row: NodeRow
     info: ProcessInfo
@@ -43,13 +43,13 @@ class Usage:
 
 @dataclass(frozen=True, slots=True)
 class Shares:
-    """One look at the cluster.
+    """One sample of the cluster's CPU usage.
 
     Attributes:
         usages: the processes, busiest first.
         short: the nodes' short names.
-        nodes: the number of nodes that were asked.
-        silent: the nodes that gave no answer.
+        nodes: the number of nodes that were queried.
+        silent: the nodes that did not respond.
     """
 
     usages: Sequence[Usage]
@@ -60,11 +60,11 @@ class Shares:
 
     @property
     def exit_code(self) -> int:
-        """1 if a node gave no answer: its processes are missing."""
+        """1 if a node did not respond, since the list is then incomplete; else 0."""
         return ExitCode.FAILED if self.silent else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the busiest processes, below a line about all of them."""
+        """Return a summary line and the busiest processes."""
         total = sum(usage.share for usage in self.usages)
         memory = sum(usage.info.memory for usage in self.usages)
         head = (
@@ -84,13 +84,13 @@ class Shares:
                 format_size(usage.info.memory),
                 " ".join((usage.info.name, *usage.info.args)),
             )
-            for usage in self.usages[:LINES]
+            for usage in self.usages[:MAX_ROWS]
         ]
         columns = ("Executor", "PID", "State", "CPU %", "CPU s", "Memory", "Command")
         return [Text(head), Table("busiest", columns, rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return all processes with their shares, and the nodes that gave no answer."""
+        """Return all processes with their CPU usage, and the nodes that did not respond."""
         from wetware.cli.ps import process_json
 
         return {
@@ -107,10 +107,10 @@ def shares(
     after: Mapping[str, Sequence[ProcessInfo]],
     seconds: float,
 ) -> list[Usage]:
-    """The processes' shares of a processor between two looks, busiest first.
+    """Compute each process's CPU usage between two samples, busiest first.
 
-    A process that began after the first look counts from its beginning. The time of the spawn tells it from
-    an earlier process with the same pid.
+    A process that started after the first sample is counted from its start. Its creation time distinguishes
+    it from an earlier process with the same pid.
     """
     usages = []
     for row in rows:
@@ -122,7 +122,7 @@ def shares(
 
 
 def below(infos: Iterable[ProcessInfo], pid: int) -> list[ProcessInfo]:
-    """A process, and all processes below it."""
+    """Return a process and all its descendants."""
     infos = list(infos)
     within = {pid}
     grown = True
@@ -157,7 +157,7 @@ def top(
 ) -> Shares:
     """Show the busiest processes of the cluster, or PID and its descendants, until Ctrl-C."""
     once = once or bool(ctx.meta.get(JSON)) or not sys.stdout.isatty()
-    return asyncio.run(_watch(target, max(interval, SHORTEST), once, where, options))
+    return asyncio.run(_watch(target, max(interval, MIN_INTERVAL_SECONDS), once, where, options))
 
 
 async def _watch(
@@ -173,19 +173,19 @@ async def _watch(
             rows = [row for row in cluster.rows if row.peer == process.node.peer]
         before, _ = await cluster.processes(rows)
         while True:
-            began = asyncio.get_running_loop().time()
+            started = asyncio.get_running_loop().time()
             await asyncio.sleep(interval)
             after, silent = await cluster.processes(rows)
-            passed = asyncio.get_running_loop().time() - began
-            look = _look(cluster, rows, target, before, after, passed, silent)
+            passed = asyncio.get_running_loop().time() - started
+            sample = _sample(cluster, rows, target, before, after, passed, silent)
             if once:
-                return look
-            sys.stdout.write("\x1b[H\x1b[2J")  # from the top of an empty screen
-            show(look, as_json=False)
+                return sample
+            sys.stdout.write("\x1b[H\x1b[2J")  # clear the screen
+            show(sample, as_json=False)
             before = after
 
 
-def _look(
+def _sample(
     cluster: Fleet,
     rows: Sequence[NodeRow],
     target: Target | None,

@@ -1,4 +1,4 @@
-"""The message for a user who waits: the reason and, on a terminal, the time."""
+"""Tells the user why a command is slow and, on a terminal, how long it has taken."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ if TYPE_CHECKING:
 
 __all__ = ["Waiting"]
 
-TICK: float = 1.0
-"""Seconds between two showings of the clock."""
-LOOK: float = 0.2
-"""Seconds between two checks whether there is something to print."""
-WORTH_TELLING: float = 5.0
-"""Seconds after which, off a terminal, the end of waiting is told too."""
+TICK_SECONDS: float = 1.0
+"""How often to update the elapsed time."""
+POLL_INTERVAL_SECONDS: float = 0.2
+"""How often to check whether there is a message to print."""
+LONG_WAIT_SECONDS: float = 5.0
+"""The end of a wait is reported too if it took longer than this."""
 
 
 class Waiting:
-    """A wait of the user, which is reported once it takes long.
+    """A wait that is reported to the user if it takes long.
 
-    Use it as a context manager; whatever ends the block ends the wait.
+    Use it as a context manager. Leaving the block ends the wait.
     """
 
     def __init__(self) -> None:
         self._ended = threading.Event()
         self._thread: threading.Thread | None = None
-        self._began = time.monotonic()
-        self._told = False
+        self._started = time.monotonic()
+        self._reported = False
 
     def __enter__(self) -> Self:
         return self
@@ -50,46 +50,45 @@ class Waiting:
         after: float = 0.0,
         progress: Callable[[], float | None] = lambda: None,
     ) -> None:
-        """Report the wait after `after` seconds; on a terminal, a clock then runs below the message.
+        """Print a message after `after` seconds. On a terminal, also show the elapsed time below it.
 
         Args:
-            what: the message, or a function that gives it: empty for as long as there is nothing to report.
+            what: the message, or a function that returns it, or "" while there is nothing to report.
             after: the delay in seconds.
-            progress: gives the approximate share that is done, to be shown with the clock; None where it is
-                unknown.
+            progress: returns the approximate fraction done, to show with the time, or None if unknown.
         """
         if self._thread is None:
             self._thread = threading.Thread(
-                target=self._tell, args=(what, after, progress), name="ww-waiting"
+                target=self._report, args=(what, after, progress), name="ww-waiting"
             )
             self._thread.start()
 
     def end(self, *, done: bool = True) -> None:
-        """The wait is over."""
+        """End the wait, and print its duration if it was long and `done` is true."""
         if self._thread is None:
             return
         self._ended.set()
         self._thread.join()
         self._thread = None
         self._ended.clear()
-        seconds = time.monotonic() - self._began
-        if done and self._told and seconds > WORTH_TELLING:
+        seconds = time.monotonic() - self._started
+        if done and self._reported and seconds > LONG_WAIT_SECONDS:
             note(f"done in {seconds:.0f} s")
 
-    def _tell(
+    def _report(
         self, what: str | Callable[[], str], after: float, progress: Callable[[], float | None]
     ) -> None:
         if self._ended.wait(after):
             return
-        while not (words := what if isinstance(what, str) else what()):
-            if self._ended.wait(LOOK):
+        while not (message := what if isinstance(what, str) else what()):
+            if self._ended.wait(POLL_INTERVAL_SECONDS):
                 return
-        note(words)
-        self._told = True
+        note(message)
+        self._reported = True
         if not is_rich(sys.stderr):
             return
-        while not self._ended.wait(TICK):
+        while not self._ended.wait(TICK_SECONDS):
             part = progress()
             share = "" if part is None else f", about {100 * part:.0f} %"
-            transient(f"{time.monotonic() - self._began:.0f} s{share}")
+            transient(f"{time.monotonic() - self._started:.0f} s{share}")
         transient("")
