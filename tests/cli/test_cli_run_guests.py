@@ -261,13 +261,13 @@ from wetware.host.process import Process
 from wetware.cli.main import main
 main(["run", sys.argv[1]])
 """
-DEAF = "Process.kill = lambda self: None; wetware.cli.embedded.PATIENCE = {}"
+DEAF = "Process.kill = lambda self: None; wetware.cli.interrupts.EXIT_TIMEOUT_SECONDS = {}"
 STUCK = """
 def stuck(path):
     print("loading", flush=True)
     time.sleep(3600)
 wetware.wasm.loading.loader._read = stuck
-wetware.cli.embedded.PATIENCE = 0.1
+wetware.cli.interrupts.EXIT_TIMEOUT_SECONDS = 0.1
 """
 
 
@@ -299,7 +299,12 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     bomb = tmp_path / "bomb.wasm"
     bomb.write_bytes(loops_over_many_variables(64 * 1024))
     process = subprocess.Popen(
-        [sys.executable, "-c", PATCHED.format("wetware.cli.embedded.PATIENCE = 3600"), str(bomb)],
+        [
+            sys.executable,
+            "-c",
+            PATCHED.format("wetware.cli.interrupts.EXIT_TIMEOUT_SECONDS = 3600"),
+            str(bomb),
+        ],
         env=environment(),
         stderr=subprocess.PIPE,
     )

@@ -36,7 +36,9 @@ def compilers(tmp_path, monkeypatch):
                 path.write_text(f"#!{sys.executable}\nimport json, os, sys\n{program}")
                 path.chmod(0o755)
         monkeypatch.setenv("PATH", str(folders[0]) if folders else str(tmp_path))
-        monkeypatch.setattr(rust_toolchain, "_SYSTEM_BIN", str(folders[1]) if len(folders) > 1 else str(tmp_path))
+        monkeypatch.setattr(
+            rust_toolchain, "_SYSTEM_BIN", str(folders[1]) if len(folders) > 1 else str(tmp_path)
+        )
         return folders
 
     return install

@@ -159,7 +159,7 @@ def test_running_node_picks_up_a_key_rotation(start, ww, env):
         (["--listen", "0.0.0.0:0"], "without a cluster key: create one"),
         (["--policy", "/no/such/file"], "cannot read the policy"),
         (["--cluster-key", "/no/such/file"], "cannot read /no/such/file"),
-        (["--volume", "/tmp"], "--volume '/tmp' is not NAME=DIR"),
+        (["--volume", "/tmp"], "invalid --volume '/tmp': use NAME=DIR"),
         (["--volume", "a=/tmp", "--volume", "a=/tmp"], "with a unique name"),
         (["--volume", "a=/no/such/directory"], "is not a directory"),
         (["--volume", "a b=/usr"], "invalid volume name"),

@@ -26,7 +26,7 @@ def test_short_wait_prints_nothing(shown):
 
 
 def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
-    monkeypatch.setattr(module, "WORTH_TELLING", 0.0)
+    monkeypatch.setattr(module, "LONG_WAIT_SECONDS", 0.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
     with Waiting() as waiting:
@@ -39,7 +39,7 @@ def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
 
 
 def test_failed_wait_raises_without_reporting_completion(shown, monkeypatch):
-    monkeypatch.setattr(module, "WORTH_TELLING", 0.0)
+    monkeypatch.setattr(module, "LONG_WAIT_SECONDS", 0.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
 
@@ -57,7 +57,7 @@ def test_failed_wait_raises_without_reporting_completion(shown, monkeypatch):
 def test_terminal_shows_a_clock_and_clears_it_afterwards(shown, monkeypatch):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
-    monkeypatch.setattr(module, "TICK", 0.001)
+    monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
     monkeypatch.setattr(module, "transient", lambda line: (clock.append(line), len(clock) > 2 and ran.set()))
     with Waiting() as waiting:
         waiting.begin("compiling")
@@ -71,7 +71,7 @@ def test_terminal_shows_a_clock_and_clears_it_afterwards(shown, monkeypatch):
 def test_clock_includes_progress(shown, monkeypatch, part, words):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
-    monkeypatch.setattr(module, "TICK", 0.001)
+    monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
     monkeypatch.setattr(module, "transient", lambda line: (clock.append(line), ran.set()))
     monkeypatch.setattr(module.time, "monotonic", lambda: 5.0)
     with Waiting() as waiting:

@@ -144,7 +144,7 @@ async def test_remote_stdin_and_stdout_stream_data(there, c_program):
 
     process = await there.spawn(c_program("cat"), stdin=b"x" * 300_000, stdout="capture")
     assert await process.stdout.read() == b"x" * 300_000
-    with pytest.raises(RemoteError, match="not spawned with a capture"):
+    with pytest.raises(RemoteError, match="not spawned with that stream"):
         await process.stderr.read(1)
 
 
@@ -273,7 +273,7 @@ async def test_prepare_uploads_and_compiles_a_program(there, here):
         await there.prepare(wrong)
     with pytest.raises(RemoteError):
         await there.spawn(wrong)
-    with pytest.raises(RemoteError, match="nobody"):
+    with pytest.raises(RemoteError, match="no other node to ask"):
         await there.prepare(Cid.of(b"what nobody has"))
 
 
@@ -362,10 +362,10 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
 
 
 async def test_short_run_returns_its_result_with_the_spawn_reply(there, here, monkeypatch):
-    monkeypatch.setattr(executor_capability, "SOON", CAP)
+    monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", CAP)
     ended = await there.spawn_run(EXIT_7, stdout="pipe")
     assert (ended.info.reason, ended.output, ended.errors) == (Exited(7), b"", b"")
-    monkeypatch.setattr(executor_capability, "SOON", 0.0)
+    monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", 0.0)
     process = await there.spawn_run(SLEEP)
     await process.kill()
     assert await process.monitor() == Killed()

@@ -48,4 +48,4 @@ def host():
 @pytest.fixture(autouse=True)
 def patient_pause(monkeypatch):
     """Let a guest's own handler take as long as a loaded machine needs."""
-    monkeypatch.setattr(guest_connection, "PAUSE_GRACE", 600.0)
+    monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", 600.0)

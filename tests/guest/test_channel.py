@@ -197,7 +197,7 @@ async def test_channel_kind_is_inferred_from_imports(node, channel_c, c_program)
     assert not (await spawn(node, channel_c, "close", channel="auto")).channel.connected
     assert (await spawn(node, c_program("hello"), channel="auto")).channel.connected
     assert (await spawn(node, c_program("hello"), channel="none")).channel is None
-    with pytest.raises(LocalError, match="no channel of kind 'socket'"):
+    with pytest.raises(LocalError, match="invalid channel 'socket'"):
         await spawn(node, channel_c, "close", channel="socket")
 
 

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from wetware.errors import ClosedError
-from wetware.host.guest_connection import GUEST_OPTIONS, MARGIN
+from wetware.host.guest_connection import GUEST_OPTIONS, SEND_MARGIN_BYTES
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.limits import CHANNEL_BUFFER
 
@@ -73,7 +73,7 @@ async def test_guest_that_does_not_read_blocks_in_write(hostile):
         await asyncio.sleep(0.02)
         pipe = process.connection._pipe
         sizes.append(process.connection._connection.link.peer.messages_in)
-        assert pipe.waiting <= GUEST_OPTIONS.limits.send_bytes + MARGIN
+        assert pipe.waiting <= GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
         assert process.channel.unread <= CHANNEL_BUFFER + GUEST_OPTIONS.limits.pause_bytes
         assert pipe.peer.held <= GUEST_OPTIONS.limits.send_bytes + 2 * CHANNEL_BUFFER
         if process.reason is not None:
@@ -88,7 +88,7 @@ async def test_unread_unimplemented_replies_hit_the_send_limit(hostile):
     reason = await process.monitor()
     assert isinstance(reason, Limit)
     assert (reason.which, reason.allowed) == ("send_bytes", GUEST_OPTIONS.limits.send_bytes)
-    assert reason.used <= 2 * GUEST_OPTIONS.limits.send_bytes + MARGIN
+    assert reason.used <= 2 * GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
 
 
 async def test_unfinished_answers_are_bounded(hostile):

@@ -190,7 +190,7 @@ async def test_events_reach_the_guests_handler(node):
 
 @pytest.mark.parametrize("why", ["deaf", "undecided"])
 async def test_busy_guest_can_be_paused(node, monkeypatch, why):
-    monkeypatch.setattr(guest_connection, "PAUSE_GRACE", 0.01)
+    monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", 0.01)
     process = await node.spawn(PROGRAMS / "family.py", args=[why], stdout="capture")
     async with asyncio.timeout(CAP):
         assert await line(process) == b"busy\n"
@@ -203,7 +203,7 @@ async def test_busy_guest_can_be_paused(node, monkeypatch, why):
 
 
 async def test_a_guest_that_pauses_itself_is_not_suspended(node, monkeypatch):
-    monkeypatch.setattr(guest_connection, "PAUSE_GRACE", CAP)
+    monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", CAP)
     process = await node.spawn(PROGRAMS / "family.py", args=["worker"], stdout="capture")
     async with asyncio.timeout(CAP):
         assert await line(process) == b"working\n"

@@ -45,7 +45,7 @@ async def warm_up(node, **spec):
 
 async def test_snippet_uses_a_prestarted_interpreter(node):
     waiting = await warm_up(node)
-    assert len(waiting) <= ahead.WAITING
+    assert len(waiting) <= ahead.DEFAULT_STANDBY
     assert node.ps() == []
     result = await node.run("1")
     assert result.value == 1
@@ -159,7 +159,7 @@ async def test_runs_work_after_pooled_memories_are_released(node):
 
 
 async def test_idle_prestarted_interpreters_are_stopped(node, monkeypatch):
-    monkeypatch.setattr(ahead, "IDLE", 0.0)
+    monkeypatch.setattr(ahead, "IDLE_TIMEOUT_SECONDS", 0.0)
     for _ in range(3):
         await node.run("pass")
     async with asyncio.timeout(CAP):

@@ -133,7 +133,7 @@ async def test_draining_refuses_new_work_and_answers_waiters(place):
             waiting = process.reason()
             await cluster.drain()
             assert (await waiting).reason.which == "shutdown"
-            with pytest.raises(WetwareError, match="starts no process any more"):
+            with pytest.raises(WetwareError, match="the executor is closed"):
                 await found.session.exec.spawn(request=SpawnRequest.new(program={"bytecode": spin}))
         with pytest.raises(UnreachableError, match="connection refused"):
             await dial(cluster.address, Tls(ephemeral_key()), KeyRing([place.runtime.key()]), "ww")

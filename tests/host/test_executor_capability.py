@@ -140,7 +140,7 @@ async def test_exec_passes_arguments_like_the_go_implementation(world):
 
 async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
     """The next one starts when the one before has its session, or has ended."""
-    monkeypatch.setattr(executor_capability, "LOOKS", 1 << 30)
+    monkeypatch.setattr(executor_capability, "MAX_SESSION_POLLS", 1 << 30)
     root, view = await world.root()
     root.numbered = True
     bytecode = wat_to_wasm(SLEEP)
@@ -220,7 +220,7 @@ async def test_stdin_and_output_streams_are_accessible(world, c_program):
     await process.close_stdin()
     assert bytes((await process.read_stdout(limit=100)).content) == b"through"
     assert bytes((await process.read_stdout(limit=100)).content) == b""
-    with pytest.raises(CallError, match="not spawned with a capture"):
+    with pytest.raises(CallError, match="not spawned with that stream"):
         await process.read_stderr(limit=1)
 
 
@@ -353,7 +353,7 @@ async def test_link_to_a_foreign_or_null_capability_fails(world):
     process = await spawn(world.whole, SLEEP)
     with pytest.raises(UnimplementedError):
         await process.link(other=Stranger(), roundtrip=False)
-    with pytest.raises(CallError, match="not with nothing"):
+    with pytest.raises(CallError, match="null capability"):
         await process.link(other=ProcessClient(None), roundtrip=False)
 
 

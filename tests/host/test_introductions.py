@@ -127,14 +127,14 @@ async def test_invalid_introductions_are_refused(cluster):
     one, _ = await offering(cluster, 0, client)
     here, there, away = (member.me for member in cluster.members)
     for node in (here, there):
-        with pytest.raises(RemoteError, match="nobody holds it"):
+        with pytest.raises(RemoteError, match="no longer held"):
             await client.node.introduce(Imposter(node.binary, bytes(16), 2))
-    with pytest.raises(RemoteError, match="no other node"):
+    with pytest.raises(RemoteError, match="cannot reach other nodes"):
         async with Cluster(1) as alone:
             await (await alone.client()).node.introduce(Imposter(there.binary, bytes(16), 2))
     with pytest.raises(RemoteError, match="peer id"):
         await client.node.introduce(Imposter(b"nonsense", bytes(16), 2))
-    with pytest.raises(RemoteError, match="not nothing"):
+    with pytest.raises(RemoteError, match="null capability"):
         await client.node.executor.introduce(process=None)
     cluster.members[0].unreachable.add(away)
     far, _ = await offering(cluster, 2, await cluster.client(2))

@@ -104,7 +104,7 @@ def test_withdrawal_finishes_only_the_started_request():
 
 def test_unexpected_completion_is_an_internal_error():
     for pairs in (Pairs(), linked()):
-        with pytest.raises(InternalError, match="nothing is being done"):
+        with pytest.raises(InternalError, match="no step is in progress"):
             pairs.done("ab")
 
 

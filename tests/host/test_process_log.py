@@ -62,7 +62,7 @@ async def test_detached_process_is_retained_after_exit():
             assert await again.log() == (0, b"hello\n", True)
         (told,) = await again.node.ended()
         assert (told.pid, told.state, str(told.reason)) == (process.pid, "exited", "exited with code 0")
-        with pytest.raises(RemoteError, match="nothing is kept"):
+        with pytest.raises(RemoteError, match="not retained"):
             await again.log(stderr=True)
 
 

@@ -123,7 +123,7 @@ async def test_concurrent_fetches_share_one_transfer():
     gate.set()
     assert await asyncio.gather(*waiting[1:]) == [CONTENT] * 19
     assert kept.bytes == len(CONTENT)
-    assert not fetcher._under_way
+    assert not fetcher._in_progress
     assert fetcher.budget.used == 0
 
 
@@ -132,12 +132,12 @@ async def test_fetch_is_cancelled_when_no_waiter_is_left():
     fetcher = Fetcher()
     waiting = [asyncio.ensure_future(fetcher.fetch(NAME, client(kept))) for _ in range(3)]
     await asyncio.sleep(0)
-    [fetch] = fetcher._under_way.values()
+    [fetch] = fetcher._in_progress.values()
     for one in waiting:
         one.cancel()
     await asyncio.wait([fetch.task])
     assert fetch.task.cancelled()
-    assert not fetcher._under_way
+    assert not fetcher._in_progress
 
 
 async def test_the_next_holder_is_tried():
@@ -163,7 +163,7 @@ async def test_holder_named_during_the_search_is_used():
 async def test_bytes_with_the_wrong_cid_are_rejected():
     fetcher = Fetcher()
     liar = Kept(bytes(len(CONTENT)))
-    with pytest.raises(NotFoundAnywhereError, match="other bytes under this name"):
+    with pytest.raises(NotFoundAnywhereError, match="does not match the CID"):
         await fetcher.fetch(NAME, client(liar))
     fetcher.cluster_peers = Others(Kept(bytes(len(CONTENT))), Kept(b"short"), Kept())
     assert await fetcher.fetch(NAME, client(liar)) == CONTENT
@@ -171,7 +171,7 @@ async def test_bytes_with_the_wrong_cid_are_rejected():
 
 async def test_not_found_error_lists_the_nodes_asked():
     fetcher = Fetcher()
-    with pytest.raises(NotFoundAnywhereError, match="nobody to ask"):
+    with pytest.raises(NotFoundAnywhereError, match="no other node to ask"):
         await fetcher.fetch(NAME)
     fetcher.cluster_peers = Others(None, Kept(b""))
     with pytest.raises(NotFoundAnywhereError) as caught:
@@ -225,7 +225,7 @@ async def test_hanging_holder_times_out():
 
 async def test_slow_drip_holder_times_out(monkeypatch):
     """It answers each question in time, and would take for ever."""
-    monkeypatch.setattr("wetware.host.program_fetch.SLOWEST", 1 << 60)
+    monkeypatch.setattr("wetware.host.program_fetch.MIN_BYTES_PER_SECOND", 1 << 60)
 
     class Dawdler(Kept):
         async def part(self, *, cid, offset, limit, context):
@@ -236,7 +236,7 @@ async def test_slow_drip_holder_times_out(monkeypatch):
     with pytest.raises(NotFoundAnywhereError, match="did not answer in time"):
         await fetcher.fetch(NAME, client(Dawdler()))
     assert fetcher.budget.used == 0
-    assert not fetcher._under_way
+    assert not fetcher._in_progress
 
 
 async def test_close_cancels_fetches_and_refuses_new_ones():

@@ -114,7 +114,7 @@ async def test_false_manifest_is_detected_and_another_holder_is_used():
     liars, honest = [Holder(bytes(len(CONTENT))) for _ in range(2)], Holder()
     assert await fetch(liars[0], liars[1], honest) == CONTENT
     assert honest.bytes == len(CONTENT)
-    with pytest.raises(NotFoundAnywhereError, match="other bytes under this name"):
+    with pytest.raises(NotFoundAnywhereError, match="does not match the CID"):
         await fetch(*liars)
 
 

@@ -319,7 +319,7 @@ async def test_only_the_deciding_node_may_order_links(world):
     to_the_first = await world.members[follows].peering(world.members[decides].me)
     references = [bytes((await process.capability.address()).reference) for process in (one, two)]
     end = (await to_the_first.process(reference=references[decides])).end
-    with pytest.raises(RemoteError, match="this node that decides"):
+    with pytest.raises(RemoteError, match="this node coordinates"):
         await end.link(id=1, pid=2, witness=_Witness())
     with pytest.raises(RemoteError, match="other node that decides"):
         await to_the_other.decide(reference=references[follows], linked=True, id=1, pid=2, end=end)
@@ -347,11 +347,11 @@ async def test_forged_process_address_is_rejected(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     guess = bytes(16)
     for node in (world.members[0].me, world.members[1].me):
-        with pytest.raises(RemoteError, match="nobody holds it"):
+        with pytest.raises(RemoteError, match="no longer held"):
             await one.link(Imposter(node.binary, guess, two.pid))
-        with pytest.raises(RemoteError, match="nobody holds it"):
+        with pytest.raises(RemoteError, match="no longer held"):
             await one.unlink(Imposter(node.binary, guess, two.pid))
-    with pytest.raises(RemoteError, match="one cluster"):
+    with pytest.raises(RemoteError, match="same cluster"):
         await one.link(Imposter(b"", guess, two.pid))
     with pytest.raises(RemoteError, match="peer id"):
         await one.link(Imposter(b"nonsense", guess, two.pid))
@@ -373,7 +373,7 @@ async def test_cross_node_link_outside_a_cluster_is_unimplemented():
     async with asyncio.timeout(CAP), Cluster(1) as alone, World() as world:
         process, other = await (await alone.client()).node.spawn(SLEEP), await world.at[0].spawn(SLEEP)
         for pair in ((process, other), (other, process)):
-            with pytest.raises(UnimplementedError, match="one cluster"):
+            with pytest.raises(UnimplementedError, match="same cluster"):
                 await pair[0].link(pair[1])
 
 
@@ -441,7 +441,7 @@ async def test_dialing_an_unknown_node_fails(world):
 
 async def test_dialling_is_denied_by_default(world):
     narrowed = RemoteNode(Session.new(exec=(await world.at[0].executor.narrowed()).executor))
-    with pytest.raises(RemoteError, match="reaches no other node"):
+    with pytest.raises(RemoteError, match="cannot dial other nodes"):
         await narrowed.dial(world.members[1].me.binary)
     root = await world.nodes[0].spawn(SLEEP)
     for whole in (False, True):
@@ -449,7 +449,7 @@ async def test_dialling_is_denied_by_default(world):
         if whole:
             assert (await view.dial_peer(peer_id=world.members[1].me.binary, context=None))["session"]
         else:
-            with pytest.raises(RemoteError, match="reaches no other node"):
+            with pytest.raises(RemoteError, match="cannot dial other nodes"):
                 await view.dial_peer(peer_id=world.members[1].me.binary, context=None)
     root.kill()
     await root.monitor()
@@ -459,7 +459,7 @@ async def test_dialling_is_denied_by_default(world):
 
 async def test_dialing_outside_a_cluster_is_unimplemented():
     async with asyncio.timeout(CAP), Cluster(1) as alone:
-        with pytest.raises(UnimplementedError, match="no cluster"):
+        with pytest.raises(UnimplementedError, match="not in a cluster"):
             await (await alone.client()).node.dial(key_of("x").peer.binary)
 
 

@@ -110,7 +110,7 @@ async def test_wrong_or_missing_signer_is_rejected(place):
 
         with pytest.raises(RemoteError, match="not a signed challenge"):
             await terminal.login(account=Other())
-        with pytest.raises(RemoteError, match="takes an account"):
+        with pytest.raises(RemoteError, match="without an account"):
             await terminal.login(account=None)
         session = await log_in(connection, ANNA)  # and a right one still gets in
         assert session.exec
@@ -177,7 +177,7 @@ async def test_pending_logins_per_connection_are_limited(place):
         await until(lambda: sum(task.done() for task in tasks) == 2)
         gate.set()
         stories = [await task for task in tasks]
-        assert sum("wait for their signatures" in story for story in stories) == 2
+        assert sum("too many pending logins" in story for story in stories) == 2
         assert sum("did not sign" in story for story in stories) == 4
 
 

@@ -30,7 +30,7 @@ def libc():
 
 
 async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
-    monkeypatch.setattr(heap, "QUIET", 0.0)
+    monkeypatch.setattr(heap, "TRIM_DELAY_SECONDS", 0.0)
     blocks = [libc.malloc(BLOCK) for _ in range(COUNT)]
     last = libc.malloc(BLOCK)  # lies above them, and lives on
     try:
@@ -46,7 +46,7 @@ async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
 
 
 async def test_a_closed_node_trims_nothing(monkeypatch):
-    monkeypatch.setattr(heap, "QUIET", 0.0)
+    monkeypatch.setattr(heap, "TRIM_DELAY_SECONDS", 0.0)
     one = heap.Heap()
     trimmed = []
     one._trim = trimmed.append

@@ -54,7 +54,7 @@ async def test_string_is_rejected_as_a_host_directory(node):
         ({"limits": "64MiB"}, "the limits are '64MiB'"),
         ({"executor": "al"}, "invalid executor 'al'"),
         ({"capabilities": ["http"]}, "give a mapping of names to capabilities"),
-        ({"link": 3}, "3 is no process of this node"),
+        ({"link": 3}, "3 is not a process of this node"),
     ],
 )
 async def test_invalid_argument_value_is_rejected(node, spec, says):

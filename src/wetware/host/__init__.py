@@ -1,1 +1,1 @@
-"""The node's side: its processes, their sessions, and its services for other nodes."""
+"""The node side of the core: its processes, their sessions, and its services for other nodes."""

@@ -1,6 +1,6 @@
-"""The sessions that a node gives to accounts.
+"""Builds the sessions that a node gives to accounts.
 
-The capabilities that its policy grants, and null for the others.
+A session holds the capabilities that the policy grants. All others are null.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ if TYPE_CHECKING:
 __all__ = ["AccountSessions"]
 
 MAX_TRACKED_ACCOUNTS: Final = 100_000
-"""The number of recently active accounts whose sessions a policy change can revoke, besides listed ones."""
+"""How many recently active accounts a policy change can revoke, in addition to those the policy lists."""
 
 
 class AccountSessions:
-    """Makes the sessions of accounts.
+    """Builds the sessions of accounts.
 
     Args:
-        guests: gives the capability side of the node's executor, once the node runs.
-        local: the node's peer id, the number of its start, and its host's name.
+        guests: returns the node's `Guests`, once the node is running.
+        local: the node's peer id, server number and host name.
         policy: the login policy.
-        view: gives the routing table as a capability.
-        extras: further capabilities of sessions, by name: each a function of the account.
+        view: returns the routing table as a capability.
+        extras: factories for additional capabilities, by name. Each takes the account.
     """
 
     def __init__(
@@ -60,7 +60,7 @@ class AccountSessions:
         self._extras = extras
 
     def make(self, account: PeerId, grant: Grant, *, introduced: bool = False) -> Session_Builder:
-        """The session of an account, which has logged in, or was introduced by another node."""
+        """Build the session of an account that has logged in, or was introduced by another node."""
         builder, guests = Session.new(), self._guests()
         held = partial(self._restricted, account, grant)
         peer, builder.local.server, builder.local.host = self._local
@@ -88,7 +88,7 @@ class AccountSessions:
         return builder
 
     def _restricted(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
-        """Return a capability as the extensions restrict it."""
+        """Let the extensions restrict a capability, and return the result."""
         given = capability
         for extension in self._guests().extensions:
             capability = extension.restrict(account, grant, name, capability)
@@ -111,7 +111,7 @@ class AccountSessions:
             extension.policy_changed(previous)
 
     def blob_rights(self, account: str) -> BlobRights:
-        """Return an account's rights to blobs now. One that may not log in reads only what it holds."""
+        """Return an account's current rights to blobs. If it may not log in, it can read only its own."""
         try:
             return BlobRights.of(account, self._policy.decide(PeerId.parse(account)))
         except WetwareError:
@@ -120,9 +120,9 @@ class AccountSessions:
             )
 
     def prepared(self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]) -> Any:
-        """An extra capability of an account's session, passed to `prepare` before it is put on its leash.
+        """Create an extra capability for an account, and pass it to `prepare` before it is leashed.
 
-        Raises `RemoteError` where it is not granted.
+        Raises `RemoteError` if it is not granted.
         """
         if name not in grant or name not in self._extras:
             raise RemoteError(f"this node has granted no {name!r} to this account")
@@ -131,9 +131,9 @@ class AccountSessions:
         return self._restricted(account, grant, name, made)
 
     def peering(self, account: PeerId) -> PeeringServer:
-        """The `Peering` for a node that has logged in.
+        """Return the `Peering` for a node that has logged in.
 
-        Accounts that it introduces get what the policy grants them.
+        The accounts that this node introduces get what the policy grants them.
         """
         return PeeringServer(
             self._guests(),

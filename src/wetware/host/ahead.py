@@ -1,17 +1,17 @@
-"""Processes that begin before anybody asks for them, and wait where they read their standard input.
+"""Pre-started processes, which block on their standard input until a spawn adopts them.
 
-Rules that hold here:
+Invariants:
 
-1. Only programs that say so (`Program.reads_first`) begin ahead: until they have read something, they do the
-   same whoever runs them.
-2. Such a process is nobody's: it has no pid, no parent and no capability, and nobody sees it. All of that it
-   gets when it is taken. What it was begun with has to fit: its name alone, and a limit on memory.
-3. `WAITING` of them wait, for `IDLE` seconds after the last one was taken; or as many as the node has on
-   standby, for as long as it runs.
-4. It begins when runners have nothing else to do.
+1. Only programs that declare `Program.reads_first` are pre-started. Until their first read, they behave the
+   same for every caller.
+2. A pre-started process is invisible. It gets a pid, a parent and capabilities only when it is adopted. The
+   spawn must match how it was started: the same name, no other arguments, and the same memory limit.
+3. `DEFAULT_STANDBY` processes are kept ready, until `IDLE_TIMEOUT_SECONDS` after the last adoption. If the
+   node has a `standby` count, that many are kept ready for as long as it runs.
+4. Pre-starting happens only when the runner threads are idle.
 
-Beginning ahead saves no processor time; it shortens the way of a snippet: from 2.4 to 0.5 ms at best, and
-from 13 to 5 ms in the median of runs 10 ms apart (720 of each by turns, on a busy machine, December 2026).
+Pre-starting saves no CPU time, but it reduces a snippet's latency: from 2.4 to 0.5 ms at best, and from 13 to
+5 ms at the median for runs 10 ms apart (720 interleaved runs of each, on a busy machine, December 2026).
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ if TYPE_CHECKING:
 
 __all__ = ["Ahead"]
 
-WAITING: Final = 2
-IDLE: Final = 10.0
+DEFAULT_STANDBY: Final = 2
+IDLE_TIMEOUT_SECONDS: Final = 10.0
 
 
-class _NothingYet:
-    """A standard input without a writer."""
+class _BlockingInput:
+    """A standard input that always blocks."""
 
     filetype = 0
 
@@ -51,25 +51,25 @@ class _NothingYet:
         return None
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing: there is nothing to release."""
 
 
 class Ahead:
-    """The processes of one scheduler that have begun ahead.
+    """The pre-started processes of one scheduler.
 
     Args:
         scheduler: runs the processes.
-        standby: the number of processes to keep ready from the first use on; 0 lets this class choose.
+        standby: the number of processes to keep ready from the first use on; 0 selects the default behaviour.
     """
 
     def __init__(self, scheduler: Scheduler, standby: int = 0) -> None:
         self._scheduler = scheduler
         self._standby = standby
-        self._begun: list[Fiber] = []  # the oldest first
+        self._begun: list[Fiber] = []  # oldest first
         self._ending: set[Fiber] = set()
         self._last: tuple[Program, int, str] | None = None
         self._idle: asyncio.TimerHandle | None = None
-        self._taken = 0.0  # the time at which a process was last asked for
+        self._last_requested_at = 0.0  # when a process was last requested
         self._empty: asyncio.Event | None = None
 
     def fiber(
@@ -80,7 +80,7 @@ class Ahead:
         wasi: WasiSetup | None,
         process: Process,
     ) -> Fiber:
-        """The fiber of a new process: a fiber that has begun ahead, if one fits."""
+        """Return the fiber for a new process: a matching pre-started one, or else a new one."""
         if program.reads_first and wasi is not None and wasi.is_only(process.name):
             wanted = program, limits.memory, process.name
             if wanted == self._last:
@@ -90,9 +90,9 @@ class Ahead:
             else:
                 found = None
                 self._end_all()
-            if wanted == self._last or self._standby:  # what is asked for once may not be asked for again
-                # once the snippet is on its way: a thread that begins another one would hold it up. A timer
-                # is nothing that the loop has to do now, which would send the snippet to another thread
+            if wanted == self._last or self._standby:  # a single request does not predict another
+                # Refill only after the snippet has started, or the refilling thread would delay it. Use a
+                # timer: `call_soon` would make the loop look busy, which sends the snippet to another thread.
                 asyncio.get_running_loop().call_later(0, self._refill, *wanted)
             self._last = wanted
             if found is not None:
@@ -102,11 +102,11 @@ class Ahead:
 
     @property
     def ready(self) -> int:
-        """The number of processes that wait to be taken."""
+        """The number of processes that are ready to be adopted."""
         return sum(fiber.state == "waiting" for fiber in self._begun)
 
     def give_back(self, process: Process | None) -> None:
-        """End the fiber of a process whose spawn was refused after it was given one."""
+        """End the fiber of a process whose spawn failed after the fiber was assigned."""
         fiber = getattr(process, "fiber", None)
         if isinstance(fiber, Fiber) and fiber.store:
             fiber.owner = None
@@ -114,26 +114,26 @@ class Ahead:
             self._scheduler.end(fiber, Shutdown())
 
     def _refill(self, program: Program, memory: int, name: str) -> None:
-        # the node closes, or something else was wanted meanwhile
+        # The node is closing, or a different program was requested meanwhile.
         if self._empty is not None or (program, memory, name) != self._last:
             return
         loop = asyncio.get_running_loop()
-        self._taken = loop.time()
+        self._last_requested_at = loop.time()
         if self._idle is None and not self._standby:
-            self._idle = loop.call_later(IDLE, self._rest)
-        missing = max(WAITING, self._standby) - len(self._begun)
+            self._idle = loop.call_later(IDLE_TIMEOUT_SECONDS, self._expire_idle)
+        missing = max(DEFAULT_STANDBY, self._standby) - len(self._begun)
         for _ in range(missing if self._standby else min(missing, 1)):
-            nothing = _NothingYet(), NULL, NULL
+            nothing = _BlockingInput(), NULL, NULL
             begun = Fiber(self._scheduler, program, Limits(memory=memory), *nothing, WasiSetup((name,)), None)
             self._begun.append(begun)
             self._scheduler.begin_ahead(begun)
 
-    def _rest(self) -> None:
-        """End the waiting processes, if none was taken for `IDLE` seconds."""
+    def _expire_idle(self) -> None:
+        """End the pre-started processes if none was requested for `IDLE_TIMEOUT_SECONDS`."""
         loop = asyncio.get_running_loop()
         self._idle = None
-        if (until := self._taken + IDLE) > loop.time():
-            self._idle = loop.call_at(until, self._rest)
+        if (until := self._last_requested_at + IDLE_TIMEOUT_SECONDS) > loop.time():
+            self._idle = loop.call_at(until, self._expire_idle)
             return
         self._last = None
         self._end_all()
@@ -148,15 +148,15 @@ class Ahead:
             self._end(fiber)
 
     def ended(self, fiber: Fiber) -> None:
-        """Forget a process that began ahead and ended unused."""
-        if fiber in self._begun:  # by itself: it could not begin
+        """Forget a pre-started process that ended without being adopted."""
+        if fiber in self._begun:  # it ended by itself, because it failed to start
             self._begun.remove(fiber)
         self._ending.discard(fiber)
         if self._empty is not None and not self._ending:
             self._empty.set()
 
     async def close(self) -> None:
-        """End the processes that were not taken, and wait until they have ended."""
+        """End the pre-started processes, and wait until they have ended."""
         if self._idle is not None:
             self._idle.cancel()
         self._empty = asyncio.Event()

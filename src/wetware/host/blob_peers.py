@@ -1,4 +1,4 @@
-"""The blobs of a node, and those of the other nodes of its cluster."""
+"""Connects a node's blob store to those of the other nodes in its cluster."""
 
 from __future__ import annotations
 
@@ -20,25 +20,25 @@ __all__ = ["PeeringBlobs", "node_blobs"]
 
 
 class PeeringBlobs:
-    """The blobs of the other nodes, each over its `Peering`."""
+    """Reaches the other nodes' blobs through their `Peering` capabilities."""
 
     def __init__(self, cluster_peers: ClusterPeers) -> None:
         self._cluster_peers = cluster_peers
 
     def others(self) -> Iterable[PeerId]:
-        """The other nodes."""
+        """Return the peer ids of the other nodes."""
         return self._cluster_peers.others()
 
     async def blobs(self, peer: PeerId) -> BlobSource:
-        """The blobs of one node.
+        """Return the blob source of one node.
 
-        Raises as `ClusterPeers.peering`, and where the node's version has no blobs.
+        Raises the errors of `ClusterPeers.peering`, and an error if the node's version has no blobs.
         """
         return (await (await self._cluster_peers.peering(peer)).blobs()).source
 
 
 def node_blobs(directory: Path | None, max_bytes: int | None) -> NodeBlobs[PeerId]:
-    """The blobs of a node with a store in this directory; by default in the user's data directory."""
+    """Create a node's blob service, stored in `directory` or else in the user's data directory."""
 
     def open_store() -> BlobStore:
         return BlobStore(directory or data_path() / "blobs", max_bytes or DEFAULT_MAX_BYTES)

@@ -1,11 +1,11 @@
 """The capability that a program offers to the holders of its process.
 
-Rules that hold here:
+Invariants:
 
-1. A wait ends once: with the capability, or with the end of the process. Both are answered at once where they
-   have come already.
-2. Waits count among the monitors of the process, and are bounded with them.
-3. The offer ends with the program's connection.
+1. A wait completes exactly once: with the capability, or when the process ends. If either has already
+   happened, it completes immediately.
+2. Waits count toward the process's limit on monitors.
+3. The offer is withdrawn when the program's connection closes.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ __all__ = ["NothingOfferedError", "Offer"]
 
 
 class NothingOfferedError(BrokenError):
-    """The process has ended, so that its program offers no capability.
+    """The process has ended, so it no longer offers a capability.
 
     Attributes:
         reason: the exit reason of the process.
@@ -40,7 +40,7 @@ class Offer:
     """The offer of one process.
 
     Attributes:
-        capability: the offered capability; None where there is none yet.
+        capability: the offered capability, or None if there is none yet.
     """
 
     __slots__ = ("_waiting", "capability")
@@ -50,7 +50,7 @@ class Offer:
         self._waiting: list[asyncio.Future[Client | ExitReason]] = []
 
     def give(self, capability: Client | None) -> None:
-        """Set the offered capability; None for a program that offers nothing any more."""
+        """Set the offered capability, or withdraw it with None."""
         self.capability = capability
         if capability is not None:
             for answer in self._waiting:
@@ -58,18 +58,16 @@ class Offer:
                     answer.set_result(capability)
 
     async def take(self, process: Process) -> Client:
-        """The offered capability, as soon as there is one; see `Process.capability`."""
+        """Wait for the offered capability and return it. See `Process.capability`."""
         if self.capability is not None and process.entry.live:
             return self.capability
         if process.reason is not None:
             raise NothingOfferedError(process.pid, process.reason)
         channel = process.channel
         if channel is None:
-            raise LocalError("this process was spawned without a channel, and can offer no capability")
+            raise LocalError("this process cannot offer a capability: it was spawned without a channel")
         if channel.claimed and process.connection is None:
-            raise LocalError(
-                "what this process says is left to its spawner (`raw`), so it can offer no capability"
-            )
+            raise LocalError("this process cannot offer a capability: its spawner reads its channel (`raw`)")
         answer: asyncio.Future[Client | ExitReason] = asyncio.get_running_loop().create_future()
         process.executor.apply(Monitor(process.entry, answer))
         self._waiting.append(answer)

@@ -1,4 +1,4 @@
-"""The programs that a node keeps, as a capability: `process.capnp:BytecodeCache`."""
+"""A node's program cache as a capability: `process.capnp:BytecodeCache`."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from wetware.schema.process_capnp import BytecodeCache_Server
 from wetware.wasm.loading.cid import Cid
 
 if TYPE_CHECKING:
-    from wetware.wasm.loading.bytecode import BytecodeCache as Kept
+    from wetware.wasm.loading.bytecode import BytecodeCache as ProgramCache
 
 __all__ = ["BytecodeFacade"]
 
-MAX_CHUNK: Final = 1 << 20
-"""The most bytes of a program that one call of `part` returns."""
+MAX_CHUNK_BYTES: Final = 1 << 20
+"""The maximum number of bytes that one call of `part` returns."""
 
 
 class BytecodeFacade(BytecodeCache_Server):
-    """The bytecode cache."""
+    """Serves the bytecode cache over RPC."""
 
     __slots__ = ("_cache",)
 
-    def __init__(self, cache: Kept) -> None:
+    def __init__(self, cache: ProgramCache) -> None:
         self._cache = cache
 
     async def put(self, *, bytecode: Any, context: Any) -> Any:
@@ -38,4 +38,4 @@ class BytecodeFacade(BytecodeCache_Server):
         found = self._cache.get(Cid(bytes(cid))) if len(cid) else None
         if found is None:
             return {}
-        return {"chunk": memoryview(found)[offset : offset + min(limit, MAX_CHUNK)], "size": len(found)}
+        return {"chunk": memoryview(found)[offset : offset + min(limit, MAX_CHUNK_BYTES)], "size": len(found)}

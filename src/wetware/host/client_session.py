@@ -1,20 +1,18 @@
-"""The client session: the processes and capabilities of a client, or of another node's guest, on this node.
+"""Client sessions: track the processes that a client, or a guest of another node, spawns on this node.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing is orphaned. A process that was spawned through a client session ends when it has no holder any
-   more: neither of an `Executor` of the client session nor of the process's own `Process`. A lost connection
-   releases all that came through it, and so does the end of a guest (test_a_lost_client_leaves_nothing).
-2. A detached process belongs to the node, and lives on; it still runs for its account.
-3. A revoked client session refuses every call in the same words. All processes of the account end then,
-   detached or not, with all that they have spawned: "detached" is to outlive a connection, not the right to
-   be here (test_revoked, test_what_was_detached_is_revoked_too).
-4. A pid is no authority: none that the other side names as a parent is believed, since it may be one of its
-   own node (test_a_parent_of_another_node).
-5. The limits of a process are at most those of the account, however the process was asked for
-   (test_the_limits_of_an_account).
+1. No process is orphaned. A process spawned through a client session is killed when neither the session's
+   `Executor` nor the process's own `Process` capability is held any more. A lost connection, or the exit of a
+   guest, releases every capability that it held.
+2. A detached process belongs to the node and keeps running, still on behalf of its account.
+3. A revoked session rejects every call with the same message. All of the account's processes and their
+   descendants are killed, even detached ones: they outlive a connection, but not the account's access.
+4. A pid carries no authority. A parent pid sent by the other side is ignored, since it may refer to a process
+   on the sender's node.
+5. A process's limits never exceed those of its account, however it was spawned.
 
-The named tests are in `tests/client/test_remote.py`.
+Tested in `tests/client/test_remote.py`.
 """
 
 from __future__ import annotations
@@ -42,21 +40,21 @@ log: Final = logging.getLogger("wetware.services")
 
 
 class ClientSession:
-    """The holdings of one session.
+    """The processes that one session has spawned, and the references that keep them alive.
 
     Args:
         account: the account that acts; None for the node itself.
         owner: the owner of the processes that are spawned through the session.
-        limits: the highest limits of each of them.
-        blobs: the most bytes of blobs that the account may have pinned here; None for no limit.
+        limits: the maximum limits of each such process.
+        blobs: the maximum bytes of blobs that the account may pin here; None for no limit.
 
     Attributes:
-        account, owner, limits, blobs: these.
-        revoked: the reason why the account may not act any more; empty while it may.
+        account, owner, limits, blobs: as passed to the constructor.
+        revoked: why the account's access was revoked; empty if it was not.
     """
 
     __slots__ = (
-        *("__weakref__", "_executors", "_holders", "_within"),
+        *("__weakref__", "_executors", "_holders", "_narrowed_sessions"),
         *("account", "blobs", "limits", "owner", "revoked"),
     )
 
@@ -73,71 +71,70 @@ class ClientSession:
         self.blobs = blobs
         self.revoked = ""
         self._executors = 0
-        # processes spawned through this session -> the number of held capabilities to each; None for a
-        # detached one
+        # process spawned through this session -> number of live capabilities to it, or None if it is detached
         self._holders: weakref.WeakKeyDictionary[Process, int | None] = weakref.WeakKeyDictionary()
-        self._within: weakref.WeakSet[ClientSession] = weakref.WeakSet()
+        self._narrowed_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
 
     def narrowed(self) -> ClientSession:
-        """A session of the same account that reaches only processes that are spawned through itself."""
+        """Return a session of the same account that can reach only the processes that it spawns."""
         inner = ClientSession(self.account, self.owner, self.limits, self.blobs)
         inner.revoked = self.revoked
-        self._within.add(inner)
+        self._narrowed_sessions.add(inner)
         return inner
 
     def check(self) -> None:
-        """Raise `FailedError` for an account that may not act any more."""
+        """Raise `FailedError` if the account's access was revoked."""
         if self.revoked:
             raise FailedError(self.revoked)
 
     def revoke(self, why: str) -> None:
-        """Refuse all further calls, those of narrowed sessions included."""
+        """Reject all further calls, including those of narrowed sessions."""
         self.revoked = why
-        for inner in list(self._within):
+        for inner in list(self._narrowed_sessions):
             inner.revoke(why)
 
-    # --- what it has ---
+    # --- processes ---
     def spawned(self, process: Process, *, detached: bool) -> None:
-        """Note a process that was spawned through this session."""
+        """Record a process that was spawned through this session."""
         self._holders[process] = None if detached else 0
 
     def reaches(self, entry: Entry) -> bool:
-        """Whether a process was spawned through this session, or by such a process."""
+        """Return whether a process was spawned through this session, or descends from one that was."""
         return any(entry.is_within(process.entry) for process in self)
 
     def __iter__(self) -> Iterator[Process]:
-        """The living processes that were spawned through this session."""
+        """Iterate over the live processes that were spawned through this session."""
         return (process for process in list(self._holders) if process.entry.what is not None)
 
-    # --- who holds it ---
+    # --- reference counting ---
     def executor_held(self) -> None:
-        """Count one more reference to an executor of this session."""
+        """Add a reference to an executor of this session."""
         self._executors += 1
 
     def executor_dropped(self) -> None:
-        """Count one reference less. Without any, processes that are not held themselves end."""
+        """Drop a reference to an executor. After the last one, kill the unreferenced processes."""
         self._executors -= 1
         if not self._executors:
             for process, holders in list(self._holders.items()):
                 if holders == 0:
-                    self._abandoned(process)
+                    self._kill_abandoned(process)
 
     def process_held(self, process: Process) -> None:
-        """Count one more reference to a process."""
+        """Add a reference to a process."""
         holders = self._holders.get(process)
         if holders is not None:
             self._holders[process] = holders + 1
 
     def process_dropped(self, process: Process) -> None:
-        """Count one reference less. Without any, and without an executor, the process ends."""
+        """Drop a reference to a process. Kill it if neither it nor an executor is still referenced."""
         holders = self._holders.get(process)
         if holders is not None:
             self._holders[process] = holders - 1
             if holders == 1 and not self._executors:
-                self._abandoned(process)
+                self._kill_abandoned(process)
 
-    def _abandoned(self, process: Process) -> None:
+    def _kill_abandoned(self, process: Process) -> None:
         if process.entry.live:
             whose = self.account or "this node"
-            log.info("process %d of %s ends: nobody holds it or its session any more", process.pid, whose)
+            log.info("killing process %d of %s: it and its session are no longer held", process.pid, whose)
             process.executor.apply(Kill(process.entry))

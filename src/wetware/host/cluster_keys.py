@@ -1,4 +1,4 @@
-"""The keys that a node uses and accepts: the cluster's, and that of the user's run-time directory."""
+"""The keys that a node uses and accepts: the cluster key, and the key in the user's run-time directory."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 
 __all__ = ["ClusterKeys"]
 
-_MOST: Final = 3
-"""The number of run-time keys that are accepted, the latest ones."""
+_MAX_RUNTIME_KEYS: Final = 3
+"""How many of the most recent run-time keys are accepted."""
 
 log: Final = logging.getLogger("wetware.cluster")
 
@@ -24,12 +24,12 @@ class ClusterKeys:
     """The keys of one node.
 
     Args:
-        given: the cluster's keys; None for a node that serves the user of its machine alone.
-        runtime: the run-time directory; True for the user's own, False for none.
+        given: the cluster's keys; None for a node that serves only the local user.
+        runtime: the run-time directory; True for the user's default one, False for none.
 
     Attributes:
-        directory: the run-time directory, once it is open and can be used.
-        own: the keys that were found in that directory, the latest one first.
+        directory: the run-time directory, once it has been opened successfully.
+        own: the keys that were found in that directory, newest first.
     """
 
     def __init__(self, given: KeyRing | None, runtime: RuntimeDirectory | bool) -> None:
@@ -39,7 +39,7 @@ class ClusterKeys:
         self.own: tuple[ClusterKey, ...] = ()
 
     def open(self) -> None:
-        """Open the run-time directory, and read its key. A cluster key suffices where that fails.
+        """Open the run-time directory and read its key. If that fails, continue with only the cluster key.
 
         Raises:
             LocalError: the directory cannot be used, and there is no cluster key.
@@ -54,29 +54,29 @@ class ClusterKeys:
             if self.given is None:
                 raise
             self.directory = None
-            log.warning("commands on this machine reach this node by --peer alone: %s", error)
+            log.warning("local commands need --peer to reach this node: %s", error)
 
     @property
     def ring(self) -> KeyRing:
-        """The keys that the nodes of the cluster use among themselves."""
+        """The keys that the cluster's nodes use with each other."""
         return self.given or KeyRing(self.own)
 
     @property
     def accepted(self) -> KeyRing:
-        """The keys with which a connection to this node can be opened.
+        """The keys that can open a connection to this node.
 
-        A reader of the run-time directory is the user who runs the node: so its key is accepted, too.
+        This includes the run-time directory's key, because only the node's own user can read it.
         """
         ring = self.ring
         return KeyRing([*ring.keys, *(key for key in self.own if key not in ring.keys)])
 
     def follow(self) -> bool:
-        """Take the key that is in the run-time directory now, which may have been emptied and filled again.
+        """Reload the key from the run-time directory, which may have been emptied and recreated.
 
-        Where another process was faster than the nodes to put a key there, all of them go on with that one.
+        If another process wrote a new key there before the nodes restored theirs, they all adopt the new one.
 
         Returns:
-            whether the key is another one than before.
+            whether the key has changed.
         """
         try:
             found = None if self.directory is None else self.directory.key()
@@ -85,5 +85,5 @@ class ClusterKeys:
             return False
         if found is None or found == self.own[0]:
             return False
-        self.own = (found, *(key for key in self.own if key != found))[:_MOST]
+        self.own = (found, *(key for key in self.own if key != found))[:_MAX_RUNTIME_KEYS]
         return True

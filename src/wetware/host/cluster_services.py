@@ -1,4 +1,4 @@
-"""The core's own capabilities in the sessions of a cluster, as an extension."""
+"""An extension that adds the core's own capabilities to the sessions of a cluster."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ __all__ = ["ClusterServices"]
 
 
 class ClusterServices(Extension):
-    """Grants the entries of `Cluster.extras`, and blobs.
+    """Grants blobs and the entries of `Cluster.extras`.
 
     Args:
-        extras: the function that makes each capability for an account, by the name of its grant.
+        extras: a factory for each capability, by grant name. Each takes the account.
         blobs: the node's blobs.
-        revokers: the functions that revoke the capabilities of `extras`.
+        revokers: the functions that revoke the capabilities in `extras`.
     """
 
     def __init__(

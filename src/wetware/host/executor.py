@@ -1,11 +1,11 @@
-"""Runs processes: connects the process table with the engine.
+"""The executor, which runs processes by connecting the process table to the engine.
 
-Rules that hold here:
+Invariants:
 
-1. The executor belongs to one event loop, and only that uses the table.
-2. Instructions of the table are carried out at once and in order. Stimuli that result are queued, and handled
-   after them.
-3. A spawn that fails leaves nothing: its streams are closed, and no pid is used.
+1. The executor belongs to one event loop, and only that loop's thread touches the table.
+2. The table's instructions are carried out immediately and in order. Any stimuli that result are queued and
+   handled afterwards.
+3. A failed spawn leaves nothing behind: its streams are closed, and no pid is consumed.
 """
 
 from __future__ import annotations
@@ -66,35 +66,35 @@ if TYPE_CHECKING:
 
 __all__ = ["Executor", "default_max_processes"]
 
-PATIENCE: Final = 1.0
-"""Seconds that a refused start waits for room while other processes are likely to end soon."""
+CAPACITY_WAIT_SECONDS: Final = 1.0
+"""How long a spawn waits for capacity while other processes are likely to end soon."""
 
 log: Final = logging.getLogger("wetware.services")
 
-OUTPUT_GRACE: Final = 2.0
-"""Seconds that a shut-down waits for a slow reader of the processes' output."""
-BRIEF_NS: Final = 20_000_000
-"""The processor time up to which a process counts as likely to end soon."""
+OUTPUT_GRACE_SECONDS: Final = 2.0
+"""How long shutdown waits for a slow reader of the processes' output."""
+SHORT_LIVED_CPU_NS: Final = 20_000_000
+"""A process that has used less CPU time than this is considered likely to end soon."""
 
 
 def default_max_processes() -> int:
-    """The default for the most processes that may live at once.
+    """Return the default maximum number of live processes.
 
-    The system's memory maps suffice for that many, where each process has one memory (`memory_maps.py`).
+    The system's limit on memory maps allows this many, if each process has one memory (`memory_maps.py`).
     """
     return MAPS.allowed // maps_for(1)
 
 
 class Executor:
-    """Spawns processes on one engine and keeps their table.
+    """Spawns processes on one engine and maintains their table.
 
     Args:
-        engine: the engine that runs the guests; it outlives the executor.
-        runners: the number of threads that run guests; by default one a processor.
-        max_processes: the most processes that may live at once.
-        max_memory: the most bytes that all processes together may use (`wasm/node_memory.py`).
-        clean: makes a filter for each stream that a process inherits (for terminals); None passes it through.
-        standby: the number of interpreters for snippets that are started ahead (`ahead.py`).
+        engine: the engine that runs the guests. It must outlive the executor.
+        runners: the number of threads that run guests; by default one per CPU.
+        max_processes: the maximum number of live processes.
+        max_memory: the maximum total memory of all processes, in bytes (`wasm/node_memory.py`).
+        clean: creates a filter for each stream that a process inherits (for terminals); None for no filter.
+        standby: the number of pre-started interpreters for snippets (`ahead.py`).
     """
 
     def __init__(
@@ -122,40 +122,43 @@ class Executor:
         self.exits = Counter[str]()
         """The number of processes that have ended, by kind of exit reason; "error" is a non-zero code."""
         self.capability_of: Callable[[Process], Server] = _no_capability
-        """Makes the capability of a process; set by the node."""
-        self.deliver: Callable[[Process, bool], None] = _nobody
-        """Calls a guest's own handler to pause (True) or to resume; set by `Guests`."""
-        self.ended_for: Callable[[Entry, Hashable, ExitReason], None] = _nobody_elsewhere
-        """Called at the end of a process that is linked with a remote one; set by `Links`."""
+        """Creates the capability for a process. Set by the node."""
+        self.deliver: Callable[[Process, bool], None] = _no_event_handler
+        """Calls a guest's own handler to pause (True) or resume (False). Set by `Guests`."""
+        self.ended_for: Callable[[Entry, Hashable, ExitReason], None] = _no_remote_links
+        """Called when a process that is linked to a remote one ends. Set by `Links`."""
 
     # --- spawning ---
     async def start_soon(self, plan: SpawnPlan) -> Process:
-        """As `start`, again and again while there is no room and other processes are likely to end soon.
+        """Like `start`, but retry briefly if the node is full and other processes are likely to end soon.
 
-        Else a caller that spawns short processes in a row would fail before the loop has seen their ends.
+        Otherwise a caller that spawns many short processes would fail before the loop has seen them end.
         """
         until = 0.0
         while True:
             try:
                 return self.start(plan)
             except LimitError as error:
-                until = until or time.monotonic() + PATIENCE
+                until = until or time.monotonic() + CAPACITY_WAIT_SECONDS
                 waits = error.limit in ("maps", "processes", NODE_MEMORY) and self.busy
                 if not waits or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.001)
 
     def start(self, plan: SpawnPlan) -> Process:
-        """Start a process. Raises as `Spawn` says, `LimitError` (memory), and `LocalError`."""
+        """Start a process.
+
+        Raises the errors documented on `Spawn`, `LimitError` (memory) and `LocalError`.
+        """
         program, link = plan["program"], plan.get("link")
         if self._closed:
-            raise ClosedError("this executor is closed and starts no process any more")
+            raise ClosedError("cannot start a process: the executor is closed")
         if not self._engine.includes(program.engine):
             raise LocalError("this program was loaded by another node, or before a restart; load it here")
         if link is not None:
             self.check_own(link)
         limits = Limits.of(plan.get("limits"))
-        committed, counted = program.commitment(limits.memory)  # raises where the memory cannot fit
+        committed, counted = program.commitment(limits.memory)  # raises if the memory cannot fit
         check_headroom()
         connect, kind = plan.get("connect"), plan.get("channel", "auto")
         channel = new_channel(kind, program)
@@ -164,7 +167,7 @@ class Executor:
         process: Process | None = None
         begun = False
         try:
-            writer = object()  # the owner of the lines of both streams: they are not mixed with others'
+            writer = object()  # identifies both streams' lines, so that they do not mix with other processes'
             outputs.append(self._streams.output(plan.get("stdout", "inherit"), 1, writer))
             outputs.append(self._streams.output(plan.get("stderr", "inherit"), 2, writer))
             process = Process(self, plan, stdin, outputs[0], outputs[1], channel)
@@ -176,7 +179,8 @@ class Executor:
                 fiber.network = network_of(capabilities, process.usages)
                 fiber.deadline = deadline_of(limits.deadline, capabilities.values())
             if channel is not None:
-                # without a grant, descriptor 3 means the same as on other hosts until the program talks there
+                # Without a grant, descriptor 3 behaves as on other WASI hosts until the program uses it for
+                # RPC.
                 late = kind == "auto" and connect is not None and not _is_granted(plan)
                 fiber.connect(channel, listening=not channel.connected, late=late)
             parent = plan.get("parent") or INIT_PID
@@ -187,19 +191,19 @@ class Executor:
             )
             fiber.budgets = self.table.budgets(spawn)
             self._scheduler.signal_mask.renew()
-            with self._scheduler.signal_mask:  # a handler that raised in here could leave room taken for ever
-                self._take_room(fiber)
+            with self._scheduler.signal_mask:  # a signal handler raising here would leak the reservation
+                self._reserve(fiber)
                 try:
                     if FileOutput in (type(outputs[0]), type(outputs[1])):
                         self._open_files(spawn, outputs)
                     self._begin(spawn)
                 except BaseException:
-                    self._give_room_back(fiber)
+                    self._release_reservation(fiber)
                     raise
                 begun = True
         except BaseException:
             if begun and process is not None:
-                process.kill()  # a signal's handler has raised: nobody will ever hold this process
+                process.kill()  # a signal handler raised, so the caller will never get this process
             else:
                 self._ahead.give_back(process)
                 stdin.close()
@@ -211,10 +215,10 @@ class Executor:
         return process
 
     def _usages_above(self, plan: SpawnPlan) -> tuple[Usage, ...]:
-        """The usages in which a new process counts besides its own.
+        """Return the `Usage` objects that a new process counts toward, besides its own.
 
-        They are the one that the spawner names, those of the parent, and those of the process that asks for
-        the spawn, which may have named another parent.
+        These are the one that the spawner passed, those of the parent, and those of the process that
+        requested the spawn, which may differ from the parent.
         """
         given, parent, by = plan.get("usage"), plan.get("parent"), plan.get("by")
         if given is None and by is None and (parent is None or parent == INIT_PID):
@@ -230,7 +234,7 @@ class Executor:
     def _fiber(
         self, process: Process, plan: SpawnPlan, limits: Limits, streams: tuple[Input, Output, Output]
     ) -> Fiber | IsolatedGuest:
-        """The engine's half of a new process."""
+        """Create the engine-side object of a new process."""
         program, isolated, wasi = plan["program"], plan.get("isolated"), None
         dirs = granted(plan.get("dirs"))
         if program.uses_native_wasi or dirs:
@@ -249,8 +253,8 @@ class Executor:
             fiber.serve(requests, plan.get("application", ""))
         return fiber
 
-    def _take_room(self, fiber: Fiber | IsolatedGuest) -> None:
-        """Reserve the memory maps and the memory that a process may need; all of them, or none.
+    def _reserve(self, fiber: Fiber | IsolatedGuest) -> None:
+        """Atomically reserve the memory maps and the memory that a process may need.
 
         Raises `LimitError`.
         """
@@ -268,14 +272,14 @@ class Executor:
             MAPS.give_back(fiber.maps)
             raise
 
-    def _give_room_back(self, fiber: Fiber | IsolatedGuest) -> None:
+    def _release_reservation(self, fiber: Fiber | IsolatedGuest) -> None:
         MAPS.give_back(fiber.maps)
         self.memory.give_back(fiber.committed)
         if fiber.budgets:
             self.memory.reserve(fiber.budgets, -fiber.reserved)
 
     def _open_files(self, spawn: Spawn, outputs: Sequence[Output]) -> None:
-        """Open the files that outputs are written to; a spawn that is refused changes no file."""
+        """Open the output files, checking the spawn first so that a refused one changes no file."""
         self.table.check(spawn)
         files = [output for output in outputs if type(output) is FileOutput]
         for file in files:
@@ -284,14 +288,14 @@ class Executor:
             file.begin()
 
     def _runner_of(self, fiber: Fiber | IsolatedGuest) -> Any:
-        """The object that runs a fiber: the scheduler, or the workers."""
+        """Return the object that runs a fiber: the scheduler or the workers."""
         return self._scheduler if isinstance(fiber, Fiber) else self.workers
 
     @property
     def workers(self) -> Workers:
-        """The workers, which run guests in operating-system processes of their own.
+        """The workers, which run isolated guests in separate operating-system processes.
 
-        Raises `LocalError` where the system does not support them.
+        Raises `LocalError` if the system does not support them.
         """
         if self._workers is None:
             from wetware.wasm.isolation.workers import Workers
@@ -301,29 +305,29 @@ class Executor:
         return self._workers
 
     def check_own(self, process: Process) -> None:
-        """Raise `LocalError` for a process of another executor: neither its number nor its fiber is ours."""
+        """Raise `LocalError` unless `process` belongs to this executor."""
         if not isinstance(process, Process):
-            raise LocalError(f"{process!r} is no process of this node")
+            raise LocalError(f"{process!r} is not a process of this node")
         if process.executor is not self:
-            raise LocalError(f"process {process.pid} runs on another node; name one of this node")
+            raise LocalError(f"process {process.pid} runs on another node; use a process of this node")
 
     def _begin(self, spawn: Spawn) -> None:
-        if self._handling:  # pragma: no cover - nothing that the table asks for spawns
+        if self._handling:  # pragma: no cover - no instruction spawns a process
             raise RuntimeError("spawn in the middle of an instruction")
         self._carry_out(self.table.handle(spawn))
-        self._work_off()
+        self._process_stimuli()
 
     # --- the table and the engine ---
     def apply(self, stimulus: Stimulus) -> None:
-        """Give the table a stimulus, and carry out the resulting instructions. Raises the table's refusal."""
+        """Pass a stimulus to the table and carry out its instructions. Raises if the table rejects it."""
         with self._scheduler.signal_mask:
             instructions = self.table.handle(stimulus)
             if instructions:
                 self._carry_out(instructions)
             if self._stimuli and not self._handling:
-                self._work_off()
+                self._process_stimuli()
 
-    def _work_off(self) -> None:
+    def _process_stimuli(self) -> None:
         stimuli, handle = self._stimuli, self.table.handle
         self._handling = True
         try:
@@ -344,8 +348,8 @@ class Executor:
                 if not item.token.done():
                     item.token.set_result(item.reason)
             elif kind is Release:
-                # the engine released the store before it reported the end; from here on only the holders of
-                # the process keep it in memory
+                # The engine released the wasmtime store before it reported the exit. Break the references, so
+                # that only the holders of the process keep it in memory.
                 _process(item.entry).fiber.owner = None
                 item.entry.what = None
                 self._stimuli.append(Released(item.entry))
@@ -364,8 +368,8 @@ class Executor:
                 self.deliver(_process(item.entry), kind is DeliverPause)
             elif kind is EndForeign:
                 self.ended_for(item.entry, item.peer, item.reason)
-            else:  # pragma: no cover - those are all
-                raise RuntimeError(f"nobody carries out {item!r}")
+            else:  # pragma: no cover - the list is exhaustive
+                raise RuntimeError(f"unhandled instruction {item!r}")
 
     def _start(self, entry: Entry) -> None:
         process = _process(entry)
@@ -389,7 +393,7 @@ class Executor:
         entry.output_bytes = fiber.output_used
         _process(entry).ended()
         fiber.program.process_ended()
-        self._give_room_back(fiber)
+        self._release_reservation(fiber)
         self._heap.freed()
         self._stimuli.append(Stopped(entry, reason))
         for budget in fiber.budgets:
@@ -401,16 +405,16 @@ class Executor:
             self._ahead.ended(fiber)
             return
         self._ended(fiber, fiber.owner.entry, reason)
-        self._work_off()
+        self._process_stimuli()
 
     # --- queries ---
     @property
     def busy(self) -> bool:
-        """Whether a process is likely to leave the table soon.
+        """Whether some process is likely to leave the table soon.
 
-        Likely is a process that has used little processor time and does not wait.
+        That is a process that has used little CPU time and is not blocked.
         """
-        return any(_is_brief(_process(entry).fiber) for entry in self.table)
+        return any(_is_short_lived(_process(entry).fiber) for entry in self.table)
 
     def _activity(self, entry: Entry) -> Activity:
         fiber = _process(entry).fiber
@@ -436,19 +440,19 @@ class Executor:
         )
 
     def info(self, process: Process) -> ProcessInfo:
-        """A snapshot of a process; of one that serves, with what all processes of its program have used."""
+        """Return a snapshot of a process. For a web application, usage includes all its workers."""
         entry, usage = process.entry, process.usage.totals
         return self._info(process, self._activity(entry) if entry.state == "alive" else entry.state, usage)
 
     def ps(self, root: Entry | None = None) -> list[ProcessInfo]:
-        """All live processes, by pid; with a root, only the root and the processes below it."""
+        """Return all live processes in pid order, or only `root` and its descendants."""
         rows = self.table.snapshot(self._activity, root=root)
         return [self._info(_process_of(row.what), row.state) for row in rows]
 
     def tree(self) -> list[tuple[int, bool, ProcessInfo]]:
-        """All live processes in the order in which a tree is printed.
+        """Return all live processes in tree order.
 
-        For each: its depth, whether it is the last of its siblings, and the process.
+        Each item is (depth, whether it is the last of its siblings, process).
         """
         return [
             (row.depth, row.last, self._info(_process_of(row.row.what), row.row.state))
@@ -456,11 +460,11 @@ class Executor:
         ]
 
     def find(self, pid: int) -> Process | None:
-        """The live process with this pid; None where there is none."""
+        """Return the live process with this pid, or None."""
         entry = self.table.find(pid)
         return None if entry is None or entry.pid == INIT_PID else _process(entry)
 
-    # --- the end ---
+    # --- shutdown ---
     async def close(self) -> None:
         """Kill all processes, wait until they are released, and stop the threads. Idempotent."""
         if self._closed:
@@ -474,7 +478,7 @@ class Executor:
             self.apply(ShutdownAll())
             if self.table:
                 await self._empty.wait()
-            await self._streams.close(OUTPUT_GRACE)
+            await self._streams.close(OUTPUT_GRACE_SECONDS)
             await self._ahead.close()
         except BaseException:
             self._scheduler.abandon()
@@ -486,26 +490,26 @@ class Executor:
 
 
 def _is_granted(plan: SpawnPlan) -> bool:
-    """Whether a process is granted anything, so that its session is not empty."""
+    """Return whether a process is granted any capability."""
     return bool(plan.get("capabilities") or plan.get("executor") or plan.get("cap_store") or plan.get("view"))
 
 
-def _is_brief(fiber: Fiber | IsolatedGuest) -> bool:
+def _is_short_lived(fiber: Fiber | IsolatedGuest) -> bool:
     if not isinstance(fiber, Fiber):
-        return fiber.cpu_ns < BRIEF_NS
-    return fiber.state not in ("waiting", "parked") and fiber.cpu_ns < BRIEF_NS
+        return fiber.cpu_ns < SHORT_LIVED_CPU_NS
+    return fiber.state not in ("waiting", "parked") and fiber.cpu_ns < SHORT_LIVED_CPU_NS
 
 
 def _no_capability(process: Process) -> Server:
-    raise LocalError(f"process {process.pid} belongs to no node that could hand it on")
+    raise LocalError(f"process {process.pid} has no capability: its executor is not part of a node")
 
 
-def _nobody(process: Process, _pause: bool) -> None:
-    raise RuntimeError(f"process {process.pid} has no handler of events")
+def _no_event_handler(process: Process, _pause: bool) -> None:
+    raise RuntimeError(f"process {process.pid} has no event handler")
 
 
-def _nobody_elsewhere(entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
-    raise RuntimeError(f"process {entry.pid} is linked with {peer}, and nobody deals with other nodes")
+def _no_remote_links(entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
+    raise RuntimeError(f"process {entry.pid} is linked with {peer}, but remote links are not set up")
 
 
 def _process(entry: Entry) -> Process:

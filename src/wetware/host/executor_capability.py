@@ -1,21 +1,21 @@
-"""The executor and its processes, as capabilities.
+"""The executor and its processes as capabilities.
 
-Rules that hold here:
+Invariants:
 
-1. A facade has a root: the process whose session it stands in. Through it `ps`, `ppid` and the calls by pid
-   reach the root and the processes below it, and no others. A call through the facade is a call of the root,
-   and has no effect once the root is ending. A facade of the `whole` reaches every process, or with a
-   `tenant` every process of that account; a facade without a root and a client session is the node's own.
-2. A client, or a guest of another node, has a client session in the place of a root: the session owns the
-   processes that are spawned through it (`client_session.py`), and a parent's pid from there is ignored.
-3. A child gets the capabilities that its spawner names. An executor among them is handed on as a facade of
-   the child's own, which acts for the same account.
-4. A process's limits are never above those of the process, or of the account, that spawned it.
-5. No method that waits delays another call: each call is its own task. For programs of the original, `exec`
-   and `execCached` are served one after the other, as there: a process starts when the one before has its
-   session (test_programs_of_the_original_start_one_after_the_other).
-6. The capability of a process of this node is recognised when it comes back; a link with a process of another
-   node goes through that node.
+1. A facade has a root: the process whose session holds it. `ps`, `ppid` and calls by pid reach only the root
+   and its descendants. Calls are made on behalf of the root, and have no effect once it is ending. A `whole`
+   facade reaches every process, or with a `tenant` every process of that account. A facade with neither a
+   root nor a client session is the node's own.
+2. A client, or a guest of another node, has a client session instead of a root. That session owns the
+   processes spawned through it (`client_session.py`), and any parent pid that it sends is ignored.
+3. A child gets the capabilities that its spawner passes. An executor among them is replaced by the child's
+   own facade, which acts for the same account.
+4. A process's limits never exceed those of the process or account that spawned it.
+5. A method that blocks delays no other call, since each call has its own task. The exception is programs
+   written for the Go middleware: as there, their `exec` and `execCached` calls are serialized, and each
+   process starts once the previous one has its session.
+6. A capability to a local process is recognised when it is passed back. A link to a process on another node
+   goes through that node.
 """
 
 from __future__ import annotations
@@ -58,26 +58,25 @@ if TYPE_CHECKING:
 
 __all__ = ["ExecutorFacade", "ProcessFacade", "own_process"]
 
-LOOK: Final = 0.02
-"""Seconds between two looks whether a program of the original has its session."""
-LOOKS: Final = 250
-"""The number of looks after which a program that asks for no session delays the next one no longer."""
-SOON: Final = 0.25
-"""Seconds in which a short run ends, also on a busy machine (`SpawnRequest.soon`)."""
-FETCHES: Final = 4
-"""The most programs that one holder can have fetched from elsewhere at the same time."""
+SESSION_POLL_INTERVAL_SECONDS: Final = 0.02
+"""How often to check whether a Go middleware program has requested its session."""
+MAX_SESSION_POLLS: Final = 250
+"""After this many checks, a program that never requests its session stops delaying the next one."""
+SHORT_RUN_SECONDS: Final = 0.25
+"""The time within which a short run ends, even on a busy machine (`SpawnRequest.soon`)."""
+MAX_CONCURRENT_FETCHES: Final = 4
+"""The maximum number of programs that one holder can have this node fetch concurrently."""
 
 
 class ExecutorFacade(Executor_Server):
-    """An executor, with the rights of its holder.
+    """An executor, restricted to the rights of its holder.
 
     Attributes:
-        root: the process in whose session the executor stands; None for a holder that is no process of this
-            node.
-        whole: whether the holder reaches every process of the node.
+        root: the process whose session holds this executor; None if the holder is not a local process.
+        whole: whether the holder can reach every process of the node.
         tenant: the account to whose processes `whole` is restricted; None for no restriction.
         client_session: the session of a holder that is a client or a guest of another node; else None.
-        account: the account for which the executor acts towards other nodes; None for this node itself.
+        account: the account that the executor acts for on other nodes; None for this node itself.
     """
 
     __slots__ = (
@@ -99,7 +98,7 @@ class ExecutorFacade(Executor_Server):
         self._guests = guests
         self._loading = asyncio.Semaphore(1)
         self._starting = asyncio.Lock()
-        self._fetching = asyncio.Semaphore(FETCHES)
+        self._fetching = asyncio.Semaphore(MAX_CONCURRENT_FETCHES)
         self.root = root
         self.whole = whole or (root is None and client_session is None)
         self.client_session = client_session
@@ -108,14 +107,14 @@ class ExecutorFacade(Executor_Server):
             client_session.executor_held()
 
     def released(self) -> None:
-        """Tell the client session that this capability has no holder any more."""
+        """Notify the client session that this capability is no longer held."""
         if self.client_session is not None:
             self.client_session.executor_dropped()
 
     async def _load(self, source: bytes | Cid, elsewhere: BytecodeCache | None = None) -> Program:
-        """Load a program that the holder sent or named: one at a time, with a compiler that can be stopped.
+        """Load a program that the holder sent or named. Compilations run one at a time and can be cancelled.
 
-        A program that is loaded already waits for no other (`test_a_slow_program_delays_nothing_else`).
+        A program that is already loaded does not wait for the others.
         """
         self.check()
         if isinstance(source, Cid) and (ready := self._guests.loader.loaded(source)) is not None:
@@ -132,21 +131,21 @@ class ExecutorFacade(Executor_Server):
 
     @property
     def by(self) -> Entry | None:
-        """The process that makes the calls; None for a holder that is no process of this node."""
+        """The calling process, or None if the holder is not a local process."""
         return None if self.root is None else self.root.entry
 
     @property
     def remote_nodes(self) -> RemoteNodes:
-        """The sessions at other nodes, and the links with their processes."""
+        """The sessions on other nodes, and the links to their processes."""
         return self._guests.remote_nodes
 
     def check(self) -> None:
-        """Raise `FailedError` where the holder's account may not act any more."""
+        """Raise `FailedError` if the access of the holder's account was revoked."""
         if self.client_session is not None:
             self.client_session.check()
 
     def visible(self, entry: Entry | None) -> bool:
-        """Whether the holder may see a process."""
+        """Return whether the holder may see a process."""
         if entry is None or entry.pid == INIT_PID:
             return False
         if self.whole:
@@ -156,26 +155,26 @@ class ExecutorFacade(Executor_Server):
         return self.client_session is not None and self.client_session.reaches(entry)
 
     def parent_of(self, ppid: int) -> int:
-        """The parent that a spawn through this facade gets."""
+        """Return the parent pid to use when a spawn through this facade requests `ppid`."""
         if self.client_session is not None:
-            return INIT_PID  # the number may be one of the caller's own node
+            return INIT_PID  # the pid may refer to the caller's own node
         whole = self.whole and ppid == INIT_PID
         if whole or self.visible(self._guests.executor.table.find(ppid)):
             return ppid
         return INIT_PID if self.root is None else self.root.pid
 
     def limits_of(self, asked: Limits) -> ProcessLimits:
-        """The limits of a new process for which these are asked.
+        """Return the effective limits for a spawn that requests the given ones.
 
-        Raises `LimitError` where an account asks for more than it may have.
+        Raises `LimitError` if an account requests more than it is allowed.
         """
         if self.root is not None:
             return limits_of(asked, self.root.fiber.limits)
         return limits_of(
-            asked, DEFAULT if self.client_session is None else self.client_session.limits, tell=True
+            asked, DEFAULT if self.client_session is None else self.client_session.limits, strict=True
         )
 
-    # --- the original's ---
+    # --- methods of the Go middleware ---
     async def exec(
         self, *, session: Session, bytecode: Any, ppid: int, args: Sequence[str], context: Any
     ) -> Any:
@@ -189,7 +188,7 @@ class ExecutorFacade(Executor_Server):
     async def _begin(
         self, source: bytes | Cid, session: Session, ppid: int, args: Sequence[str]
     ) -> ProcessFacade:
-        """Start a process, also where the call is cancelled: the original's guests cancel it at once."""
+        """Start a process even if the call is cancelled: Go middleware guests cancel it immediately."""
 
         async def begin() -> ProcessFacade:
             program = await self._load(source)
@@ -202,34 +201,34 @@ class ExecutorFacade(Executor_Server):
             except BaseException:
                 self._starting.release()
                 raise
-            self._guests.task(self._settle(started.process))
+            self._guests.task(self._await_session(started.process))
             return started
 
         begun = self._guests.task(begin())
         try:
             return await asyncio.shield(begun)
         except asyncio.CancelledError:
-            begun.add_done_callback(_nobody_holds)
+            begun.add_done_callback(_release_unclaimed)
             raise
 
-    async def _settle(self, process: Process) -> None:
-        """Let the next program start once this process has asked for its session.
+    async def _await_session(self, process: Process) -> None:
+        """Let the next program start once this process has requested its session.
 
-        The original compiles a program at each start, which takes seconds. Its crawler relies on that: of
-        members that join a Raft group at one moment, all but one are refused, and do not ask again.
+        The Go middleware compiles a program on every start, which takes seconds, and its crawler relies on
+        that delay. If several members join a Raft group at once, all but one are refused and do not retry.
         """
         try:
-            for _ in range(LOOKS):
+            for _ in range(MAX_SESSION_POLLS):
                 if process.reason is not None or (process.connection and process.connection.asked):
                     break
-                await asyncio.sleep(LOOK)
+                await asyncio.sleep(SESSION_POLL_INTERVAL_SECONDS)
         finally:
             self._starting.release()
 
     async def _isolated(self, program: Program, *, asked: bool) -> WorkerCode | None:
-        """A program's code for workers; None for a process that needs no worker.
+        """Return a program's code for workers, or None if the process does not need isolation.
 
-        A process that runs in a worker has its children run in workers, too: else a child would be a way out.
+        The children of an isolated process are isolated too. Otherwise it could escape by spawning one.
         """
         if not asked and (self.root is None or not self.root.isolated):
             return None
@@ -283,34 +282,32 @@ class ExecutorFacade(Executor_Server):
         self.check()
         remote_nodes, by = self._guests.remote_nodes, self.by
         if by is not None and not by.live:
-            raise FailedError(f"process {by.pid} is ending and dials nobody any more")
+            raise FailedError(f"process {by.pid} is ending and cannot dial other nodes")
         peer, me = PeerId.of_either(bytes(peer_id)), remote_nodes.cluster.me
         if peer == me:
             return {"self_": True}
         if not self.whole:
-            raise FailedError("this executor reaches no other node: it was not granted the whole of its own")
+            raise FailedError("cannot dial other nodes: this executor is limited to its own processes")
         return {"session": await remote_nodes.session_at(peer, self.account)}
 
-    # --- ours ---
+    # --- methods added by wetware ---
     async def spawn(self, *, request: SpawnRequest, context: Any) -> Any:
         guests = self._guests
         if request.state:
-            program = await self._program_after(request)
+            program = await self._resumed_program(request)
         elif request.program.which == "cid":
             program = await self._load(Cid(bytes(request.program.cid)), request.source or None)
         else:
             program = await self._load(bytes(request.program.bytecode))
         if request.link and self.root is None:
             raise LocalError(
-                "no process of this node asks for the link; link the new one with `Process.link`"
+                "cannot link: the caller is not a process of this node; use `Process.link` after spawning"
             )
         parent: Process | int = self.parent_of(0)
         if request.parent:
             under = await own_process(request.parent, guests.executor)
             if under is None:
-                raise LocalError(
-                    "the parent is a process of another node; its end can be linked with instead"
-                )
+                raise LocalError("the parent is a process of another node; link to it instead")
             parent = under
         volumes = await wanted(request.dirs)
         isolated = await self._isolated(program, asked=request.isolated)
@@ -326,8 +323,8 @@ class ExecutorFacade(Executor_Server):
         if request.soon and not request.detached and await _ends_soon(process):
             end = {
                 "info": info_fields(process.info(), self._guests.remote_nodes.name),
-                "stdout": _rest(process.stdout),
-                "stderr": _rest(process.stderr),
+                "stdout": _remaining_output(process.stdout),
+                "stderr": _remaining_output(process.stderr),
             }
             return {"isolated": isolated is not None, "end": end}
         handler: MonitorHandler = request.monitor
@@ -359,39 +356,41 @@ class ExecutorFacade(Executor_Server):
     async def introduce(self, *, process: ProcessClient, context: Any) -> Any:
         self.check()
         if not process:
-            raise LocalError("what is to be introduced is a process, and not nothing")
+            raise LocalError("cannot introduce a null capability: pass a process")
         return {"capability": await self.remote_nodes.introduce(process)}
 
-    # --- sessions ---
+    # --- saved sessions ---
     def _states(self) -> Any:
-        """The states of the account's sessions. Raises `FailedError` for a holder that is no account."""
+        """Return the account's session states. Raises `FailedError` if the holder is not an account."""
         self.check()
         held = self.client_session
         if held is None or held.account is None or self._guests.states is None:
-            raise FailedError("sessions are saved and gone on with by accounts, and by no program of theirs")
+            raise FailedError("only accounts can save and resume sessions; their programs cannot")
         return self._guests.states(str(held.account), held.blobs)
 
     async def rest(self, *, process: ProcessClient, context: Any) -> Any:
         states, found = self._states(), await own_process(process, self._guests.executor)
         if found is None or not self.visible(found.entry):
-            raise LocalError("the state of a process is taken by its own node, for those who may see it")
+            raise LocalError(
+                "cannot snapshot the process: it is on another node, or not visible to this session"
+            )
         return {"state": await states.at_rest(found)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
         return {"state": await self._states().saved(bytes(cid))}
 
-    async def _program_after(self, request: SpawnRequest) -> Program:
-        """The program that goes on from the state of a request."""
+    async def _resumed_program(self, request: SpawnRequest) -> Program:
+        """Return the program that resumes from the request's saved state."""
         self.check()
         if (state := cast("Any", local(request.state))) is None:
-            raise LocalError("a session goes on at the node that has given its state")
+            raise LocalError("a session can only be resumed on the node that provided its state")
         return cast("Program", await state.program(self.limits_of(request.limits)))
 
 
 async def _ends_soon(process: Process) -> bool:
-    """Whether a process ends within `SOON`; it is killed where nobody waits for the answer any more."""
+    """Return whether a process ends within `SHORT_RUN_SECONDS`. Kill it if the caller is cancelled."""
     try:
-        async with asyncio.timeout(SOON):
+        async with asyncio.timeout(SHORT_RUN_SECONDS):
             await process.monitor()
     except TimeoutError:
         return False
@@ -401,10 +400,10 @@ async def _ends_soon(process: Process) -> bool:
     return True
 
 
-def _rest(stream: Any) -> bytes:
+def _remaining_output(stream: Any) -> bytes:
     return b"" if stream is None else bytes(stream.read_nowait())
 
 
-def _nobody_holds(begun: asyncio.Task[ProcessFacade]) -> None:
+def _release_unclaimed(begun: asyncio.Task[ProcessFacade]) -> None:
     if not begun.cancelled() and begun.exception() is None:
         begun.result().released()

@@ -1,20 +1,19 @@
-"""The connection of a guest with its host: Cap'n Proto over the guest's channel, and the objects behind it.
+"""A guest's RPC connection to its host: Cap'n Proto over the guest's channel, and the objects it serves.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing is made until the guest writes its first byte: a guest that never connects is an ordinary
+1. Nothing is allocated until the guest writes its first byte, so a guest that never connects is an ordinary
    program.
-2. The bootstrap object answers as `Terminal` and as `ProcessInit`. A guest's login asks for no account: the
-   guest gets the session that its spawner has given it, and no other.
-3. The connection ends with the process, and the process may go on without the connection. The session ends
+2. The bootstrap object implements both `Terminal` and `ProcessInit`. A guest's login needs no account: it
+   always returns the session that the spawner granted.
+3. The connection closes when the process ends, but the process can outlive the connection. The session ends
    with the connection.
-4. A call beyond what the connection may cost is refused. A guest that sends a message beyond any size, or
-   lets more wait for it than `send_bytes`, is ended with `Limit(which)`.
-5. A handler of events is called for one event at a time, and only for the latest: a guest that does not
-   listen costs one call. A handler that has failed is dropped.
-6. Calls, requests and bytes are counted for the process and for all above it (`spawn/usage.py`).
-7. A guest whose handler has not answered a pause within `PAUSE_GRACE` is suspended
-   (test_a_busy_guest_is_paused_all_the_same).
+4. A call that exceeds the connection's limits is rejected. A guest that sends an oversized message, or leaves
+   more than `send_bytes` unread, is killed with `Limit(which)`.
+5. The event handler is called for one event at a time, and only for the latest one, so an unresponsive guest
+   costs one call. A handler that fails is dropped.
+6. Calls, requests and bytes are counted for the process and its ancestors (`spawn/usage.py`).
+7. A guest whose handler does not acknowledge a pause within `PAUSE_GRACE_SECONDS` is suspended.
 """
 
 from __future__ import annotations
@@ -54,7 +53,7 @@ __all__ = ["GUEST_OPTIONS", "GuestConnection"]
 
 GUEST_OPTIONS = Options(
     limits=ConnectionLimits(
-        message_bytes=64 << 20,  # room for a program that the guest spawns
+        message_bytes=64 << 20,  # enough for a program that the guest spawns
         calls_in=1024,
         call_bytes_in=96 << 20,
         questions=4096,
@@ -64,45 +63,45 @@ GUEST_OPTIONS = Options(
         pause_bytes=1 << 20,
         answer_bytes=32 << 20,
     ),
-    keep_alive=0,  # both ends are in the same memory: the connection cannot be cut off
-    tail_calls=False,  # guests of the original do not know them
+    keep_alive=0,  # both ends are in one process, so the connection cannot drop
+    tail_calls=False,  # Go middleware guests do not support them
 )
 
 _REQUESTS: Final = frozenset(methods(Requester, "get", "post", "request"))
 _UNCOUNTED: Final = frozenset({Terminal._id, ProcessInit._id, Requester._id, ByteSource._id})  # noqa: SLF001 - of generated classes
-"""The interfaces whose calls are no calls of what the guest was handed, or belong to a request."""
+"""Interfaces that do not count as capability calls: the bootstrap object's, and those of HTTP requests."""
 
-PAUSE_GRACE = 1.0
-"""Seconds in which a guest's own handler has to pause the guest."""
+PAUSE_GRACE_SECONDS = 1.0
+"""The time that a guest's own handler has to pause the guest."""
 
-MARGIN = 1 << 20
-"""Bytes beyond `send_bytes`: the last answer that was let through."""
+SEND_MARGIN_BYTES = 1 << 20
+"""Allowance beyond `send_bytes` for the last response that was admitted."""
 
 
 class GuestConnection:
     """The connection of one process.
 
     Attributes:
-        session: the session that the guest's login gives.
-        itself: makes the capability of the guest's own process.
-        events: the guest's handler of pause and resume, once it has registered one.
-        asked: whether the guest has asked for its session.
+        session: the session that the guest's login returns.
+        itself: creates the capability for the guest's own process.
+        events: the guest's handler for pause and resume, once it has registered one.
+        asked: whether the guest has requested its session.
     """
 
     __slots__ = (
+        "_backpressured",
         "_channel",
+        "_closed",
         "_connection",
+        "_delivery",
         "_grace",
-        "_held",
-        "_over",
+        "_pause_delivered",
+        "_pause_wanted",
         "_pipe",
         "_run",
-        "_teller",
-        "_told",
         "_trace",
         "_usages",
         "_vat",
-        "_wanted",
         "asked",
         "events",
         "itself",
@@ -129,15 +128,15 @@ class GuestConnection:
         self._vat = vat
         self._connection: Connection | None = None
         self._pipe: Pipe | None = None
-        self._over = False
+        self._closed = False
         self._run = run
         self._trace = trace
         self._usages = process.usages
-        self._teller: asyncio.Task[None] | None = None
-        self._wanted = False  # whether a pause is wanted
-        self._told = False  # what the handler was called for last: True for a pause
+        self._delivery: asyncio.Task[None] | None = None
+        self._pause_wanted = False  # whether the guest should be paused
+        self._pause_delivered = False  # whether the last event delivered was a pause
         self._grace: asyncio.TimerHandle | None = None  # suspends a guest that does not pause itself
-        self._held = False  # whether the channel is stopped, since the connection accepts no bytes for now
+        self._backpressured = False  # whether the channel is paused by backpressure from the connection
         channel.receive(self._arrived, self._ended)
 
     # --- bytes ---
@@ -151,17 +150,17 @@ class GuestConnection:
             self._connection.link.peer.connection.answers.watch = self._count
             self._pipe = pipe
         if not pipe.give(content) and not pipe.at_end:
-            self._held = True
+            self._backpressured = True
             self._channel.pause()
 
     def _put(self, content: bytes | bytearray) -> bool:
-        """Put bytes into the channel; False where the guest has to read some before it gets more."""
+        """Write bytes to the channel. Return False if the guest must read some before it gets more."""
         for usage in self._usages:
             usage.bytes += len(content)
-        return self._over or self._channel.feed(content) or not self._channel.on_room(self._room)
+        return self._closed or self._channel.feed(content) or not self._channel.on_room(self._on_writable)
 
     def _count(self, interface_id: int, method_id: int) -> None:
-        """Count a call of the guest."""
+        """Count a call made by the guest."""
         if (interface_id, method_id) in _REQUESTS:
             for usage in self._usages:
                 usage.requests += 1
@@ -169,23 +168,23 @@ class GuestConnection:
             for usage in self._usages:
                 usage.calls += 1
 
-    def _room(self) -> None:
+    def _on_writable(self) -> None:
         if self._pipe is not None:
             self._pipe.relieve()
 
     def _changed(self) -> None:
         """Called when the connection accepts bytes again, has more to send, or has ended."""
         pipe = self._pipe
-        if pipe is None or self._over:
+        if pipe is None or self._closed:
             return
         if pipe.at_end:
             self._end()
-        elif pipe.waiting > GUEST_OPTIONS.limits.send_bytes + MARGIN:
-            # these are refusals and echoes of unknown messages, which no other limit counts
+        elif pipe.waiting > GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
+            # The excess consists of rejections and echoes of unknown messages, which no other limit counts.
             self._exceeded(Limit("send_bytes", pipe.waiting, GUEST_OPTIONS.limits.send_bytes))
             pipe.kill("the guest does not read")
-        elif self._held and pipe.open_to_read:
-            self._held = False
+        elif self._backpressured and pipe.open_to_read:
+            self._backpressured = False
             self._channel.resume()
 
     def _ended(self) -> None:
@@ -196,10 +195,10 @@ class GuestConnection:
             self._end()
 
     def _end(self) -> None:
-        """Clean up after the end of the connection, on whichever side it began."""
-        if self._over:
+        """Clean up after the connection has closed, whichever side closed it."""
+        if self._closed:
             return
-        self._over = True
+        self._closed = True
         self._channel.close()
         self.session = Session.new()
         self.process.offer.give(None)
@@ -214,74 +213,74 @@ class GuestConnection:
 
     # --- what the guest offers ---
     def provide(self, capability: Client | None) -> None:
-        """The guest offers a capability, or none any more."""
-        if not self._over:
+        """Set the capability that the guest offers, or withdraw it with None."""
+        if not self._closed:
             self.process.offer.give(capability or None)
 
     def handle(self, events: Events | None) -> None:
-        """The guest handles events from now on, or no more."""
-        if not events or self._over:
+        """Register the guest's event handler, or unregister it with None."""
+        if not events or self._closed:
             self.drop_events()
             return
-        self._hush()
+        self._cancel_delivery()
         self.events = events
         self.process.executor.apply(HandlerRegistered(self.process.entry))
-        self._expect()
-        self._tell_soon()
+        self._start_grace_timer()
+        self._schedule_delivery()
 
     def drop_events(self) -> None:
-        """The guest handles events no more."""
-        self._hush()
+        """Unregister the guest's event handler."""
+        self._cancel_delivery()
         if self.events is not None:
             self.events = None
-            self._wanted = False  # a guest without a handler is held by hand
+            self._pause_wanted = False  # without a handler, the executor suspends the guest instead
             self.process.executor.apply(HandlerRegistered(self.process.entry, present=False))
 
     def deliver(self, *, paused: bool) -> None:
-        """Have the guest's handler told to pause, or to go on."""
-        self._wanted = paused
-        self._expect()
-        self._tell_soon()
+        """Send a pause or resume event to the guest's handler."""
+        self._pause_wanted = paused
+        self._start_grace_timer()
+        self._schedule_delivery()
 
-    def _expect(self) -> None:
+    def _start_grace_timer(self) -> None:
         """Start the timer that suspends a guest whose handler does not pause it in time."""
-        self._expect_no_more()
-        if self._wanted:
-            self._grace = asyncio.get_running_loop().call_later(PAUSE_GRACE, self._suspend)
+        self._cancel_grace_timer()
+        if self._pause_wanted:
+            self._grace = asyncio.get_running_loop().call_later(PAUSE_GRACE_SECONDS, self._suspend)
 
-    def _expect_no_more(self) -> None:
+    def _cancel_grace_timer(self) -> None:
         if self._grace is not None:
             self._grace.cancel()
             self._grace = None
 
     def _suspend(self) -> None:
         self._grace = None
-        if self._wanted:
+        if self._pause_wanted:
             self.process.executor.apply(Pause(self.process.entry, force=True))
 
-    def _hush(self) -> None:
-        """Drop the call to the guest's handler that is under way."""
-        self._expect_no_more()
-        if self._teller is not None:
-            self._teller.cancel()
-            self._teller = None
-        self._told = False
+    def _cancel_delivery(self) -> None:
+        """Cancel the in-flight call to the guest's handler."""
+        self._cancel_grace_timer()
+        if self._delivery is not None:
+            self._delivery.cancel()
+            self._delivery = None
+        self._pause_delivered = False
 
-    def _tell_soon(self) -> None:
-        if self._teller is None and self.events is not None and self._told != self._wanted:
+    def _schedule_delivery(self) -> None:
+        if self._delivery is None and self.events is not None and self._pause_delivered != self._pause_wanted:
             events = self.events
-            self._teller = self._run(lambda: self._tell(events))
+            self._delivery = self._run(lambda: self._deliver_events(events))
 
-    async def _tell(self, events: Events) -> None:
+    async def _deliver_events(self, events: Events) -> None:
         try:
-            while self._told != self._wanted:
-                self._told = self._wanted
-                await (events.pause() if self._told else events.resume())
-            self._expect_no_more()
+            while self._pause_delivered != self._pause_wanted:
+                self._pause_delivered = self._pause_wanted
+                await (events.pause() if self._pause_delivered else events.resume())
+            self._cancel_grace_timer()
         except WetwareError:
-            self._teller = None
+            self._delivery = None
             self.drop_events()
-        self._teller = None
+        self._delivery = None
 
 
 class Bootstrap(Terminal_Server, ProcessInit_Server):

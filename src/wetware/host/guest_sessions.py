@@ -1,9 +1,9 @@
-"""Gives guests their connections and sessions, and spawns for them.
+"""Gives guests their connections and sessions, and spawns processes on their behalf.
 
-Rules that hold here:
+Invariants:
 
-1. A session is the whole authority of a guest: a capability that was not granted is null in it.
-2. Everything that waits on a guest's behalf is a task of `Guests`, and ends with that object.
+1. A session is a guest's entire authority. Capabilities that were not granted are null in it.
+2. All background work on behalf of guests runs in tasks that `Guests` owns and cancels when it closes.
 """
 
 from __future__ import annotations
@@ -62,34 +62,34 @@ T = TypeVar("T")
 log: Final = logging.getLogger("wetware.services")
 
 MAX_REMEMBERED_ACCOUNTS = 8
-"""All accounts together have at most so many times `REMEMBERED` ended processes."""
+"""All accounts together retain at most this many times `REMEMBERED` exited processes."""
 REMEMBERED = 32
-"""The number of ended detached processes whose exit reason and output are kept, for each account."""
+"""The number of exited detached processes per account whose exit reason and output are retained."""
 
 Runs = Callable[[Callable[[], Coroutine[Any, Any, None]]], asyncio.Task[None]]
-"""Runs a coroutine function as a task of `Guests`, which ends with that object."""
+"""Runs a coroutine function in a task that is cancelled when `Guests` closes."""
 
 
 async def _hold(_held: Sequence[VolumeServer], process: Process) -> None:
-    """Keep volumes that exist only while they are referenced, until a process has ended."""
+    """Keep reference-counted volumes alive until a process has ended."""
     await process.monitor()
 
 
 class Guests:
-    """The capability side of an executor.
+    """The capability layer on top of an executor.
 
     Attributes:
         executor: runs the processes.
         loader: compiles programs.
         bytecode: the cache of the programs' bytes.
-        host: the name of this host, as sessions tell it.
-        remote_nodes: the sessions at other nodes, and the links with their processes.
-        cap_store: the capability store of the node.
-        channels: the channels that the node makes for accounts.
-        blobs: the blobs of the node.
-        states: gives the sessions of an account (`sandbox/snapshots/session_states.py`), and is told how
-            many bytes of them it may keep.
-        extensions: the features of the node, in the order in which they start.
+        host: the host name that sessions report.
+        remote_nodes: the sessions on other nodes, and the links to their processes.
+        cap_store: the node's capability store.
+        channels: the channels that the node creates for accounts.
+        blobs: the node's blobs.
+        states: returns an account's saved sessions (`sandbox/snapshots/session_states.py`), given the account
+            and its quota in bytes.
+        extensions: the node's features, in startup order.
     """
 
     def __init__(
@@ -111,7 +111,7 @@ class Guests:
         self.cap_store: NodeStore[PeerId] = NodeStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
         self.extensions: list[Extension] = []
-        # an account's owner lives as long as the account has a session or a process here
+        # An account's `Owner` lives as long as the account has a session or a process here.
         self._owners: weakref.WeakValueDictionary[PeerId, Owner] = weakref.WeakValueDictionary()
         self._client_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -121,11 +121,11 @@ class Guests:
 
     # --- sessions ---
     def tenant(self, account: PeerId, limits: AccountLimits, *, own_only: bool = False) -> ExecutorFacade:
-        """The executor of the whole node for an account that has logged in; each login has one of its own.
+        """Create a node-wide executor for an account that has logged in. Each login gets its own.
 
         Args:
             account: the account.
-            limits: the limits of the account from now on, for all its sessions together.
+            limits: the account's limits from now on, shared by all its sessions.
             own_only: whether the executor reaches only the account's own processes.
         """
         owner = self._owners.get(account)
@@ -139,13 +139,13 @@ class Guests:
         )
 
     def revoke(self, account: PeerId, why: str) -> None:
-        """End an account's processes here, detached ones included, and refuse all calls of its sessions.
+        """Kill an account's processes here, even detached ones, and reject all calls on its sessions.
 
         The policy decides whether the account may log in again.
 
         Args:
             account: the account.
-            why: the message of the errors that its sessions get from now on.
+            why: the error message that its sessions get from now on.
         """
         for client_session in list(self._client_sessions):
             if client_session.account == account:
@@ -173,11 +173,11 @@ class Guests:
                 self.executor.apply(Kill(entry))
 
     def capability(self, process: Process) -> ProcessFacade:
-        """The capability of a process of this node, to be handed on, or linked with a process elsewhere."""
+        """Return a capability for a local process, to pass on or to link to a remote process."""
         return ProcessFacade(ExecutorFacade(self, None), process)
 
     def session(self, process: Process, plan: SpawnPlan) -> Session_Builder:
-        """The session of a process, with the capabilities that its plan names, and no others."""
+        """Build a process's session, with exactly the capabilities in its plan."""
         cap_store, executor = plan.get("cap_store"), cast("Any", plan.get("executor"))
         if executor is True or executor == "all":
             account = plan.get("account")
@@ -186,7 +186,7 @@ class Guests:
             )
         return Session.new(
             local=cast("Any", plan.get("local") or {"host": self.host}),
-            # a guest of the original would wait for ever for the records of a null view
+            # A Go middleware guest would wait forever for the records of a null view.
             view=plan.get("view") or (NoView() if process.numbered else None),
             exec=executor or None,
             cap_store=self.cap_store.client() if cap_store is True else cap_store or None,
@@ -196,9 +196,9 @@ class Guests:
     def attach(
         self, process: Process, session: Session_Builder, trace: Callable[[str], None] | None = None
     ) -> None:
-        """Give a process its connection, unless its spawner receives from its channel.
+        """Give a process its RPC connection, unless its spawner reads its channel directly.
 
-        `trace` is called with each message, as one line.
+        `trace` is called with one line per message.
         """
         if process.channel is not None and not process.channel.claimed and process.entry.live:
             process.connection = GuestConnection(
@@ -226,7 +226,7 @@ class Guests:
             plan["owner"] = client_session.owner
         executor: Any = plan.get("executor")
         handed = local(executor) if executor else None
-        if isinstance(handed, ExecutorFacade):  # in the plan, it would keep alive the processes spawned by it
+        if isinstance(handed, ExecutorFacade):  # leaving it in the plan would keep its processes alive
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"] = handed.tenant
         self._in_use.check(volume for _, volume in volumes)
@@ -234,7 +234,7 @@ class Guests:
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(ASKING, None)
         plan["capabilities"] = capabilities
-        given = plan.copy()  # as in `plan_of`. It shares `capabilities`, so extensions can remove theirs.
+        given = plan.copy()  # see `plan_of`. It shares `capabilities`, so extensions can remove theirs.
         plan["connect"] = lambda process: self.attach(process, self.session(process, given))
         for extension in self.extensions:
             if (process := extension.start_process(plan)) is not None:
@@ -242,8 +242,8 @@ class Guests:
         else:
             process = self.executor.start(plan)
             if asking is not None and (client_session is None or client_session.limits.deadline is None):
-                self._leave_out(process, asking)
-        # where a program serves, `process` is the leader, which outlives the processes that answer requests
+                self._exclude_approval_time(process, asking)
+        # For a web application, `process` is the leader, which outlives the request workers.
         self._in_use.given(process, dirs)
         if held := [volume for _, volume in volumes if volume.HELD]:
             self._run(partial(_hold, held, process))
@@ -253,10 +253,11 @@ class Guests:
                 self._remember(process, client_session.owner)
         return process
 
-    def _leave_out(self, process: Process, asking: Client) -> None:
-        """Let time not count towards the deadline of a process while its spawner's people are asked.
+    def _exclude_approval_time(self, process: Process, asking: Client) -> None:
+        """Stop a process's deadline clock while its spawner is waiting for a human approval.
 
-        An account whose policy has a deadline is left out: it could say that they always are.
+        This is not done if the account's policy sets a deadline: the account could claim to be waiting
+        forever.
         """
         deadline = process.fiber.limits.deadline
         if deadline is None or not process.entry.live:
@@ -264,15 +265,15 @@ class Guests:
         watch = Stopwatch()
         process.fiber.deadline = Deadline(deadline, lambda: watch.seconds)
 
-        async def until_its_end() -> None:
-            following = asyncio.ensure_future(follow(asking._as(Asking), watch))  # noqa: SLF001 - its way to cast
+        async def follow_until_exit() -> None:
+            following = asyncio.ensure_future(follow(asking._as(Asking), watch))  # noqa: SLF001 - clients are cast with `_as`
             await process.monitor()
             following.cancel()
 
-        self._run(until_its_end)
+        self._run(follow_until_exit)
 
     def _remember(self, process: Process, owner: Owner | None) -> None:
-        """Keep a detached process after its end, for its exit reason and output; forget the oldest ones."""
+        """Retain a detached process's exit reason and output after it ends, and evict the oldest ones."""
         detached = self._detached
         detached[process.pid] = process, owner
         ended = [pid for pid, (kept, _) in detached.items() if not kept.entry.live]
@@ -281,7 +282,7 @@ class Guests:
             del detached[pid]
 
     def remembered(self, pid: int) -> Process | None:
-        """The detached process with this pid, ended or not; None where none is remembered."""
+        """Return the detached process with this pid, live or exited, or None if it is not retained."""
         return self._detached.get(pid, (None, None))[0]
 
     def owner_of(self, entry: Entry) -> Owner | None:
@@ -290,11 +291,11 @@ class Guests:
         return owner if process is not None and process.entry is entry else entry.owner
 
     def ended(self) -> list[Process]:
-        """The detached processes that have ended and are still remembered, by pid."""
+        """Return the retained detached processes that have exited, in pid order."""
         return [process for _, (process, _) in sorted(self._detached.items()) if not process.entry.live]
 
     def inherited(self, spawner: Process | None) -> dict[str, Any]:
-        """The outputs of a process that inherits them from its spawner; "null" without a spawner."""
+        """Return the `stdout` and `stderr` that a child inherits from its spawner; "null" if it has none."""
         if spawner is None:
             return {"stdout": "null", "stderr": "null"}
         outputs = spawner.fiber.outputs
@@ -305,13 +306,13 @@ class Guests:
 
     # --- tasks ---
     def watch(self, process: Process, handler: MonitorHandler) -> None:
-        """Call a handler when a process has ended, with its exit reason."""
+        """Call a handler with the exit reason when a process ends."""
 
-        async def tell() -> None:
+        async def notify() -> None:
             reason = await process.monitor()
             await handler.ended(reason=ExitReason.new(**reason_fields(reason)))
 
-        self._run(tell)
+        self._run(notify)
 
     def _deliver(self, process: Process, pause: bool) -> None:
         if process.connection is not None:
@@ -325,14 +326,14 @@ class Guests:
         return self.task(quiet())
 
     def task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Run a coroutine as a task that ends with this object, at the latest."""
+        """Run a coroutine in a task that is cancelled when this object closes."""
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
     async def close(self) -> None:
-        """End all tasks and connections. To be called after the executor's `close`: no guest runs then."""
+        """Close all tasks and connections. Call this after `Executor.close`, when no guest is running."""
         await self.remote_nodes.close()
         await self.blobs.close()
         await self.cap_store.leave()

@@ -1,17 +1,16 @@
-"""Trimming of the heap: memory that native code has freed goes back to the operating system.
+"""Trims the heap, which returns memory freed by native code to the operating system.
 
-The memory that a process has needed in the node, such as the buffers of its calls, is freed when the process
-ends. But glibc's allocator keeps freed memory that lies below memory in use: a node that runs for long would
-grow a little with each burst of work.
+The node frees a process's memory, such as its RPC buffers, when the process ends. But glibc's allocator
+retains freed memory that lies below memory in use, so a long-running node would grow with each burst of work.
 
-Rules that hold here:
+Invariants:
 
-1. The heap is trimmed `QUIET` seconds after the first end of a process since the last time: an idle node
-   does nothing, a busy one little.
-2. It is trimmed in a thread: a large heap takes longer than the loop may stand still.
-3. Where the allocator has no such function (musl, macOS), nothing is done.
+1. The heap is trimmed `TRIM_DELAY_SECONDS` after the first process exit since the last trim. An idle node
+   never trims, and a busy one rarely.
+2. Trimming runs in a thread, because a large heap would block the event loop for too long.
+3. If the allocator has no `malloc_trim` (musl, macOS), nothing happens.
 
-Test: `tests/node/test_heap.py`.
+Tested in `tests/node/test_heap.py`.
 """
 
 from __future__ import annotations
@@ -23,13 +22,13 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["QUIET", "Heap"]
+__all__ = ["TRIM_DELAY_SECONDS", "Heap"]
 
-QUIET: Final = 10.0
-"""Seconds between the end of a process and the trimming."""
+TRIM_DELAY_SECONDS: Final = 10.0
+"""The delay between a process's exit and the trim."""
 
 
-def _trimming() -> Callable[[int], int] | None:
+def _find_malloc_trim() -> Callable[[int], int] | None:
     try:
         trim: Callable[[int], int] = ctypes.CDLL(None).malloc_trim
     except (AttributeError, OSError, TypeError):
@@ -40,22 +39,24 @@ def _trimming() -> Callable[[int], int] | None:
 class Heap:
     """Trims the heap after processes have ended.
 
-    `drop` is called before: it lets go of what is kept for later processes.
+    `drop` is called before each trim, to release whatever is cached for later processes.
     """
 
     __slots__ = ("_drop", "_timer", "_trim")
 
     def __init__(self, drop: Callable[[], object] | None = None) -> None:
         self._drop = drop
-        self._trim = _trimming()
+        self._trim = _find_malloc_trim()
         self._timer: asyncio.TimerHandle | None = None
 
     def freed(self) -> None:
-        """A process has ended."""
+        """Schedule a trim, because a process has ended."""
         if self._timer is None and self._trim is not None:
-            self._timer = asyncio.get_running_loop().call_later(QUIET, self._begin, self._trim)
+            self._timer = asyncio.get_running_loop().call_later(
+                TRIM_DELAY_SECONDS, self._trim_in_thread, self._trim
+            )
 
-    def _begin(self, trim: Callable[[int], int]) -> None:
+    def _trim_in_thread(self, trim: Callable[[int], int]) -> None:
         self._timer = None
         if self._drop is not None:
             self._drop()

@@ -1,27 +1,25 @@
-"""Links between processes of different nodes.
+"""Links between processes on different nodes.
 
-Each node keeps its half of a link in its process table, and watches the other process through a witness over
-the connection on which the link was made. So the end of a process, of a node and of a connection look the
-same: the witness answers, or fails.
+Each node stores its half of a link in its process table. It watches the other process through a *witness*, a
+capability on the connection over which the link was made. The end of a process, a node or a connection
+therefore all look the same: the call to the witness returns or fails.
 
-Rules that hold here:
+Invariants:
 
-1. There are both halves or none, whichever node is asked: one of the two decides, one request after the
-   other, and has the other one follow (`core/link_pairs.py`). Requests through one capability for the same
-   two processes are done in their order (test_what_is_asked_in_a_row).
-2. Links that cross each other, in any number, cannot block each other: the node that decides waits for the
-   other one alone, which answers at once (test_crossing_links).
-3. A link with a process that cannot be reached is one with an ended process: whether its half was made is not
-   known then (test_a_link_with_what_cannot_be_reached).
-4. A remote process is named by its own node, over a connection that proves the node: no capability can pass
-   for another node's process (test_a_false_process).
-5. A caller may be gone before its request is done: no half is left over by that
-   (test_whoever_asks_for_a_link_may_go).
-6. A witness gives no power over the process and does not hold it: a link keeps no process from being
-   abandoned (test_a_link_holds_nobody).
+1. Both halves exist or neither does, whichever node gets the request. One node coordinates, and handles
+   requests one at a time (`core/link_pairs.py`). Requests for the same two processes through one capability
+   are handled in order.
+2. Concurrent links in opposite directions cannot deadlock: the coordinator waits only for the other node,
+   which responds immediately.
+3. Linking to an unreachable process is the same as linking to one that has ended, because it is unknown
+   whether its half was created.
+4. A remote process is identified by its own node, over an authenticated connection, so no capability can
+   impersonate another node's process.
+5. If a caller disappears before its request completes, no half is leaked.
+6. A witness grants no control over the process and holds no reference to it, so a link does not keep an
+   abandoned process alive.
 
-The named tests are in `tests/host/test_remote_nodes.py`; `test_remote_nodes_histories.py` does
-all of it at random.
+Tested in `tests/host/test_remote_nodes.py`, and with random histories in `test_remote_nodes_histories.py`.
 """
 
 from __future__ import annotations
@@ -70,12 +68,12 @@ log: Final = logging.getLogger("wetware.services")
 
 @dataclass(frozen=True, slots=True)
 class ForeignProcess:
-    """The name of a process of another node.
+    """Identifies a process on another node.
 
     Attributes:
         node: the node's peer id.
-        id: the id of the process, as its node has told it.
-        pid: the pid on its node, for people.
+        id: the process's unique id, as reported by its node.
+        pid: the pid on its node, for display.
     """
 
     node: str
@@ -87,17 +85,17 @@ class ForeignProcess:
 
 
 Pair = tuple["Entry", ForeignProcess]
-"""A process of this node and one of another."""
+"""A local process and a remote one."""
 
 
 @dataclass(eq=False, slots=True)
-class _Asking:
-    """A request for a link, or for the end of one.
+class _Request:
+    """A request to link or unlink.
 
     Attributes:
-        process: the process of this node.
+        process: the local process.
         end: the link end of the remote process.
-        answer: the future that the caller waits for.
+        answer: the future that the caller awaits.
     """
 
     process: Process
@@ -106,13 +104,13 @@ class _Asking:
 
 
 @dataclass(slots=True)
-class _Kept:
+class _LocalHalf:
     """This node's half of a link.
 
     Attributes:
-        watch: the task that waits for the end of the remote process.
-        theirs: the other half, where this node decides.
-        ours: the object through which the other node holds this half, where that node decides.
+        watch: the task that waits for the remote process to end.
+        theirs: the other half, if this node is the coordinator.
+        ours: the object through which the other node holds this half, if that node is the coordinator.
     """
 
     watch: asyncio.Task[None]
@@ -121,61 +119,62 @@ class _Kept:
 
 
 class Links:
-    """The halves of links that one node has."""
+    """This node's halves of all cross-node links."""
 
     def __init__(self, executor: Executor, remote_nodes: RemoteNodes, run: Runs) -> None:
         self._executor = executor
         self._remote_nodes = remote_nodes
         self._run = run
-        self._pairs: Pairs[Pair, _Asking] = Pairs()
-        self._kept: dict[ForeignProcess, dict[Entry, _Kept]] = {}
-        self._turns: weakref.WeakValueDictionary[tuple[Process, bytes, bytes], asyncio.Lock] = (
+        self._pairs: Pairs[Pair, _Request] = Pairs()
+        self._kept: dict[ForeignProcess, dict[Entry, _LocalHalf]] = {}
+        self._request_locks: weakref.WeakValueDictionary[tuple[Process, bytes, bytes], asyncio.Lock] = (
             weakref.WeakValueDictionary()
         )
         executor.ended_for = self._ended_for
 
-    # --- what is asked here ---
+    # --- local requests ---
     async def link(self, mine: ProcessFacade, other: ProcessClient) -> None:
-        """Link a process of this node with one that belongs to another node, as far as this one can see.
+        """Link a local process to one that appears to be on another node.
 
         Raises:
-            RemoteError: the other capability is no process of the cluster, or its node refuses.
+            RemoteError: the other capability is not a process of the cluster, or its node refuses.
             LimitError: one of the two processes has too many links.
         """
         await self._ask(mine, other, linked=True)
 
     async def unlink(self, mine: ProcessFacade, other: ProcessClient) -> None:
-        """Undo a link. Once this returns, the end of neither process has an effect on the other.
+        """Remove a link. Once this returns, neither process's exit affects the other.
 
         Raises:
-            RemoteError: as `link`; or the other node is lost, and both ends of a link that there was with it.
+            RemoteError: as for `link`; or the other node is lost, which ends both processes if they were
+                linked.
         """
         await self._ask(mine, other, linked=False)
 
     async def _ask(self, mine: ProcessFacade, other: ProcessClient, *, linked: bool) -> None:
         process, by = mine.process, mine.by
         if by is not None and not by.live:
-            return  # what an ending process asks for has no effect
+            return  # requests from an ending process have no effect
         name = "?"
         try:
             address = await other.address()
             node, reference = bytes(address.node), bytes(address.reference)
-            if home := self._home(node, reference):
+            if home := self._resolve_local(node, reference):
                 kind = Link if linked else Unlink
                 self._executor.apply(kind(process.entry, home.process.entry, by))
                 return
             peer = PeerId(node)
             name = f"{address.pid}@{peer}"
-            turn = self._turns.setdefault((process, node, reference), asyncio.Lock())
-            async with turn:  # without it, a later request could overtake one that dials the node
-                await self._have(process, peer, reference, linked=linked)
+            turn = self._request_locks.setdefault((process, node, reference), asyncio.Lock())
+            async with turn:  # otherwise a later request could overtake one that is still dialling
+                await self._send_request(process, peer, reference, linked=linked)
         except BrokenError as error:
             if not linked:
                 raise
             log.info("process %d is linked with process %s, which is lost: %s", process.pid, name, error)
             self._executor.apply(Kill(process.entry, Linked(name, name, lost=True)))
 
-    async def _have(self, process: Process, peer: PeerId, reference: bytes, *, linked: bool) -> None:
+    async def _send_request(self, process: Process, peer: PeerId, reference: bytes, *, linked: bool) -> None:
         peering = await self._remote_nodes.cluster.peering(peer)
         if self.decides(peer):
             theirs = await peering.process(reference=reference)
@@ -185,39 +184,39 @@ class Links:
             end = LinkEndServer(self, process, peer)
             await peering.decide(reference=reference, linked=linked, id=process.id, pid=process.pid, end=end)
 
-    def _home(self, node: bytes, reference: bytes) -> ProcessFacade | None:
-        """The process, where a capability that came by way of other nodes leads back to this one."""
+    def _resolve_local(self, node: bytes, reference: bytes) -> ProcessFacade | None:
+        """Return the local process if a capability that came via other nodes leads back here, else None."""
         cluster = self._remote_nodes.cluster_peers
         if cluster is None or not node:
-            raise UnimplementedError("processes of two nodes are linked only where both are in one cluster")
+            raise UnimplementedError("cannot link processes on nodes that are not in the same cluster")
         if node != cluster.me.binary:
             return None
         found = self._remote_nodes.addressed(reference)
         if found is None:
-            raise FailedError("this is no process of this node, or nobody holds it any more")
+            raise FailedError("no such process on this node, or it is no longer held")
         return found
 
-    # --- where this node decides ---
+    # --- as the coordinator ---
     def decides(self, peer: PeerId) -> bool:
-        """Whether this node decides about links with processes of the node `peer`."""
+        """Return whether this node coordinates the links with processes on `peer`."""
         return self._remote_nodes.cluster.me.binary < peer.binary
 
     async def decide(self, process: Process, name: ForeignProcess, end: LinkEnd, *, linked: bool) -> None:
-        """Have two processes linked, or not, after the earlier requests for this pair."""
+        """Link or unlink two processes, after all earlier requests for this pair."""
         pair = process.entry, name
-        asking = _Asking(process, end, asyncio.get_running_loop().create_future())
-        self._do(self._pairs.ask(pair, asking, linked=linked))
+        request = _Request(process, end, asyncio.get_running_loop().create_future())
+        self._carry_out(self._pairs.ask(pair, request, linked=linked))
         try:
-            await asking.answer
+            await request.answer
         except asyncio.CancelledError:
-            self._pairs.withdraw(pair, asking)
+            self._pairs.withdraw(pair, request)
             raise
 
-    def _do(self, instructions: Sequence[Instruction[Pair, _Asking]]) -> None:
+    def _carry_out(self, instructions: Sequence[Instruction[Pair, _Request]]) -> None:
         for instruction in instructions:
             match instruction:
-                case Join(pair, asking):
-                    self._begin_join(pair, asking)
+                case Join(pair, request):
+                    self._begin_join(pair, request)
                 case Part((entry, name) as pair):
                     self._begin_part(pair, self._kept[name][entry].theirs)
                 case Undo((entry, name)):
@@ -226,16 +225,16 @@ class Links:
                     log.info("process %d is linked with process %s, which is lost", entry.pid, name)
                     self._undo(entry, name)
                     self._executor.apply(Kill(entry, Linked(name, name, lost=True)))
-                case Answer(asking, error):
-                    if asking.answer.done():
+                case Answer(request, error):
+                    if request.answer.done():
                         continue
                     if error is None:
-                        asking.answer.set_result(None)
+                        request.answer.set_result(None)
                     else:
-                        asking.answer.set_exception(error)
+                        request.answer.set_exception(error)
 
-    def _begin_join(self, pair: Pair, asking: _Asking) -> None:
-        self._run(lambda: self._join(pair, asking.process, asking.end))
+    def _begin_join(self, pair: Pair, request: _Request) -> None:
+        self._run(lambda: self._join(pair, request.process, request.end))
 
     def _begin_part(self, pair: Pair, half: Half | None) -> None:
         self._run(lambda: self._part(pair, half))
@@ -247,43 +246,45 @@ class Links:
             witness = _WitnessServer(process)
             half = (await end.link(id=process.id, pid=process.pid, witness=witness)).half
         except BrokenError as error:
-            self._do(self._pairs.lost(pair, error))
+            self._carry_out(self._pairs.lost(pair, error))
         except WetwareError as error:
-            self._do(self._pairs.refused(pair, error))
+            self._carry_out(self._pairs.refused(pair, error))
         else:
-            self._do(self._pairs.done(pair, stands=self._keep(entry, name, half, theirs=half)))
+            self._carry_out(
+                self._pairs.done(pair, stands=self._start_watching(entry, name, half, theirs=half))
+            )
 
     async def _part(self, pair: Pair, half: Half | None) -> None:
         try:
             if half is not None:
                 await half.undo()
         except BrokenError as error:
-            self._do(self._pairs.lost(pair, error))
+            self._carry_out(self._pairs.lost(pair, error))
         except WetwareError as error:
-            self._do(self._pairs.refused(pair, error))
+            self._carry_out(self._pairs.refused(pair, error))
         else:
-            self._do(self._pairs.done(pair))
+            self._carry_out(self._pairs.done(pair))
 
-    # --- where the other node decides ---
+    # --- when the other node coordinates ---
     def make(self, process: Process, name: ForeignProcess, witness: Witness) -> _HalfServer:
-        """Make this node's half of a link. Raises `LimitError` ("links", "monitors")."""
+        """Create this node's half of a link. Raises `LimitError` ("links", "monitors")."""
         half = _HalfServer(self, process, name)
         try:
             self._executor.apply(LinkForeign(process.entry, name))
         except WetwareError:
             half.released()
             raise
-        self._keep(process.entry, name, witness, ours=half)
+        self._start_watching(process.entry, name, witness, ours=half)
         return half
 
     def undone(self, entry: Entry, name: ForeignProcess, half: _HalfServer) -> None:
-        """Undo this node's half, unless a newer half has taken its place."""
+        """Remove this node's half, unless a newer half has replaced it."""
         kept = self._kept.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
             self._undo(entry, name)
 
     # --- this node's halves ---
-    def _keep(
+    def _start_watching(
         self,
         entry: Entry,
         name: ForeignProcess,
@@ -292,19 +293,19 @@ class Links:
         theirs: Half | None = None,
         ours: _HalfServer | None = None,
     ) -> bool:
-        """Watch the remote process, if this node's half exists; False where it does not."""
+        """Start watching the remote process. Return False if this node's half no longer exists."""
         if name not in (entry.foreign or ()):
             return False
-        self._let_go(entry, name)
+        self._stop_watching(entry, name)
         watch = self._run(lambda: self._watch(name, witness))
-        self._kept.setdefault(name, {})[entry] = _Kept(watch, theirs, ours)
+        self._kept.setdefault(name, {})[entry] = _LocalHalf(watch, theirs, ours)
         return True
 
     def _undo(self, entry: Entry, name: ForeignProcess) -> None:
         self._executor.apply(UnlinkForeign(entry, name))
-        self._let_go(entry, name)
+        self._stop_watching(entry, name)
 
-    def _let_go(self, entry: Entry, name: ForeignProcess) -> None:
+    def _stop_watching(self, entry: Entry, name: ForeignProcess) -> None:
         of_name = self._kept.get(name, {})
         kept = of_name.pop(entry, None)
         if kept is not None:
@@ -329,17 +330,17 @@ class Links:
         self._executor.apply(ForeignEnded(name, reason))
 
     def _ended_for(self, entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
-        """Clean up after a process that was linked with a remote one.
+        """Clean up after the exit of a process that was linked to a remote one.
 
-        The other node learns it from its witness.
+        The other node learns of the exit from its witness.
         """
         name = cast("ForeignProcess", peer)
-        self._let_go(entry, name)
+        self._stop_watching(entry, name)
         self._pairs.over((entry, name))
 
 
 class _WitnessServer(Witness_Server):
-    """A monitor, which tells of a process's end. Making one raises `LimitError` ("monitors") at the limit."""
+    """A monitor that reports a process's exit. The constructor raises `LimitError` at the monitor limit."""
 
     __slots__ = ("_answer", "_process")
 
@@ -357,7 +358,7 @@ class _WitnessServer(Witness_Server):
 
 
 class _HalfServer(_WitnessServer, Half_Server):
-    """The object through which the deciding node holds this node's half."""
+    """The object through which the coordinator holds this node's half."""
 
     __slots__ = ("_links", "_name")
 
@@ -371,7 +372,7 @@ class _HalfServer(_WitnessServer, Half_Server):
 
 
 class LinkEndServer(LinkEnd_Server):
-    """A process of this node, as one end of links with processes of another node."""
+    """A local process, as the endpoint of links to processes on one other node."""
 
     __slots__ = ("_links", "_peer", "_process")
 
@@ -382,6 +383,6 @@ class LinkEndServer(LinkEnd_Server):
 
     async def link(self, *, id: int, pid: int, witness: Witness, context: Any) -> Any:  # noqa: A002 - the schema's name
         if self._links.decides(self._peer):
-            raise FailedError("it is this node that decides about links between these two")
+            raise FailedError("protocol error: this node coordinates the links between the two nodes")
         name = ForeignProcess(self._peer.text, id, pid)
         return {"half": self._links.make(self._process, name, witness)}

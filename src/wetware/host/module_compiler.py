@@ -1,10 +1,10 @@
-"""Compiles and imports the modules of Python programs, in guests of their own (`wasm/python/module_code.py`).
+"""Compiles and imports the modules of Python programs in dedicated guests (`wasm/python/module_code.py`).
 
-Rules that hold here:
+Invariants:
 
-1. These processes stand in a table of their own: no guest sees or ends them, and they take no pid of the
-   node.
-2. A process has the sources that it is sent, and its limits, and nothing else. It serves one program.
+1. These processes have their own table. Other guests cannot see or kill them, and they use none of the node's
+   pids.
+2. Each process serves one program. It runs under limits, and has access only to the sources that it is sent.
 """
 
 from __future__ import annotations
@@ -26,26 +26,25 @@ if TYPE_CHECKING:
 
 __all__ = ["ModuleCompilers"]
 
-MOST: Final = 4
-"""The most compiling processes at one time; beyond that, programs compile for themselves."""
-MEMORY: Final = 512 * 1024 * 1024
-IMPORT_MEMORY: Final = 512 * 1024 * 1024
+MAX_COMPILERS: Final = 4
+"""The maximum number of concurrent compiler processes. Beyond that, programs compile their own modules."""
+COMPILE_MEMORY_BYTES: Final = 512 * 1024 * 1024
+IMPORT_MEMORY_BYTES: Final = 512 * 1024 * 1024
 IMPORT_SECONDS: Final = 120.0
-"""Processor time to import modules once, for all processes of a program (`wasm/python/preloading.py`)."""
-MAX_MESSAGE: Final = 64 * 1024
-MAX_CODE: Final = 32 * 1024 * 1024
-"""The most bytes of one module's code."""
+"""CPU time limit for importing a program's modules in advance (`wasm/python/preloading.py`)."""
+MAX_STDERR_BYTES: Final = 64 * 1024
+MAX_CODE_BYTES: Final = 32 * 1024 * 1024
+"""The maximum size of one module's compiled code."""
 
-_SIZE: Final = 4  # the bytes of the length before each source and each code
+_LENGTH_BYTES: Final = 4  # the length prefix before each source and each result
 
 
 class ModuleCompilers:
-    """The compiling processes of one node.
+    """The compiler processes of one node.
 
     Args:
-        engine: the engine, which outlives this object.
-        max_memory: the node's limit on memory: processes are refused, or ended, where this OS process holds
-            more.
+        engine: the engine. It must outlive this object.
+        max_memory: the node's memory limit. Processes are refused or killed if this OS process exceeds it.
     """
 
     def __init__(self, engine: Engine, max_memory: int | None) -> None:
@@ -56,16 +55,16 @@ class ModuleCompilers:
     def _processes(self) -> Executor:
         if self._executor is None:
             self._executor = Executor(
-                self._engine, runners=1, max_processes=MOST, max_memory=self._max_memory
+                self._engine, runners=1, max_processes=MAX_COMPILERS, max_memory=self._max_memory
             )
         return self._executor
 
     async def run(self, program: Program, name: str) -> tuple[ExitReason, str]:
-        """Run a program that is given nothing; its exit reason, and its standard error.
+        """Run a program without any grants. Return its exit reason and its standard error.
 
-        Raises `LimitError` where there is no room for the process.
+        Raises `LimitError` if there is no capacity for the process.
         """
-        limits = Limits(memory=IMPORT_MEMORY, cpu=IMPORT_SECONDS, children=0, output=MAX_MESSAGE)
+        limits = Limits(memory=IMPORT_MEMORY_BYTES, cpu=IMPORT_SECONDS, children=0, output=MAX_STDERR_BYTES)
         plan: SpawnPlan = {"program": program, "name": name, "limits": limits, "channel": "none"}
         process = self._processes().start({**plan, "stdout": "null", "stderr": "capture"})
         try:
@@ -76,11 +75,11 @@ class ModuleCompilers:
             process.kill()
 
     def start(self, program: Program, cpu: float, isolated: WorkerCode | None) -> _Compiler:
-        """Start a compiling process that runs `program`, with `isolated` in a worker. Raises `LimitError`."""
+        """Start `program` as a compiler process, in a worker if `isolated` is given. Raises `LimitError`."""
         plan: SpawnPlan = {
             "program": program,
             "name": "compile",
-            "limits": Limits(memory=MEMORY, cpu=cpu, children=0),
+            "limits": Limits(memory=COMPILE_MEMORY_BYTES, cpu=cpu, children=0),
             "channel": "stream",
             "stdout": "null",
             "stderr": "null",
@@ -89,7 +88,7 @@ class ModuleCompilers:
         return _Compiler(self._processes().start(plan))
 
     async def close(self) -> None:
-        """End all compiling processes."""
+        """Kill all compiler processes."""
         if self._executor is not None:
             await self._executor.close()
             self._executor = None
@@ -98,7 +97,7 @@ class ModuleCompilers:
 class _Compiler:
     """A process that compiles modules.
 
-    Sources and code go over its channel, which is faster than its standard streams.
+    Sources and code are sent over its channel, which is faster than its standard streams.
     """
 
     def __init__(self, process: Process) -> None:
@@ -119,16 +118,20 @@ class _Compiler:
         if self._ended:
             self._end()
         else:
-            self._channel.feed(len(source).to_bytes(_SIZE, "big") + source)
+            self._channel.feed(len(source).to_bytes(_LENGTH_BYTES, "big") + source)
         return await self._answer
 
     def _receive(self, content: bytes) -> None:
         self._received += content
-        size = int.from_bytes(self._received[:_SIZE], "big")
-        if size > MAX_CODE:
+        size = int.from_bytes(self._received[:_LENGTH_BYTES], "big")
+        if size > MAX_CODE_BYTES:
             self._process.kill()
-        elif len(self._received) >= _SIZE + size and self._answer is not None and not self._answer.done():
-            self._answer.set_result(bytes(self._received[_SIZE : _SIZE + size]))
+        elif (
+            len(self._received) >= _LENGTH_BYTES + size
+            and self._answer is not None
+            and not self._answer.done()
+        ):
+            self._answer.set_result(bytes(self._received[_LENGTH_BYTES : _LENGTH_BYTES + size]))
             self._received.clear()
 
     def _end(self) -> None:

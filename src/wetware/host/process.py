@@ -1,4 +1,4 @@
-"""The handle of a process, for the program that spawned it."""
+"""The handle that a spawner gets for a local process."""
 
 from __future__ import annotations
 
@@ -45,18 +45,18 @@ C = TypeVar("C", bound="Client")
 
 
 class Process:
-    """A running program, or an ended one: the object stays valid, and its methods then return at once.
+    """A running or exited program. After the exit the object stays valid, and its methods return immediately.
 
-    `kill`, `pause`, `resume`, `link` and `unlink` act when they are called. Their result may be awaited, so
-    that the same code works with a `RemoteProcess`.
+    `kill`, `pause`, `resume`, `link` and `unlink` take effect when called. Their result can also be awaited,
+    so that the same code works with a `RemoteProcess`.
 
     Attributes:
-        pid: the process's number on this node, unique among the living processes.
+        pid: the process's number, unique among the live processes of this node.
         cid: the CID of the process's program.
-        stdin: the writing end of the process's stdin if spawned with `stdin="pipe"`, else None.
-        stdout: the process's output, if spawned with `stdout="capture"` or "pipe", else None.
-        stderr: the process's error output, likewise.
-        channel: the host's end of the process's channel; None if spawned with `channel="none"`.
+        stdin: the write end of the process's stdin if it was spawned with `stdin="pipe"`, else None.
+        stdout: the process's output if it was spawned with `stdout="capture"` or "pipe", else None.
+        stderr: the same for its error output.
+        channel: the host's end of the process's channel; None if it was spawned with `channel="none"`.
     """
 
     __slots__ = (
@@ -87,12 +87,12 @@ class Process:
     pid: int
     numbered: bool
     connection: GuestConnection | None
-    """The process's Cap'n Proto connection to this host; None without one."""
+    """The process's Cap'n Proto connection to this host, or None if it has none."""
     site: Site | None
-    """The site at which the program answers requests; None if it was not spawned to serve."""
+    """The site that serves the program's HTTP requests, or None if it is not a web application."""
 
     above: tuple[Usage, ...]
-    """The usages in which the process counts besides its own."""
+    """The `Usage` objects that the process counts toward, besides its own."""
 
     def __init__(
         self,
@@ -122,33 +122,33 @@ class Process:
 
     @property
     def isolated(self) -> bool:
-        """Whether the process has an operating-system process to itself."""
+        """Whether the process runs in a separate operating-system process."""
         from wetware.wasm.isolation.guest import IsolatedGuest
 
         return isinstance(self.fiber, IsolatedGuest)
 
     @property
     def reason(self) -> ExitReason | None:
-        """The exit reason; None while the process lives."""
+        """The exit reason, or None while the process is alive."""
         return self.entry.reason if self.entry.state == EXITED else None
 
     @property
     def id(self) -> int:
-        """A random number that identifies the process among those of all nodes. Drawn at the first use."""
+        """A random number that identifies the process across all nodes. Generated on first use."""
         if not self._id:
-            import secrets  # imports OpenSSL, which takes time that most processes need not spend
+            import secrets  # loads OpenSSL, which is slow and which most runs do not need
 
             self._id = secrets.randbits(63) or 1
         return self._id
 
     @property
     def client(self) -> Server:
-        """The capability of the process itself, to be handed on."""
+        """A capability for this process, which can be passed to others."""
         return self.executor.capability_of(self)
 
     @property
     def usage(self) -> Usage:
-        """The usage of the process and all below it. Made at the first use, before anything is below it."""
+        """The resource usage of the process and its descendants. Created on first use, before any child."""
         if self._usage is None:
             self._usage = Usage()
             self._usage.begun(self.fiber)
@@ -156,23 +156,23 @@ class Process:
 
     @property
     def usages(self) -> tuple[Usage, ...]:
-        """All usages in which the process counts."""
+        """All `Usage` objects that the process counts toward."""
         return (self.usage, *self.above)
 
     def begun(self) -> None:
-        """Count the process where it belongs."""
+        """Start counting the process toward its ancestors' usage."""
         for usage in self.above:
             usage.begun(self.fiber)
 
     def ended(self) -> None:
-        """Settle what the process has used: its fiber has stopped."""
+        """Record the process's final usage, after its fiber has stopped."""
         for usage in self.above if self._usage is None else (self._usage, *self.above):
             usage.ended(self.fiber)
 
     async def wait(self) -> int:
         """Wait until the process has ended.
 
-        Returns its exit code, or the code of its reason (a UInt32, see `ExitReason.wait_code`).
+        Returns its exit code, or the code for its exit reason (a UInt32; see `ExitReason.wait_code`).
         """
         return (await self._result()).wait_code
 
@@ -188,7 +188,7 @@ class Process:
                 self.executor.apply(CancelWait(self.entry, answer))
 
     async def monitor(self) -> ExitReason:
-        """Wait until the process has ended and its resources are released; returns the exit reason."""
+        """Wait until the process has ended and its resources are released. Return the exit reason."""
         if self.entry.state == EXITED and self.entry.reason is not None:
             return self.entry.reason
         answer: asyncio.Future[ExitReason] = asyncio.get_running_loop().create_future()
@@ -204,32 +204,29 @@ class Process:
     @overload
     async def capability(self, kind: type[C]) -> C: ...
     async def capability(self, kind: type[C] | None = None) -> Client | C:
-        """The capability that the program offers to the holders of its process; waits until it does.
-
-        The tests are in `test_bootstrap.py`.
+        """Wait until the program offers a capability to the holders of its process, and return it.
 
         Args:
-            kind: the generated class of the capability's interface; without a class, the client knows no
-                methods.
+            kind: the generated class of the capability's interface. Without it, the client has no methods.
 
         Raises:
-            NothingOfferedError: the process has ended, before or meanwhile; its `reason` says why.
-            LocalError: the process has no connection, and so can offer nothing.
-            LimitError: too many callers wait for this process.
+            NothingOfferedError: the process has ended, before or during the wait; see its `reason`.
+            LocalError: the process has no connection, so it cannot offer anything.
+            LimitError: too many callers are waiting for this process.
         """
         offered = await self.offer.take(self)
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
 
     def kill(self) -> Completed:
-        """End the process, and all below it, at its next yield. No effect on an ended process."""
+        """Kill the process and its descendants at their next yield. Does nothing if it has already ended."""
         self.executor.apply(Kill(self.entry))
         return COMPLETED
 
     def pause(self, *, force: bool = False) -> Completed:
-        """Pause the process, between two instructions.
+        """Pause the process between two instructions.
 
-        A program that handles the event pauses itself. If it has not done so within a second, or with
-        `force`, the process is suspended.
+        A program that handles the pause event pauses itself. If it has not done so within a second, or if
+        `force` is true, the process is suspended.
         """
         self.executor.apply(Pause(self.entry, force))
         return COMPLETED
@@ -240,26 +237,26 @@ class Process:
         return COMPLETED
 
     def link(self, other: Process) -> Completed:
-        """Link two processes: the end of either, for any reason, ends the other. Repeating it has no effect.
+        """Link two processes, so that the end of either, for any reason, kills the other. Idempotent.
 
-        Raises `LocalError` for a process of another node, `LimitError` for too many links.
+        Raises `LocalError` if `other` is on another node, and `LimitError` if there are too many links.
         """
         self.executor.check_own(other)
         self.executor.apply(Link(self.entry, other.entry))
         return COMPLETED
 
     def unlink(self, other: Process) -> Completed:
-        """Undo `link`. No effect where there is no link."""
+        """Undo `link`. Does nothing if the processes are not linked."""
         self.executor.check_own(other)
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
 
     def info(self) -> ProcessInfo:
-        """A snapshot of the process."""
+        """Return a snapshot of the process's state and usage."""
         return self.executor.info(self)
 
     async def __aenter__(self) -> Self:
-        """`async with await node.spawn(...) as process:` ends it when the block is left."""
+        """Return the process, which is killed when the `async with` block exits."""
         return self
 
     async def __aexit__(self, *_error: object) -> None:

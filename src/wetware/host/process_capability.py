@@ -1,4 +1,4 @@
-"""A process as a capability: `process.capnp:Process`. The rules are in `executor_capability.py`."""
+"""A process as a capability: `process.capnp:Process`. The invariants are in `executor_capability.py`."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ __all__ = ["ProcessFacade", "own_process"]
 
 
 class ProcessFacade(Process_Server):
-    """A process as a capability, with the rights of its holder.
+    """A process, restricted to the rights of its holder.
 
     Attributes:
-        process: the process itself.
+        process: the underlying process.
     """
 
     __slots__ = ("_view", "process")
 
-    SERIAL_STREAMS = False  # a process whose stdin is full can still be killed
+    SERIAL_STREAMS = False  # so that a process whose stdin is full can still be killed
 
     def __init__(self, view: ExecutorFacade, process: Process) -> None:
         self._view = view
@@ -39,13 +39,13 @@ class ProcessFacade(Process_Server):
             view.client_session.process_held(process)
 
     def released(self) -> None:
-        """Tell the client session that this capability has no holder any more."""
+        """Notify the client session that this capability is no longer held."""
         if self._view.client_session is not None:
             self._view.client_session.process_dropped(self.process)
 
     @property
     def by(self) -> Entry | None:
-        """The process that makes the calls; None for a holder that is no process of this node."""
+        """The calling process, or None if the holder is not a local process."""
         return self._view.by
 
     async def wait(self, *, context: Any) -> Any:
@@ -73,9 +73,8 @@ class ProcessFacade(Process_Server):
 
     async def unlink_local(self, *, other: int, context: Any) -> Any:
         entry = self.process.executor.table.find(other)
-        if entry is not None and self._view.visible(
-            entry
-        ):  # unlinking one that is not linked, or a dead one, is no error
+        # Unlinking a process that is not linked, or has ended, is not an error.
+        if entry is not None and self._view.visible(entry):
             self._apply(Unlink(self.process.entry, entry, self.by))
 
     async def monitor(self, *, context: Any) -> Any:
@@ -120,7 +119,7 @@ class ProcessFacade(Process_Server):
     async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
         stream = self.process.stderr if stderr else self.process.stdout
         if stream is None:
-            raise LocalError("nothing is kept of what this process writes; detached ones are spawned so")
+            raise LocalError("the output of this process is not retained; spawn it detached to get logs")
         at, content, ended = await stream.look(offset, min(limit, 1 << 20), wait=wait)
         return {"content": content, "offset": at, "ended": ended}
 
@@ -133,10 +132,10 @@ class ProcessFacade(Process_Server):
         self.process.executor.apply(stimulus)
 
     async def _own(self, other: ProcessClient) -> Process | None:
-        """The process behind a capability; None for a process of another node, or a lost one."""
+        """Return the local process behind a capability, or None if it is remote or lost."""
         self._view.check()
         if not other:
-            raise LocalError("a process is linked with another one, and not with nothing")
+            raise LocalError("cannot link to a null capability: pass a process")
         return await own_process(other, self.process.executor)
 
     def _by_pid(self, pid: int) -> Entry:
@@ -147,11 +146,11 @@ class ProcessFacade(Process_Server):
 
 
 async def own_process(capability: ProcessClient, executor: Executor) -> Process | None:
-    """The process behind a capability; None for a process of another executor."""
+    """Return the process behind a capability, or None if it belongs to another executor."""
     server = local(capability)
     if server is None:
-        with contextlib.suppress(BrokenError):  # the process is lost: the next call on it says so
-            await capability.address()  # a promised capability shows its server only once it has answered
+        with contextlib.suppress(BrokenError):  # the process is lost, which the next call reports
+            await capability.address()  # a promised capability reveals its server only after it has resolved
         server = local(capability)
     if isinstance(server, ProcessFacade) and server.process.executor is executor:
         return server.process
@@ -160,5 +159,5 @@ async def own_process(capability: ProcessClient, executor: Executor) -> Process 
 
 async def _read(stream: Any, limit: int) -> bytes:
     if stream is None:
-        raise LocalError("this process was not spawned with a capture of that stream")
+        raise LocalError("this process was not spawned with that stream captured or piped")
     return bytes(await stream.read(min(limit, 1 << 20) or 1))

@@ -1,7 +1,7 @@
-"""The standard streams and the channel of a new process, made of what its spawner asks for.
+"""Creates the standard streams and the channel of a new process from its spawn arguments.
 
-Streams that lead to one terminal, pipe or file are one output, so that lines of several processes never mix;
-and one process at a time reads this program's stdin.
+Streams that lead to the same terminal, pipe or file share one output, so that lines from different processes
+never mix. Only one process at a time can read the host's stdin.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ Cleaner = Callable[[bytes], bytes]
 
 
 class ProcessStreams:
-    """Makes the standard streams of processes.
+    """Creates the standard streams of processes.
 
     Args:
-        clean: makes a filter for each stream that a process inherits (for terminals); None passes it through.
+        clean: creates a filter for each stream that a process inherits (for terminals); None for no filter.
     """
 
     def __init__(self, clean: Callable[[SharedOutput], Cleaner | None] | None = None) -> None:
@@ -40,7 +40,7 @@ class ProcessStreams:
         self._stdin: InheritedInput | None = None
 
     def input(self, spec: Any) -> Input:
-        """The stdin of a process. Raises `LocalError`."""
+        """Create a process's stdin. Raises `LocalError` if `spec` is invalid or unavailable."""
         if spec == "closed":
             return CLOSED
         if isinstance(spec, bytes):
@@ -52,12 +52,12 @@ class ProcessStreams:
                 raise LocalError("another process has this program's stdin; only one can read it at a time")
             self._stdin = InheritedInput()
             return self._stdin
-        raise LocalError(f"no stdin of kind {spec!r}; choose 'closed', 'inherit', 'pipe', or give bytes")
+        raise LocalError(f"invalid stdin {spec!r}; choose 'closed', 'inherit', 'pipe', or give bytes")
 
     def output(self, spec: Any, descriptor: int, owner: object) -> Output:
-        """The stdout (descriptor 1) or stderr (2) of a process, whose lines belong to `owner`.
+        """Create a process's stdout (descriptor 1) or stderr (2), whose lines belong to `owner`.
 
-        Raises `LocalError`.
+        Raises `LocalError` if `spec` is invalid or unavailable.
         """
         if spec == "inherit":
             shared = self._shared.get(descriptor) or self._share(descriptor)
@@ -73,18 +73,18 @@ class ProcessStreams:
         if isinstance(spec, Borrowed):
             return spec
         raise LocalError(
-            f"no output of kind {spec!r}; choose 'inherit', 'capture', 'pipe', 'null', or give a Path"
+            f"invalid output {spec!r}; choose 'inherit', 'capture', 'pipe', 'null', or give a Path"
         )
 
     def _share(self, descriptor: int) -> SharedOutput:
-        """The shared output for a descriptor.
+        """Return the shared output for a descriptor.
 
-        The same one for two that lead to one terminal, pipe or file.
+        Descriptors that lead to the same terminal, pipe or file get the same object.
         """
-        # where Python was started without this stream, its number belongs to another file by now
-        begun_with = {1: sys.__stdout__, 2: sys.__stderr__}[descriptor]
+        # If Python was started without this stream, its descriptor number now belongs to some other file.
+        original = {1: sys.__stdout__, 2: sys.__stderr__}[descriptor]
         try:
-            if begun_with is None:
+            if original is None:
                 raise OSError(errno.EBADF, os.strerror(errno.EBADF))
             same = (
                 shared for other, shared in self._shared.items() if os.path.sameopenfile(other, descriptor)
@@ -93,22 +93,22 @@ class ProcessStreams:
         except OSError as error:
             name = {1: "stdout", 2: "stderr"}[descriptor]
             raise LocalError(
-                f"this program has no {name} to hand on ({error.strerror}); give the process another one"
+                f"this program has no {name} to inherit ({error.strerror}); choose another output"
             ) from None
         return self._shared[descriptor]
 
     async def close(self, grace: float) -> None:
-        """Write the rest of the processes' output, for at most `grace` seconds."""
+        """Flush the processes' remaining output, waiting at most `grace` seconds."""
         for shared in set(self._shared.values()):
             await shared.close(grace)
 
 
 def new_channel(spec: str, program: Program) -> Channel | None:
-    """The channel of a process to its host; None where it gets none. Raises `LocalError`."""
+    """Create a process's channel to its host, or return None if it gets none. Raises `LocalError`."""
     if spec == "none":
         return None
     if spec == "auto" and not program.can_talk:
         return None
     if spec not in ("auto", "listener", "stream"):
-        raise LocalError(f"no channel of kind {spec!r}; choose 'auto', 'listener', 'stream' or 'none'")
+        raise LocalError(f"invalid channel {spec!r}; choose 'auto', 'listener', 'stream' or 'none'")
     return Channel(connected=not (program.accepts if spec == "auto" else spec == "listener"))

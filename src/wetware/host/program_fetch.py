@@ -1,23 +1,20 @@
-"""Fetches programs by their CID from the nodes and clients that have them.
+"""Fetches programs by CID from *holders*: the nodes and clients that have them.
 
-A program's CID is over the whole of it, so nothing proves what its pieces are before all of them are here.
+A program's CID is a hash of the whole program, so its pieces cannot be verified until all have arrived.
 
-Rules that hold here:
+Invariants:
 
-1. Callers that ask for a program that is being fetched wait for the same transfer; when no caller waits any
-   more, the transfer ends (test_fetched_once_for_all).
-2. A holder says what the pieces of the program are: its claim. Pieces are taken from the holders whose claims
-   agree, and compared with the claim. The whole is compared with the CID before any caller gets it; where it
-   is something else, the next claim is tried (test_a_claim_that_is_a_lie).
-3. Nodes and clients of the first version make no claim. They are asked for the whole program, one after the
-   other (test_from_a_holder_of_the_first_version).
-4. A small program comes from the caller that supplies it, and no node is asked.
-5. Everything has its time: a question `PATIENCE` seconds, a transfer what it takes at `SLOWEST` bytes a
-   second. So a holder that hangs or dawdles has failed, and the next one is tried (test_one_that_dawdles).
-6. The transfers together keep at most `MAX_KEPT` bytes, or one program: another one waits
-   (test_transfers_are_bounded_together).
+1. Concurrent callers for one program share one transfer, which is cancelled when the last caller leaves.
+2. Each holder sends a list of the program's pieces: its *claim*. Pieces are fetched from holders with the
+   same claim, and checked against it. The whole program is checked against the CID before any caller gets it.
+   If that fails, the next claim is tried.
+3. Nodes and clients of the first version send no claim. They are asked for the whole program, one at a time.
+4. A small program is taken from the caller that supplies it, without querying any node.
+5. Everything has a timeout: `REQUEST_TIMEOUT_SECONDS` for a request, plus the time at `MIN_BYTES_PER_SECOND`
+   for a transfer. A holder that hangs or is too slow has failed, and the next one is tried.
+6. All transfers together buffer at most `MAX_BUFFERED_BYTES`, or one program if it is larger. Others wait.
 
-The named tests are in `tests/host/test_program_fetch.py` and `test_program_pieces.py`.
+Tested in `tests/host/test_program_fetch.py` and `test_program_pieces.py`.
 """
 
 from __future__ import annotations
@@ -44,57 +41,57 @@ if TYPE_CHECKING:
 
 __all__ = ["Fetcher", "NotFoundAnywhereError"]
 
-PATIENCE: Final = 15.0
-SLOWEST: Final = 1 << 20
-MAX_KEPT: Final = 256 << 20
-TOLD: Final = 8
-"""Holders that an error names."""
+REQUEST_TIMEOUT_SECONDS: Final = 15.0
+MIN_BYTES_PER_SECOND: Final = 1 << 20
+MAX_BUFFERED_BYTES: Final = 256 << 20
+MAX_HOLDERS_IN_ERROR: Final = 8
+"""The maximum number of holders that an error message lists."""
 
 
 class NotFoundAnywhereError(NotCachedError):
-    """No holder gave a program that is not here; the message says which ones were asked."""
+    """The program is not cached here, and no holder supplied it. The message lists those that were tried."""
 
 
 class Fetcher:
-    """The transfers of programs to one node.
+    """Manages the program transfers to one node.
 
     Attributes:
-        cluster_peers: the other nodes; None where there is no cluster.
-        max_bytes: the largest program that is accepted.
-        budget: the memory that the transfers may take together.
-        patience: seconds that a question may take.
+        cluster_peers: the other nodes; None outside a cluster.
+        max_bytes: the maximum size of a program.
+        budget: the memory that all transfers together may use.
+        patience: the timeout of a request, in seconds.
     """
 
     def __init__(
         self,
         *,
         max_bytes: int = DEFAULT_MAX_MODULE_BYTES,
-        max_kept: int = MAX_KEPT,
-        patience: float = PATIENCE,
+        max_kept: int = MAX_BUFFERED_BYTES,
+        patience: float = REQUEST_TIMEOUT_SECONDS,
     ) -> None:
         self.cluster_peers: ClusterPeers | None = None
         self.patience = patience
         self.max_bytes = max_bytes
         self.budget = Budget(max_kept)
-        self._under_way: dict[Cid, _Fetch] = {}
+        self._in_progress: dict[Cid, _Fetch] = {}
         self._closed = False
 
     async def fetch(self, cid: Cid, source: BytecodeCache | None = None) -> bytes:
-        """The bytes of a program.
+        """Fetch a program and return its bytes.
 
         Args:
             cid: the program's CID.
-            source: a holder of the program that the caller knows.
+            source: a holder of the program, if the caller knows one.
 
         Raises:
-            NotFoundAnywhereError: no holder gave the program; the message says which ones were asked.
+            NotFoundAnywhereError: no holder supplied the program.
             LimitError: the program is larger than this node accepts.
         """
         if self._closed:
-            raise ClosedError("this node is closing and fetches nothing any more")
-        fetch = self._under_way.get(cid)
+            raise ClosedError("cannot fetch the program: this node is closing")
+        fetch = self._in_progress.get(cid)
         if fetch is None:
-            fetch = self._under_way[cid] = _Fetch(cid, self)
+            fetch = self._in_progress[cid] = _Fetch(cid, self)
         if source is not None:
             fetch.sources.append(source)
         fetch.waiting += 1
@@ -104,13 +101,13 @@ class Fetcher:
             fetch.waiting -= 1
             if not fetch.waiting:
                 fetch.task.cancel()
-                if self._under_way.get(cid) is fetch:
-                    del self._under_way[cid]
+                if self._in_progress.get(cid) is fetch:
+                    del self._in_progress[cid]
 
     async def close(self) -> None:
-        """End the transfers that are under way."""
+        """Cancel the transfers in progress."""
         self._closed = True
-        tasks = [fetch.task for fetch in self._under_way.values()]
+        tasks = [fetch.task for fetch in self._in_progress.values()]
         for task in tasks:
             task.cancel()
         if tasks:
@@ -118,35 +115,35 @@ class Fetcher:
 
 
 class Budget:
-    """Bytes that transfers may keep at a time.
+    """Limits the bytes that transfers buffer at one time.
 
-    A transfer that is alone gets what it needs, however much that is: it would wait for ever otherwise.
+    A lone transfer is admitted whatever its size, since it would otherwise wait forever.
     """
 
-    def __init__(self, most: int) -> None:
-        self._most = most
+    def __init__(self, max_bytes: int) -> None:
+        self._max_bytes = max_bytes
         self._freed = asyncio.Condition()
         self.used = 0
 
     async def take(self, size: int) -> None:
-        """Wait until there is room for `size` bytes, and take it."""
+        """Wait until `size` bytes are available, and reserve them."""
         async with self._freed:
-            await self._freed.wait_for(lambda: not self.used or self.used + size <= self._most)
+            await self._freed.wait_for(lambda: not self.used or self.used + size <= self._max_bytes)
             self.used += size
 
     async def give_back(self, size: int) -> None:
-        """Give the room of `size` bytes to other transfers."""
+        """Release `size` bytes to other transfers."""
         async with self._freed:
             self.used -= size
             self._freed.notify_all()
 
 
 class _Fetch:
-    """The transfer of one program, for all callers that wait for it.
+    """The transfer of one program, shared by all callers that wait for it.
 
     Attributes:
-        waiting: the number of these callers.
-        sources: holders that callers have named, and that were not asked yet.
+        waiting: the number of such callers.
+        sources: the holders that callers have named, and that have not been tried yet.
     """
 
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
@@ -162,73 +159,73 @@ class _Fetch:
             try:
                 return await _Search(self._cid, self._fetcher).run(sources)
             except NotFoundAnywhereError:
-                if not self.sources:  # a caller that came during the search may have named another holder
+                if not self.sources:  # a caller that joined during the search may have named another holder
                     raise
 
 
 class _Search:
-    """A search for a program: its holders, their claims of its pieces, and the failures of the others."""
+    """One search for a program: its holders, their claims, and the reasons why others failed."""
 
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
         self._cid = cid
         self._fetcher = fetcher
-        self._claims: dict[bytes, list[Holder]] = {}  # manifest -> the holders that say it is the program's
-        self._without_pieces: list[Holder] = []  # of the first version
-        self._missed: dict[str, str] = {}  # the name of a holder -> why the program did not come from it
+        self._claims: dict[bytes, list[Holder]] = {}  # manifest -> the holders that claim it
+        self._without_pieces: list[Holder] = []  # holders of the first version
+        self._failures: dict[str, str] = {}  # holder name -> why it failed
         self._oversized: LimitError | None = None
 
     async def run(self, sources: list[BytecodeCache]) -> bytes:
-        """The program, compared with its CID. Raises as `Fetcher.fetch`."""
+        """Return the program, verified against its CID. Raises the same errors as `Fetcher.fetch`."""
         for source in sources:
-            held = source._as(BlobSource)  # noqa: SLF001 - its way to cast
-            size = await self._ask(Holder("whoever wants it run", held))
-            if 0 < size <= AT_ONCE and (content := await self._small(held, size)):
+            held = source._as(BlobSource)  # noqa: SLF001 - clients are cast with `_as`
+            size = await self._request_claim(Holder("the caller", held))
+            if 0 < size <= AT_ONCE and (content := await self._fetch_small(held, size)):
                 return content
-        content = await self._whole_from_each()
+        content = await self._fetch_whole_from_any()
         if not content and self._fetcher.cluster_peers is not None:
-            await ask_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._ask)
-        content = content or await self._by_pieces() or await self._whole_from_each()
+            await ask_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_claim)
+        content = content or await self._fetch_pieces() or await self._fetch_whole_from_any()
         if not content:
-            raise self._oversized or NotFoundAnywhereError(self._story())
+            raise self._oversized or NotFoundAnywhereError(self._failure_message())
         return content
 
-    async def _ask(self, holder: Holder) -> int:
-        """Have a holder say what the pieces of the program are; the size of the program, or 0."""
+    async def _request_claim(self, holder: Holder) -> int:
+        """Request a holder's claim. Return the program's size, or 0 if there is no usable claim."""
         patience = self._fetcher.patience
         try:
             async with asyncio.timeout(patience):
                 claim = bytes((await (await holder.source()).manifest(cid=self._cid.binary)).manifest)
-            size = self._accepted(Manifest.parse(claim).size if claim else 0)
+            size = self._check_size(Manifest.parse(claim).size if claim else 0)
         except UnimplementedError:
             self._without_pieces.append(holder)
         except TimeoutError:
-            self._missed[holder.name] = f"did not answer within {patience:g} s"
+            self._failures[holder.name] = f"did not answer within {patience:g} s"
         except (NotCachedError, LimitError) as error:
-            self._missed[holder.name] = str(error)
+            self._failures[holder.name] = str(error)
         except WetwareError as error:
-            self._missed[holder.name] = f"could not be asked ({error})"
+            self._failures[holder.name] = f"could not be asked ({error})"
         else:
             self._claims.setdefault(claim, []).append(holder)
             return size
         return 0
 
-    def _accepted(self, size: int) -> int:
-        """The size that a holder says the program has. Raises where there is none, or too large a one."""
-        most = self._fetcher.max_bytes
+    def _check_size(self, size: int) -> int:
+        """Validate the size that a holder reports. Raises if it is zero or too large."""
+        max_bytes = self._fetcher.max_bytes
         if not size:
             raise NotCachedError("does not have it")
-        if size > most:
+        if size > max_bytes:
             self._oversized = LimitError(
-                f"a program of {size} bytes is larger than this node accepts ({most})",
+                f"a program of {size} bytes is larger than this node accepts ({max_bytes})",
                 limit="module-bytes",
                 used=size,
-                allowed=most,
+                allowed=max_bytes,
             )
             raise self._oversized
         return size
 
-    async def _small(self, held: BlobSource, size: int) -> bytes:
-        """A program that fits into one answer; nothing where another one comes, or none."""
+    async def _fetch_small(self, held: BlobSource, size: int) -> bytes:
+        """Fetch a program that fits in one response. Return empty bytes on failure or a CID mismatch."""
         try:
             async with asyncio.timeout(self._fetcher.patience):
                 answer = await held.pieces(cid=self._cid.binary, first=0, count=-(-size // PIECE))
@@ -237,8 +234,11 @@ class _Search:
         content = bytes(answer.content)
         return content if Cid.of(content) == self._cid else b""
 
-    async def _by_pieces(self) -> bytes:
-        """The program from several holders at once, for one claim after the other; nothing where all fail."""
+    async def _fetch_pieces(self) -> bytes:
+        """Fetch from several holders in parallel, trying each claim in turn.
+
+        Return empty bytes if all fail.
+        """
         fetcher = self._fetcher
         for claim, holders in self._claims.items():
             place = _Memory(Manifest.parse(claim))
@@ -249,46 +249,46 @@ class _Search:
                 transfer.offer(holder)
             await fetcher.budget.take(size)
             try:
-                async with asyncio.timeout(fetcher.patience + size / SLOWEST):
+                async with asyncio.timeout(fetcher.patience + size / MIN_BYTES_PER_SECOND):
                     complete = await transfer.run()
-                if complete and await self._is_named(memoryview(place.content)):
+                if complete and await self._matches_cid(memoryview(place.content)):
                     return bytes(place.content)
-                why = "has other bytes under this name" if complete else "did not send all of it"
+                why = "sent content that does not match the CID" if complete else "did not send all of it"
             except TimeoutError:
                 why = "sent it too slowly"
             finally:
                 await fetcher.budget.give_back(size)
-            self._missed |= dict.fromkeys((holder.name for holder in holders), why) | transfer.story()
+            self._failures |= dict.fromkeys((holder.name for holder in holders), why) | transfer.story()
         return b""
 
-    async def _whole_from_each(self) -> bytes:
-        """The program from one holder of the first version after the other; nothing where all fail."""
+    async def _fetch_whole_from_any(self) -> bytes:
+        """Try each holder of the first version in turn. Return empty bytes if all fail."""
         while self._without_pieces:
             holder = self._without_pieces.pop(0)
             try:
-                content = await self._whole((await holder.source())._as(BytecodeCache))  # noqa: SLF001 - as above
-                if await self._is_named(content):
+                content = await self._fetch_whole((await holder.source())._as(BytecodeCache))  # noqa: SLF001 - as above
+                if await self._matches_cid(content):
                     return content
-                self._missed[holder.name] = "has other bytes under this name"
+                self._failures[holder.name] = "sent content that does not match the CID"
             except TimeoutError:
-                self._missed[holder.name] = "did not answer in time"
+                self._failures[holder.name] = "did not answer in time"
             except (NotCachedError, LimitError) as error:
-                self._missed[holder.name] = str(error)
+                self._failures[holder.name] = str(error)
             except WetwareError as error:
-                self._missed[holder.name] = f"failed ({error})"
+                self._failures[holder.name] = f"failed ({error})"
         return b""
 
-    async def _whole(self, cache: BytecodeCache) -> bytes:
-        """Fetch the bytes that a holder of the first version has under the program's CID, part after part."""
+    async def _fetch_whole(self, cache: BytecodeCache) -> bytes:
+        """Fetch the program, part by part, from a holder of the first version."""
         fetcher, loop = self._fetcher, asyncio.get_running_loop()
         async with asyncio.timeout(fetcher.patience) as limit:
             part = await cache.part(cid=self._cid.binary, offset=0, limit=PIECE)
-            size = self._accepted(part.size)
+            size = self._check_size(part.size)
             content = bytearray(part.chunk)
-            limit.reschedule(None)  # other transfers may take their time until there is room
+            limit.reschedule(None)  # time spent waiting for the budget is not the holder's fault
             await fetcher.budget.take(size)
             try:
-                limit.reschedule(loop.time() + fetcher.patience + size / SLOWEST)
+                limit.reschedule(loop.time() + fetcher.patience + size / MIN_BYTES_PER_SECOND)
                 while part.chunk and len(content) < size:
                     part = await cache.part(cid=self._cid.binary, offset=len(content), limit=PIECE)
                     content += part.chunk
@@ -296,22 +296,24 @@ class _Search:
                 await fetcher.budget.give_back(size)
         return bytes(content)
 
-    async def _is_named(self, content: bytes | memoryview) -> bool:
-        # a large program would hold up the event loop while it is hashed
+    async def _matches_cid(self, content: bytes | memoryview) -> bool:
+        # Hashing a large program would block the event loop.
         cid = Cid.of(content) if len(content) <= AT_ONCE else await asyncio.to_thread(Cid.of, content)
         return cid == self._cid
 
-    def _story(self) -> str:
+    def _failure_message(self) -> str:
         start = f"bytecode for cid {self._cid} not found: it is not here, and "
-        if not self._missed:
-            return start + "there is nobody to ask; put it first"
-        told = [f"{name} {why}" for name, why in self._missed.items()]
-        more = f"; and {len(told) - TOLD} more" if len(told) > TOLD else ""
-        return f"{start}of those that were asked {'; '.join(told[:TOLD])}{more}"
+        if not self._failures:
+            return start + "there is no other node to ask; upload it first"
+        reasons = [f"{name} {why}" for name, why in self._failures.items()]
+        more = (
+            f"; and {len(reasons) - MAX_HOLDERS_IN_ERROR} more" if len(reasons) > MAX_HOLDERS_IN_ERROR else ""
+        )
+        return f"{start}no holder supplied it: {'; '.join(reasons[:MAX_HOLDERS_IN_ERROR])}{more}"
 
 
 class _Memory:
-    """The place of a program's pieces in memory."""
+    """An in-memory destination for a program's pieces."""
 
     def __init__(self, manifest: Manifest) -> None:
         self.manifest = manifest
@@ -319,7 +321,7 @@ class _Memory:
         self.content = bytearray(manifest.size)
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
-        """Check pieces and write them. Raises `WrongPieceError`."""
+        """Verify and write pieces. Raises `WrongPieceError`."""
         for _, piece, part in checked_pieces(self.manifest, first, count, content):
             self.content[piece.offset : piece.offset + piece.size] = part
 
@@ -328,7 +330,7 @@ class _PeerPrograms(PeeringBlobs):
     """The programs of the other nodes."""
 
     async def blobs(self, peer: PeerId) -> BlobSource:
-        """The programs of one node, in pieces where it knows pieces."""
+        """Return one node's program source, falling back to the first version's interface."""
         try:
             return await super().blobs(peer)
         except UnimplementedError:

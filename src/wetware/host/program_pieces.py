@@ -1,4 +1,4 @@
-"""The programs of a node, for the other nodes: in pieces, as blobs (`program_fetch.py` fetches them)."""
+"""Serves a node's programs to other nodes in pieces, like blobs. `program_fetch.py` is the other side."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ from wetware.wasm.loading.cid import Cid
 
 if TYPE_CHECKING:
     from wetware.services.blobs.server import NodeBlobs
-    from wetware.wasm.loading.bytecode import BytecodeCache as Kept
+    from wetware.wasm.loading.bytecode import BytecodeCache as ProgramCache
 
 __all__ = ["NodeSource"]
 
 
 class NodeSource(SourceServer):
-    """The blobs and programs of a node by their CIDs, for the other nodes."""
+    """Serves a node's blobs and programs by CID to other nodes."""
 
     __slots__ = ("_last", "_programs")
 
-    def __init__(self, blobs: NodeBlobs[Any], programs: Kept) -> None:
+    def __init__(self, blobs: NodeBlobs[Any], programs: ProgramCache) -> None:
         super().__init__(blobs)
         self._programs = programs
-        # the caller that got a program's manifest asks for its pieces next: they are not made anew each time
+        # Cached, because a caller that got a program's manifest requests its pieces next.
         self._last: tuple[Cid, ProgramPieces] | None = None
 
     async def _program(self, cid: Any) -> ProgramPieces | None:
-        """The program with this CID; None where this node does not have it."""
+        """Return the program with this CID, or None if this node does not have it."""
         name = Cid(bytes(cid))
         if self._last is not None and self._last[0] == name:
             return self._last[1]
@@ -57,8 +57,8 @@ class NodeSource(SourceServer):
 
 
 def _is_program(cid: Any) -> bool:
-    return bytes(cid[:3]) == _PROGRAM
+    return bytes(cid[:3]) == _PROGRAM_CID_PREFIX
 
 
-_PROGRAM: Final = b"\x01\xe4\x0f"
-"""The first bytes of every program's CID: version and codec."""
+_PROGRAM_CID_PREFIX: Final = b"\x01\xe4\x0f"
+"""The first bytes of every program's CID: the version and the codec."""

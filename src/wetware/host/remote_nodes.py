@@ -1,17 +1,16 @@
-"""The relations of a node with the other nodes of its cluster.
+"""A node's interactions with the other nodes of its cluster.
 
-Rules that hold here:
+Invariants:
 
-1. A node acts towards others for an account, and never for itself where a guest or a client has asked: a
-   guest's or client's dialled session is that of its own account (test_a_dialled_session_is_the_callers).
-2. A remote process is addressed by a reference that cannot be guessed, and only while there is a holder of
-   the process (test_a_reference_lasts_as_long_as_its_holder).
-3. A capability that is introduced here is reached over this node's own connection, and outlives the
-   connection of the caller (`test_introductions.py`). It does not hold its process: processes that know each
-   other would keep each other alive for ever.
-4. Outside a cluster, every method here raises an error that says so.
+1. When a guest or client dials another node, it gets the session of its own account, never the node's.
+2. A process is addressed from other nodes by an unguessable reference, which is valid only while the process
+   capability is held.
+3. An introduced capability is reached over this node's own connection, so it outlives the caller's connection
+   (`test_introductions.py`). It holds no reference to its process; otherwise processes that know each other
+   would keep each other alive forever.
+4. Outside a cluster, every method that needs one raises an error that says so.
 
-The named tests are in `tests/host/test_remote_nodes.py`.
+Tested in `tests/host/test_remote_nodes.py`.
 """
 
 from __future__ import annotations
@@ -45,12 +44,12 @@ __all__ = ["RemoteNodes"]
 
 
 class RemoteNodes:
-    """The relations of one node with other nodes.
+    """One node's interactions with other nodes.
 
     Attributes:
-        cluster_peers: the other nodes; None where the node is in no cluster.
-        links: the links between processes here and elsewhere.
-        resumption: restores capabilities of programs after a lost connection.
+        cluster_peers: the other nodes; None outside a cluster.
+        links: the links between local and remote processes.
+        resumption: restores programs' capabilities after a lost connection.
     """
 
     def __init__(self, executor: Executor, run: Runs, blobs: NodeBlobs[PeerId], programs: Vat) -> None:
@@ -64,35 +63,35 @@ class RemoteNodes:
 
     # --- the cluster ---
     def join(self, cluster_peers: ClusterPeers) -> None:
-        """Note that this node has joined a cluster."""
+        """Record that this node has joined a cluster."""
         self.cluster_peers = self._fetcher.cluster_peers = cluster_peers
         self._blobs.join(PeeringBlobs(cluster_peers))
         self.resumption.join(cluster_peers)
 
     def leave(self) -> None:
-        """Note that this node has left its cluster."""
+        """Record that this node has left its cluster."""
         self.cluster_peers = self._fetcher.cluster_peers = None
         self._blobs.join(None)
         self.resumption.join(None)
 
     @property
     def name(self) -> str:
-        """The peer id of this node; empty where it is in no cluster."""
+        """This node's peer id, or "" outside a cluster."""
         return "" if self.cluster_peers is None else self.cluster_peers.me.text
 
     @property
     def cluster(self) -> ClusterPeers:
-        """The cluster. Raises `UnimplementedError` where there is none."""
+        """The cluster. Raises `UnimplementedError` if the node is not in one."""
         if self.cluster_peers is None:
-            raise UnimplementedError("this node is in no cluster: it knows no other node")
+            raise UnimplementedError("this node is not in a cluster, so it cannot reach other nodes")
         return self.cluster_peers
 
     async def session_at(self, peer: PeerId, account: PeerId | None) -> Session:
-        """The session that another node gives to an account; None stands for this node itself.
+        """Return an account's session on another node. An `account` of None means this node itself.
 
         Raises:
             BrokenError: the node cannot be reached; the message says what was tried.
-            RemoteError: the node does not let the account in, or does not accept introductions by this node.
+            RemoteError: the node denies the account, or does not accept introductions from this node.
         """
         cluster = self.cluster
         peering = await cluster.peering(peer)
@@ -100,7 +99,7 @@ class RemoteNodes:
 
     # --- processes of this node ---
     def address_of(self, process: ProcessFacade) -> dict[str, Any]:
-        """The address by which another node finds a process of this one (`Process.address`)."""
+        """Return the address by which other nodes find a local process (`Process.address`)."""
         reference = self._references.get(process)
         if reference is None:
             reference = self._references[process] = secrets.token_bytes(16)
@@ -109,16 +108,16 @@ class RemoteNodes:
         return {"node": node, "reference": reference, "pid": process.process.pid}
 
     def addressed(self, reference: bytes) -> ProcessFacade | None:
-        """The process of a reference."""
+        """Return the process with this reference, or None."""
         return self._addressed.get(reference)
 
-    # --- what programs offer ---
+    # --- offered capabilities ---
     async def introduce(self, process: ProcessClient) -> Client:
-        """The capability that the program of a process offers, on whichever node, reached from this one.
+        """Return the capability that a process on any node offers, connected directly from this node.
 
         Raises:
-            RemoteError: the process has ended, or belongs to no node of the cluster.
-            BrokenError: the node of the process cannot be reached.
+            RemoteError: the process has ended, or is not on a node of the cluster.
+            BrokenError: the process's node cannot be reached.
         """
         address = await process.address()
         node, reference = bytes(address.node), bytes(address.reference)
@@ -130,18 +129,18 @@ class RemoteNodes:
         return (await peering.offered(reference=reference)).capability
 
     async def offered(self, reference: bytes) -> Client:
-        """The capability that a process of this node offers. Raises as `introduce`."""
+        """Return the capability that a local process offers. Raises the same errors as `introduce`."""
         found = self.addressed(reference)
         if found is None:
-            raise FailedError("there is no such process here, or nobody holds it any more")
+            raise FailedError("no such process on this node, or it is no longer held")
         return await found.process.capability()
 
     # --- programs ---
     async def fetch(self, cid: Cid, source: BytecodeCache | None = None) -> bytes:
-        """The bytes of a program that is not here, from `source` or another holder (see `Fetcher`)."""
+        """Fetch a program from `source` or another holder (see `Fetcher`)."""
         return await self._fetcher.fetch(cid, source)
 
     async def close(self) -> None:
-        """After the executor: nothing is asked any more."""
+        """Stop all transfers and leave the cluster. Call this after closing the executor."""
         await self._fetcher.close()
         self.leave()

@@ -1,19 +1,18 @@
-"""Resumption: programs of two nodes keep the capabilities of each other when the nodes' connection was lost.
+"""Restores the capabilities that programs on two nodes hold to each other after the nodes reconnect.
 
-Rules that hold here:
+Invariants:
 
-1. When a connection to another node ends, this node keeps the capabilities that its own programs had given
-   over it, for `KEPT` seconds. Other capabilities, such as a process that was held there, end with the
-   connection.
-2. The node that held them connects again, with growing pauses, asks for those that are still in use, and lets
-   them lead to the kept ones (test_a_program_is_found_again).
-3. A call that was under way fails, and says that it may have happened; nothing is sent twice. Until the nodes
-   are connected again, further calls fail at once (test_a_call_under_way).
-4. Capabilities of a program that has ended are reported as ended (test_a_program_that_has_ended).
-5. Only the node that had the capabilities gets them: the connection's name counts together with the node's
-   key (test_only_the_other_node_gets_it).
+1. When a connection to another node closes, this node retains the capabilities that its own programs had
+   exported over it, for `RETENTION_SECONDS`. Other capabilities, such as processes, are released.
+2. The node that held them reconnects with exponential backoff, requests those that are still in use, and
+   redirects its existing references to them.
+3. An in-flight call fails with an unknown outcome; nothing is sent twice. Further calls fail immediately
+   until the nodes have reconnected.
+4. The capabilities of a program that has exited are reported as ended.
+5. Only the node that held the capabilities can get them back: they are stored under its key and the
+   connection's name.
 
-The named tests are in `tests/host/test_resumption.py`.
+Tested in `tests/host/test_resumption.py`.
 """
 
 from __future__ import annotations
@@ -41,24 +40,24 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Runs
     from wetware.host.handoffs import NodeHandoffs
 
-__all__ = ["KEPT", "Resumption"]
+__all__ = ["RETENTION_SECONDS", "Resumption"]
 
-KEPT: Final = 300.0
-"""Seconds for which two nodes may be apart."""
-LEFT: Final = 30.0
-"""Seconds for which capabilities are kept once they were given again: the answer may have been lost, too."""
-SWEEP: Final = 5.0
-"""Seconds between two sweeps for capabilities that are not needed any more."""
-MOST: Final = 8
-"""The most lost connections to one node for which capabilities are kept."""
+RETENTION_SECONDS: Final = 300.0
+"""How long two nodes can be disconnected and still resume."""
+RETENTION_AFTER_RESUME_SECONDS: Final = 30.0
+"""How long capabilities are retained after being handed back, in case that response is lost too."""
+SWEEP_INTERVAL_SECONDS: Final = 5.0
+"""How often to drop capabilities that are no longer needed."""
+MAX_LOST_CONNECTIONS: Final = 8
+"""The maximum number of lost connections per node for which capabilities are retained."""
 
 
-class _Given:
-    """The capabilities that programs had given over a connection that has ended.
+class _Retained:
+    """The capabilities that programs had exported over a connection that has closed.
 
     Attributes:
-        held: the capabilities by export id; None where the program has ended since.
-        until: the loop's time at which they are forgotten.
+        held: the capabilities by export id; None if the program has exited since.
+        until: the loop time at which they expire.
     """
 
     __slots__ = ("held", "until")
@@ -69,11 +68,11 @@ class _Given:
 
 
 class Resumption:
-    """Resumption at both ends, for the connections to all other nodes.
+    """Both sides of resumption, for the connections to all other nodes.
 
     Args:
         programs: the vat with the connections of this node's programs.
-        run: runs a task of the node.
+        run: runs a background task of the node.
     """
 
     def __init__(self, programs: Vat, run: Runs) -> None:
@@ -81,12 +80,12 @@ class Resumption:
         self._programs = programs
         self._run = run
         self._cluster_peers: ClusterPeers | None = None
-        self._open: dict[tuple[PeerId, bytes], Connection] = {}  # by the other node and the connection's name
-        self._given: dict[tuple[PeerId, bytes], _Given] = {}  # the oldest first
+        self._open: dict[tuple[PeerId, bytes], Connection] = {}  # by peer and connection name
+        self._given: dict[tuple[PeerId, bytes], _Retained] = {}  # oldest first
         self._timer: asyncio.TimerHandle | None = None
 
     def join(self, cluster_peers: ClusterPeers | None) -> None:
-        """Note that this node has joined a cluster, or with None that it has left it."""
+        """Record that this node has joined a cluster, or with None that it has left."""
         self._cluster_peers = cluster_peers
         if cluster_peers is None:
             self._given.clear()
@@ -95,20 +94,20 @@ class Resumption:
                 self._timer = None
 
     def watch(self, peer: PeerId, name: bytes, connection: Connection) -> None:
-        """Note a new connection to another node."""
+        """Register a new connection to another node."""
         self._open[peer, name] = connection
         connection.link.peer.connection.ending = partial(self._ended, peer, name)
 
     def _ended(self, peer: PeerId, name: bytes, tables: Tables) -> None:
-        """Keep the capabilities of a connection that has just ended, while its tables are still there."""
+        """Retain the capabilities of a connection that is closing, before its tables are cleared."""
         del self._open[peer, name]
         if self._cluster_peers is None:
             return
         exported = {number: export.cap for number, export in tables.exports.entries.items()}
         if given := self._of_programs(exported):
-            for old in [known for known in self._given if known[0] == peer][: 1 - MOST]:
+            for old in [known for known in self._given if known[0] == peer][: 1 - MAX_LOST_CONNECTIONS]:
                 del self._given[old]
-            self._given[peer, name] = _Given(given, asyncio.get_running_loop().time() + KEPT)
+            self._given[peer, name] = _Retained(given, asyncio.get_running_loop().time() + RETENTION_SECONDS)
             self._sweep_later()
         held = {
             number: cast("weakref.ref[ImportCap]", entry.cap)
@@ -116,11 +115,11 @@ class Resumption:
             if entry.cap is not None and isinstance(entry.cap(), ImportCap)
         }
         if held:
-            self._run(partial(self._find, peer, name, held))
+            self._run(partial(self._resume_imports, peer, name, held))
 
     def _of_programs(self, exported: dict[int, Cap]) -> dict[int, Client | None]:
-        """The exported capabilities that programs of this node offer."""
-        limits = self._programs.options.limits  # the same object marks connections of programs, also ended
+        """Select the exported capabilities that belong to this node's programs."""
+        limits = self._programs.options.limits  # identifies programs' connections, even closed ones
         clients = {number: Client(cap) for number, cap in exported.items()}
         return {
             number: None if is_lost(client) else client
@@ -132,11 +131,13 @@ class Resumption:
             or (self.handoffs is not None and self.handoffs.is_resumable(exported[number]))
         }
 
-    # --- the node that holds ---
-    async def _find(self, peer: PeerId, name: bytes, held: dict[int, weakref.ref[ImportCap]]) -> None:
-        """Connect again, and ask for the capabilities that are still in use here."""
+    # --- the importing side ---
+    async def _resume_imports(
+        self, peer: PeerId, name: bytes, held: dict[int, weakref.ref[ImportCap]]
+    ) -> None:
+        """Reconnect, and request the capabilities that are still in use here."""
         loop = asyncio.get_running_loop()
-        end, backoff = loop.time() + KEPT, ExponentialBackoff(0.05, 5.0)
+        end, backoff = loop.time() + RETENTION_SECONDS, ExponentialBackoff(0.05, 5.0)
         while loop.time() < end:
             await asyncio.sleep(backoff.wait())
             wanted = [number for number, cap in held.items() if cap() is not None]
@@ -147,7 +148,7 @@ class Resumption:
                 found = (await peering.resume(connection=name, held=wanted)).found
             except BrokenError:
                 continue
-            except WetwareError:  # the node does not know this, or does not let this one in
+            except WetwareError:  # the node does not support resumption, or denies this one
                 return
             for number, one in zip(wanted, found, strict=False):
                 cap = held[number]()
@@ -161,9 +162,9 @@ class Resumption:
                     cap.resume(BrokenCap(DisconnectedError("the program that offered this has ended")))
             return
 
-    # --- the node whose programs have given ---
+    # --- the exporting side ---
     def give(self, peer: PeerId, name: bytes, numbers: Iterable[int]) -> Sequence[Any]:
-        """The capabilities that another node had over a lost connection, in the form of `Peering.resume`."""
+        """Return the capabilities that a node held over a lost connection, as `Peering.resume` results."""
         connection = self._open.get((peer, name))
         if connection is not None:  # this end has not noticed the loss yet
             connection.kill("the other node has lost this connection")
@@ -173,10 +174,10 @@ class Resumption:
         self._sweep()
         wanted = list(numbers)
         given.held = {number: given.held[number] for number in wanted if number in given.held}
-        given.until = min(given.until, asyncio.get_running_loop().time() + LEFT)
-        return [self._told(given.held, number) for number in wanted]
+        given.until = min(given.until, asyncio.get_running_loop().time() + RETENTION_AFTER_RESUME_SECONDS)
+        return [self._resume_result(given.held, number) for number in wanted]
 
-    def _told(self, held: dict[int, Client | None], number: int) -> dict[str, Any]:
+    def _resume_result(self, held: dict[int, Client | None], number: int) -> dict[str, Any]:
         if number not in held:
             return {"unknown": True}
         client = held[number]
@@ -184,7 +185,7 @@ class Resumption:
 
     def _sweep_later(self) -> None:
         if self._timer is None and self._given:
-            self._timer = asyncio.get_running_loop().call_later(SWEEP, self._tick)
+            self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._tick)
 
     def _tick(self) -> None:
         self._timer = None
@@ -192,7 +193,7 @@ class Resumption:
         self._sweep_later()
 
     def _sweep(self) -> None:
-        """Forget capabilities that were not asked for in time, and mark those of ended programs."""
+        """Drop expired capabilities, and mark those of exited programs."""
         now = asyncio.get_running_loop().time()
         for name, given in list(self._given.items()):
             if now >= given.until:

@@ -1,4 +1,4 @@
-"""The limits of processes that clients and guests spawn: at most those of the spawner or of the account."""
+"""Caps the limits of processes spawned by clients and guests at those of the account or the spawner."""
 
 from __future__ import annotations
 
@@ -20,62 +20,62 @@ _NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
 
 def most_of(account: AccountLimits) -> Limits:
-    """The most that a process of an account may use."""
+    """Return the maximum limits for a process of an account."""
     return Limits(
         **{
-            limit.name: getattr(DEFAULT, limit.name) if most is None else most
+            limit.name: getattr(DEFAULT, limit.name) if maximum is None else maximum
             for limit in fields(Limits)
-            for most in [getattr(account, limit.name, None)]
+            for maximum in [getattr(account, limit.name, None)]
         }
     )
 
 
-def limits_of(asked: WireLimits, allowed: Limits, *, tell: bool = False) -> Limits:
-    """The limits of a new process, from the asked and the allowed ones; 0 asks for the default.
+def limits_of(asked: WireLimits, allowed: Limits, *, strict: bool = False) -> Limits:
+    """Combine the requested and the allowed limits of a new process. A value of 0 requests the default.
 
     Args:
-        asked: the limits that the spawner asks for.
-        allowed: the highest limits: the spawner's own, or those of its account.
-        tell: whether a limit above the allowed one is refused; otherwise it is lowered in silence.
+        asked: the limits that the spawner requests.
+        allowed: the maximum limits: the spawner's own, or those of its account.
+        strict: whether to reject a limit that is too high, instead of silently lowering it.
 
     Raises:
-        LimitError: a limit is above the allowed one, and `tell` is set.
+        LimitError: a limit is too high, and `strict` is set.
     """
-    if asked._is_blank():  # noqa: SLF001 - most ask for nothing, and nine fields need not be read for that
-        return _unasked(allowed)
-    return _within(tuple([getattr(asked, name) for name in _NAMES]), allowed, tell=tell)
+    if asked._is_blank():  # noqa: SLF001 - the common case: skip reading nine fields
+        return _default_limits(allowed)
+    return _capped(tuple([getattr(asked, name) for name in _NAMES]), allowed, strict=strict)
 
 
 @lru_cache(maxsize=64)
-def _within(values: tuple[Any, ...], allowed: Limits, *, tell: bool) -> Limits:
-    """As `limits_of`, of the values of `_NAMES`: the runs of one program ask for the same again and again."""
+def _capped(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
+    """Implement `limits_of` on hashable values. Cached, since repeated runs request the same limits."""
     asked = dict(zip(_NAMES, values, strict=True))
-    for name in _NAMES if tell else ():
-        wanted, most = asked[name], getattr(allowed, name)
-        if most is not None and wanted > most:
+    for name in _NAMES if strict else ():
+        wanted, maximum = asked[name], getattr(allowed, name)
+        if maximum is not None and wanted > maximum:
             from wetware.cluster.core.policy import AccountLimits
 
-            more = f"; a policy of its node can allow more: limits = {{ {name} = … }}"
+            more = f"; the node's policy can allow more: limits = {{ {name} = … }}"
             raise LimitError(
-                f"a process that is spawned from elsewhere gets a limit of {amount(name, most)} on {name} at "
-                f"most, and not {amount(name, wanted)}{more if hasattr(AccountLimits, name) else ''}",
+                f"the {name} limit of a remotely spawned process can be at most {amount(name, maximum)}, "
+                f"not {amount(name, wanted)}{more if hasattr(AccountLimits, name) else ''}",
                 limit=name,
                 used=wanted,
-                allowed=most,
+                allowed=maximum,
             )
 
     def finite(name: str) -> int:
         return int(min(asked[name] or getattr(DEFAULT, name), getattr(allowed, name)))
 
     def total(name: str) -> Any:
-        """A limit on a whole subtree; None where none is asked for: the spawner's then covers the child."""
+        """Return a subtree limit, or None if none is requested: the spawner's then covers the child."""
         return optional(name) if asked[name] else None
 
     def optional(name: str) -> Any:
-        wanted, most = asked[name] or None, getattr(allowed, name)
-        if wanted is None or most is None:
-            return most if wanted is None else wanted
-        return min(wanted, most)
+        wanted, maximum = asked[name] or None, getattr(allowed, name)
+        if wanted is None or maximum is None:
+            return maximum if wanted is None else wanted
+        return min(wanted, maximum)
 
     return Limits(
         memory=finite("memory"),
@@ -91,9 +91,9 @@ def _within(values: tuple[Any, ...], allowed: Limits, *, tell: bool) -> Limits:
 
 
 @lru_cache(maxsize=64)
-def _unasked(allowed: Limits) -> Limits:
-    """The limits of a process that asks for none."""
-    most = {name: getattr(allowed, name) for name in ("deadline", "cpu", "output")}
+def _default_limits(allowed: Limits) -> Limits:
+    """Return the limits of a process that requests none."""
+    maximum = {name: getattr(allowed, name) for name in ("deadline", "cpu", "output")}
     for name in ("memory", "children", "descriptors"):
-        most[name] = min(getattr(DEFAULT, name), getattr(allowed, name))
-    return Limits(**most)
+        maximum[name] = min(getattr(DEFAULT, name), getattr(allowed, name))
+    return Limits(**maximum)

@@ -1,7 +1,8 @@
-"""The arguments of a spawn on this machine, and the plan that a process is started from.
+"""The arguments of a local spawn, and the plan from which a process is started.
 
-`Node.spawn` makes the plan; for clients and guests, the executor's capability does. `Executor.start` starts a
-process from it: several where a program serves. A plan has every argument of `SpawnSpec` under its own name.
+`Node.spawn` builds the plan, or the executor capability does for clients and guests. `Executor.start` starts
+one process from it, and is called several times for a web application. A plan includes every `SpawnSpec`
+argument under the same name.
 """
 
 from __future__ import annotations
@@ -32,17 +33,17 @@ __all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "plan_of"]
 
 
 class ProcessSpec(SpawnSpec, total=False):
-    """The relations of a process to others on this machine, and to its spawner.
+    """A process's relations to other local processes and to its spawner.
 
     Attributes:
-        parent: the process whose end ends the new one, too; an ended one is refused. Or its pid; a pid that
-            no process has stands for process 1, whose children end with the node.
-        link: a process whose end ends the new one, and the other way round, from before its first
-            instruction.
-        channel: the kind of descriptor 3, the process's channel to its spawner (see `Process.channel`): a
-            "stream"; a "listener", from which the program accepts that one stream as if from a socket;
-            "none"; or "auto": a listener for a program that imports `sock_accept`, else a stream. Directories
-            begin at descriptor 4; with "none", and for a process whose session would be empty, at 3.
+        parent: the parent process or its pid. The new process is killed when its parent ends. A `Process`
+            that has ended is rejected; an unknown pid means process 1, whose children end with the node.
+        link: a process to link to before the first instruction runs, so that the end of either kills the
+            other.
+        channel: the kind of descriptor 3, the process's channel to its spawner (see `Process.channel`). It is
+            "stream"; "listener", from which the program accepts that one stream as if from a socket; "none";
+            or "auto", which is a listener if the program imports `sock_accept`, and else a stream.
+            Directories start at descriptor 4, or at 3 with "none" or if the process's session would be empty.
     """
 
     parent: Process | int
@@ -54,18 +55,18 @@ class NodeSpawnSpec(ProcessSpec, total=False):
     """The arguments of `Node.spawn`: those of `ProcessSpec`, and the following.
 
     Attributes:
-        raw: leave the bytes of the process's channel to the spawner (`Process.channel`); otherwise the
-            channel carries Cap'n Proto, and the guest's session answers.
-        trace: called with a line for each message of the process's connection: the caller and the method,
-            never the values.
-        http: the hosts to which the process may send HTTP requests (`docs/http.md`); or an `Http`, which has
-            limits and secrets, too.
-        tcp: the hosts and ports to which the process may connect (`docs/http.md`); or a `Tcp`.
-        serve: the address, `HOST:PORT`, at which the program answers HTTP requests (`docs/serving.md`); or a
-            `Serve`, which has more settings. The returned process then stands for all that run the program.
-        usage: adds up what the process and all below it use.
-        isolation: "shared", the default, runs the process beside all others in this program's own
-            operating-system process; "process" gives it one to itself (`docs/isolation.md`).
+        raw: give the spawner the raw bytes of the process's channel (`Process.channel`). Otherwise the
+            channel carries Cap'n Proto RPC to the guest's session.
+        trace: called with one line per RPC message of the process. It shows the caller and the method, but
+            never values.
+        http: the hosts that the process may send HTTP requests to (`docs/http.md`), or an `Http`, which also
+            has limits and secrets.
+        tcp: the hosts and ports that the process may connect to (`docs/http.md`), or a `Tcp`.
+        serve: the `HOST:PORT` at which the program serves HTTP (`docs/serving.md`), or a `Serve`, which has
+            more settings. The returned process then represents all of the application's workers.
+        usage: accumulates the resource usage of the process and its descendants.
+        isolation: "shared", the default, runs the process inside the host's operating-system process;
+            "process" gives it a separate one (`docs/isolation.md`).
     """
 
     raw: bool
@@ -78,24 +79,23 @@ class NodeSpawnSpec(ProcessSpec, total=False):
 
 
 class SpawnPlan(ProcessSpec, total=False):
-    """The plan from which `Executor.start` starts a process: a spawn's arguments and the node's additions.
+    """The input of `Executor.start`: a spawn's arguments, plus what the node adds.
 
     Attributes:
         program: the program that the process runs.
-        by: the process that asks for the spawn; None for the node itself.
-        owner: the account for which the process runs; by default that of `by`.
-        numbered: whether the process's arguments begin with its pid, its parent's pid and its CID in place of
-            its name, as programs of the original expect.
-        isolated: the program's code for workers; None for a process that does not run in a worker.
-        connect: called when the process begins to talk on its channel; None leaves that to the spawner.
-        account: the account for which the executor in the process's session acts towards other nodes; None
-            for the node itself.
-        tenant: the account to whose processes an executor of the whole node is restricted; None for all.
-        view: the view of the cluster in the process's session.
-        local: the description of the node in the process's session, in place of this host's name.
-        requests: the channel that brings HTTP requests to a process that serves.
-        application: the ASGI application that answers these requests.
-        usage: as of `NodeSpawnSpec`.
+        by: the process that requests the spawn; None for the node itself.
+        owner: the account that the process runs for; by default that of `by`.
+        numbered: whether the arguments start with the pid, the parent's pid and the CID instead of the name,
+            as Go middleware programs expect.
+        isolated: the program's code for workers; None if the process is not isolated.
+        connect: called when the process first uses its channel; None leaves the channel to the spawner.
+        account: the account that the session's executor acts for on other nodes; None for the node itself.
+        tenant: the account to whose processes a node-wide executor is restricted; None for no restriction.
+        view: the cluster view in the process's session.
+        local: the description of the node in the process's session; by default only the host name.
+        requests: the channel that delivers HTTP requests to a web application's worker.
+        application: the ASGI application that handles these requests.
+        usage: as in `NodeSpawnSpec`.
     """
 
     program: Required[Program]
@@ -119,13 +119,13 @@ def plan_of(
     cache: CompiledCache | None,
     connect: Callable[[Process, SpawnPlan, Callable[[str], None] | None], None],
 ) -> SpawnPlan:
-    """The plan of a call of `Node.spawn`. Raises `LocalError` for what the program cannot be given.
+    """Build the plan for a call of `Node.spawn`. Raises `LocalError` if a grant is unsafe or unusable.
 
     Args:
         program: the program.
         spec: the arguments.
-        cache: the node's compiled programs, which no process may reach.
-        connect: gives a process its session; it is called with the plan and `trace`.
+        cache: the node's cache of compiled programs, which no process may access.
+        connect: gives a process its session. It is called with the process, the plan and `trace`.
     """
     plan: SpawnPlan = {**cast("SpawnPlan", spec), "program": program}
     if dirs := granted(spec.get("dirs")):
@@ -142,7 +142,8 @@ def plan_of(
     channel = spec.get("channel", "auto")
     if not spec.get("raw") and channel != "none" and (program.can_talk or channel != "auto"):
         trace, given = spec.get("trace"), plan.copy()
-        # with `plan` itself, both would stay until the next collection, with the files of the program
+        # Capturing `plan` itself would form a cycle that keeps the program's files until the next garbage
+        # collection.
         plan["connect"] = lambda process: connect(process, given, trace)
     elif capabilities or spec.get("executor") or spec.get("cap_store"):
         through_sockets = not (spec.get("executor") or spec.get("cap_store"))

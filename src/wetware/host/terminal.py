@@ -1,14 +1,13 @@
-"""The terminal of a node: it gives a session to an account that proves its key.
+"""A node's terminal, which gives a session to an account that proves ownership of its key.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing but a session comes out of a login, and the session holds what the policy grants to the account
-   and nothing else (test_a_policy_narrows_the_session).
-2. The account is the key at the other end of the channel: no other signature is accepted
+1. A login returns only a session, which holds exactly what the policy grants to the account.
+2. The account must be the key at the other end of the channel. No other signature is accepted
    (`cluster/core/login.py`).
-3. Of one connection at most `MAX_LOGINS` logins wait for their signatures.
+3. At most `MAX_LOGINS` logins per connection can be waiting for a signature.
 
-The named tests are in `tests/host/test_terminal.py`.
+Tested in `tests/host/test_terminal.py`.
 """
 
 from __future__ import annotations
@@ -39,9 +38,9 @@ class Terminal(Terminal_Server):
     """The terminal of one connection.
 
     Args:
-        channel: the connection, as this node sees it.
+        channel: the connection, as seen by this node.
         policy: the login policy.
-        session: makes the session of an account from its grant.
+        session: builds an account's session from its grant.
     """
 
     __slots__ = ("_channel", "_pending", "_policy", "_session")
@@ -55,12 +54,12 @@ class Terminal(Terminal_Server):
         self._pending = 0
 
     async def login(self, *, account: Signer, context: Any) -> Any:
-        """Ask the account for its signature, and give it its session."""
+        """Have the account sign a challenge, and return its session."""
         if not account:
-            raise LocalError("a login takes an account: something that signs")
+            raise LocalError("cannot log in without an account: pass a signer")
         if self._pending >= MAX_LOGINS:
             raise LimitError(
-                f"at most {MAX_LOGINS} logins of a connection wait for their signatures", limit="logins"
+                f"too many pending logins on this connection (maximum {MAX_LOGINS})", limit="logins"
             )
         loop = asyncio.get_running_loop()
         login = Login(self._channel, secrets.token_bytes(NONCE_BYTES), loop.time())

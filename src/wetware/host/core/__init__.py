@@ -1,1 +1,1 @@
-"""The cores of the node's side, without I/O."""
+"""State machines for the node side. They do no I/O."""

@@ -1,27 +1,26 @@
-"""Links between processes of two nodes, at the node that decides about them: a core without I/O.
+"""The state machine for links between processes on two nodes. It runs on the coordinator, and does no I/O.
 
-A link has two halves, one at each node. Both nodes may be asked to make or undo it at any time, over
-connections that may be lost; in the end there have to be both halves, or none.
+A link has two halves, one on each node. Either node can be asked to link or unlink at any time, over
+connections that may be lost. Eventually both halves must exist, or neither.
 
-Rules that hold here:
+Invariants:
 
-1. One of two nodes decides about every link between processes of the two: the one whose key is the smaller.
-   The other one passes on what it is asked.
-2. Requests for one pair are done one after the other, in their order: none is begun before the other node has
-   answered the last one, or is lost. So the order is the same at both nodes
-   (test_what_is_asked_in_turn_is_done_in_turn).
-3. Between two steps this node has its half if and only if the other one has, or the connection that carries
-   the other half is lost (test_both_halves_or_none). To join, this node's half is made first: where it is
-   refused, nothing was asked of the other node, and where the other one refuses, undoing it needs nobody. To
-   part, it is undone last: a pair that could not be parted is still linked.
-4. Where the connection is lost during a step, nobody knows whether the other half was made, or undone. The
-   process here ends then; if there is another half, the loss ends the process there.
-5. The other node makes and undoes its half within the call, and tells one making from the next: an undoing
-   that comes late, over a connection that was lost meanwhile, finds another half or none, and does nothing.
-6. A request that was begun is finished, whether or not its caller still waits; one that was not begun is
-   dropped with its caller. So there are never more requests than callers, and one step for each pair.
+1. The node with the smaller key coordinates all links between the two nodes. The other node forwards its
+   requests there.
+2. Requests for one pair are handled in order, one at a time. The next starts only after the other node has
+   responded or is lost, so both nodes see the same order.
+3. Between steps, this node has its half if and only if the other node has one, or the connection to that half
+   is lost. When linking, the local half is created first: if that fails, the other node was never involved,
+   and if the other node refuses, the rollback is local. When unlinking, the local half is removed last, so a
+   failed unlink leaves the pair linked.
+4. If the connection is lost during a step, the state of the other half is unknown. The local process is then
+   killed; if the other half exists, the loss kills that process too.
+5. The other node creates and removes its half within the call, and distinguishes successive halves. A late
+   removal, from a connection that has since been lost, finds a different half or none, and does nothing.
+6. A request that has started runs to completion even if its caller stops waiting. One that has not started is
+   dropped with its caller. So there are at most as many queued requests as callers, and one step per pair.
 
-The named tests are in `tests/host/test_link_pairs.py`: transcripts, and a simulation of two nodes.
+Tested in `tests/host/test_link_pairs.py`, with transcripts and a simulation of two nodes.
 """
 
 from __future__ import annotations
@@ -42,11 +41,11 @@ T = TypeVar("T", bound="Hashable")
 
 @dataclass(frozen=True, slots=True)
 class Join(Generic[P, T]):
-    """Make this node's half, then have the other node make its half; report the outcome.
+    """Create the local half, ask the other node to create its half, and report the outcome.
 
     Attributes:
         pair: the two processes.
-        token: names the request.
+        token: identifies the request.
     """
 
     pair: P
@@ -55,28 +54,28 @@ class Join(Generic[P, T]):
 
 @dataclass(frozen=True, slots=True)
 class Part(Generic[P]):
-    """Have the other node undo its half; report the outcome."""
+    """Ask the other node to remove its half, and report the outcome."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
 class Undo(Generic[P]):
-    """Undo this node's half, if there is one."""
+    """Remove the local half, if there is one."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
 class End(Generic[P]):
-    """Undo this node's half, and end its process, since the other node is lost."""
+    """Remove the local half and kill its process, because the other node is lost."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
 class Answer(Generic[T]):
-    """Answer a request; `error` says why it has failed, if it has."""
+    """Complete a request, with `error` if it failed."""
 
     token: T
     error: Exception | None = None
@@ -87,17 +86,17 @@ Instruction = Join[P, T] | Part[P] | Undo[P] | End[P] | Answer[T]
 
 @dataclass(slots=True)
 class _Pair(Generic[T]):
-    """The state of a pair: whether it is linked, the step under way, and the requests after that."""
+    """The state of a pair: whether it is linked, the step in progress, and the queued requests."""
 
     linked: bool = False
     step: tuple[T, bool] | None = None
-    asked: dict[T, bool] = field(default_factory=dict)
+    queued: dict[T, bool] = field(default_factory=dict)
 
 
 class Pairs(Generic[P, T]):
-    """The pairs about which a node decides, as far as they are linked or requests wait.
+    """The pairs that this node coordinates, and that are linked or have pending requests.
 
-    A pair is any hashable value, and so is a token, which names one request.
+    Pairs and tokens can be any hashable values. A token identifies one request.
     """
 
     def __init__(self) -> None:
@@ -107,64 +106,64 @@ class Pairs(Generic[P, T]):
         return len(self._pairs)
 
     def ask(self, pair: P, token: T, *, linked: bool) -> list[Instruction[P, T]]:
-        """Take a request to link a pair, or to unlink it. It gets one `Answer`, now or later."""
+        """Queue a request to link or unlink a pair. It gets exactly one `Answer`, now or later."""
         state = self._pairs.setdefault(pair, _Pair())
-        state.asked[token] = linked
+        state.queued[token] = linked
         return self._next(pair, state)
 
     def withdraw(self, pair: P, token: T) -> None:
-        """Drop a request whose caller waits no more, unless it was begun."""
+        """Drop a request whose caller has stopped waiting, unless it has already started."""
         state = self._pairs.get(pair)
         if state is not None:
-            state.asked.pop(token, None)
+            state.queued.pop(token, None)
 
     def done(self, pair: P, *, stands: bool = True) -> list[Instruction[P, T]]:
-        """The other node has done its part of the step.
+        """Handle the other node's successful completion of the step.
 
         Args:
             pair: the two processes.
-            stands: of a join, whether this node's half still exists; if not, its process is ending.
+            stands: for a join, whether the local half still exists. If not, its process is ending.
         """
-        state, token, linked = self._stepped(pair)
+        state, token, linked = self._finish_step(pair)
         state.linked = linked and stands
         out: list[Instruction[P, T]] = [] if linked else [Undo(pair)]
         return [*out, Answer(token), *self._next(pair, state)]
 
     def refused(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
-        """The step was refused by either node, and has changed nothing at the other one."""
-        state, token, linked = self._stepped(pair)
+        """Handle a step that either node refused, and that changed nothing on the other node."""
+        state, token, linked = self._finish_step(pair)
         out: list[Instruction[P, T]] = [Undo(pair)] if linked else []
         return [*out, Answer(token, error), *self._next(pair, state)]
 
     def lost(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
-        """The connection was lost before the other node's answer had come (rule 4).
+        """Handle the loss of the connection before the other node responded (invariant 4).
 
-        A join does not fail by that: a link with a lost process is one with an ended process.
+        A join still succeeds: linking to a lost process is the same as linking to one that has ended.
         """
-        state, token, linked = self._stepped(pair)
+        state, token, linked = self._finish_step(pair)
         state.linked = False
         return [End(pair), Answer(token, None if linked else error), *self._next(pair, state)]
 
     def over(self, pair: P) -> None:
-        """This node's half has ended, since one of the two processes has ended or is lost."""
+        """Record that the local half is gone, because one of the two processes has ended or is lost."""
         state = self._pairs.get(pair)
         if state is not None:
             state.linked = False
             self._forget(pair, state)
 
-    def _stepped(self, pair: P) -> tuple[_Pair[T], T, bool]:
+    def _finish_step(self, pair: P) -> tuple[_Pair[T], T, bool]:
         state = self._pairs.get(pair)
         if state is None or state.step is None:
-            raise InternalError(f"nothing is being done about the pair {pair}")
+            raise InternalError(f"no step is in progress for the pair {pair}")
         token, linked = state.step
         state.step = None
         return state, token, linked
 
     def _next(self, pair: P, state: _Pair[T]) -> list[Instruction[P, T]]:
         out: list[Instruction[P, T]] = []
-        while state.step is None and state.asked:
-            token = next(iter(state.asked))
-            linked = state.asked.pop(token)
+        while state.step is None and state.queued:
+            token = next(iter(state.queued))
+            linked = state.queued.pop(token)
             if linked == state.linked:
                 out.append(Answer(token))
             else:
@@ -174,5 +173,5 @@ class Pairs(Generic[P, T]):
         return out
 
     def _forget(self, pair: P, state: _Pair[T]) -> None:
-        if not state.linked and state.step is None and not state.asked:
+        if not state.linked and state.step is None and not state.queued:
             del self._pairs[pair]
