@@ -50,7 +50,7 @@ def test_directory_can_be_put_listed_fetched_and_removed(fleet, data, tmp_path):
     assert fleet.ww("blob", "get", "data", copy, code=0).stdout == b""
     assert read_files(copy) == FILES
     again = fleet.ww("blob", "get", cid, copy, code=1)
-    assert b"is there already" in again.stderr
+    assert b"already exists" in again.stderr
     assert b"data is a directory" in fleet.ww("blob", "get", "data", "-", code=1).stderr
     assert b"2.9 MiB" in fleet.ww("blob", "ls", code=0).stdout
     assert fleet.ww("blob", "rm", "--all", "data", "nix", code=127).stderr.split()[0] == b"nix"

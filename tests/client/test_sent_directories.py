@@ -72,7 +72,9 @@ async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
 
 async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):
     """Three nodes that get it together follow each other, and this program still sends each byte once."""
-    monkeypatch.setattr("wetware.services.blobs.transfer.GRACE", CAP)  # however busy this machine is
+    monkeypatch.setattr(
+        "wetware.services.blobs.transfer.STALL_TIMEOUT_SECONDS", CAP
+    )  # however busy this machine is
     large = write_files(tmp_path / "data", {"large": os.urandom(24_000_000)})
     async with blob_nodes(tmp_path, 3) as world:
         nodes = [await world.client(number) for number in range(3)]
@@ -116,7 +118,7 @@ async def test_directory_cannot_be_removed_while_a_program_uses_it(tmp_path, dat
         there, store = await world.client(), await world.store()
         process = await there.spawn(SLEEP, dirs=[Dir(data, "/data")], detached=True)
         cid = store.cids()[0]
-        with pytest.raises(LocalError, match="a program uses"):
+        with pytest.raises(LocalError, match="a program is using"):
             store.remove(cid)
         await process.kill()
         await process.monitor()
@@ -131,7 +133,7 @@ async def test_directory_cannot_be_removed_while_a_program_uses_it(tmp_path, dat
 
 
 async def test_upload_requires_the_blobs_grant(tmp_path, data):
-    for names, message in (({"exec"}, "holds no blobs"), ({"exec", "blobs:read"}, "permits to read")):
+    for names, message in (({"exec"}, "has no blobs"), ({"exec", "blobs:read"}, "read-only")):
         policy = Policy("allow", Grant(frozenset(names)))
         async with blob_nodes(tmp_path / str(len(names)), 1, policy=policy) as world:
             with pytest.raises((LocalError, RemoteError), match=message):

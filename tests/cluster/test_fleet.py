@@ -140,7 +140,7 @@ def test_policy_limits_are_enforced_for_an_account(fleet, tmp_path):
     fleet.start("--policy", path)
     fleet.ww("cluster", "run", "--memory", "1GiB", HELLO, code=0)
     done = fleet.ww("cluster", "run", "--memory", "2GiB", HELLO, code=125)
-    assert b"limit of 1 GiB on memory at most" in done.stderr
+    assert b"memory limit of a remotely spawned process can be at most 1 GiB" in done.stderr
     assert b"policy" in done.stderr
     name = fleet.ww("cluster", "run", "-d", SPIN, code=0).stdout.decode().strip()
     done = fleet.ww("cluster", "run", HELLO, code=125)

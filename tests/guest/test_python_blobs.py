@@ -38,8 +38,8 @@ async def test_guest_stores_blobs(tmp_path):
             "[('/given/a.txt', 'some'), ('/given/deep/b.txt', 'more')]",
             "child ended with 0",
             "2097152",
-            "this handle permits to read blobs, and not to send, pin or remove any",
-            "programs in WebAssembly get no copies: read the blob, or have it given as a directory",
+            "this handle is read-only: it cannot upload, pin or remove blobs",
+            "guests cannot save blobs: read the blob instead, or have it mounted as a directory",
             "and the other with 0",
         ]
         assert scan(data).cid in (await node.guests.blobs.opened()).store.cids()

@@ -13,7 +13,7 @@ from wetware.host.program_fetch import Fetcher, NotFoundAnywhereError
 from wetware.schema.core_capnp import Session
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.blobs.core.manifest import PIECE
-from wetware.services.blobs.fetch import ASKED
+from wetware.services.blobs.fetch import MAX_CONCURRENT_QUERIES
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.cid import Cid
 
@@ -190,7 +190,7 @@ async def test_concurrent_lookups_are_limited():
     fetcher.cluster_peers = others = Others(*[None] * 100)
     with pytest.raises(NotFoundAnywhereError, match="and 92 more"):
         await fetcher.fetch(NAME)
-    assert others.most == ASKED
+    assert others.most == MAX_CONCURRENT_QUERIES
 
 
 async def test_concurrent_transfers_share_a_memory_budget():

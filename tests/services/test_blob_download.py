@@ -2,7 +2,12 @@
 
 import random
 
-from wetware.services.blobs.core.download import AT_ONCE, SLOW, TRIES, Download
+from wetware.services.blobs.core.download import (
+    AT_ONCE,
+    HEDGE_DELAY_SECONDS,
+    MAX_CONSECUTIVE_FAILURES,
+    Download,
+)
 
 SIZE = AT_ONCE
 
@@ -62,7 +67,7 @@ def test_lying_holder_is_dropped_and_its_chunks_reassigned():
 def test_repeatedly_failing_holder_is_given_up():
     download = Download([SIZE] * 2, bytes(2))
     download.offer("a", None)
-    for _ in range(TRIES):
+    for _ in range(MAX_CONSECUTIVE_FAILURES):
         assert not download.hopeless
         download.failed(download.next("a", 0.0), "broke")
     assert download.hopeless
@@ -75,10 +80,10 @@ def test_slow_request_is_hedged_once():
     download.offer("quick", None)
     first, other = download.next("slow", 0.0), download.next("quick", 0.0)
     download.arrived(other)
-    assert download.next("quick", SLOW / 2) is None
-    again = download.next("quick", SLOW)
+    assert download.next("quick", HEDGE_DELAY_SECONDS / 2) is None
+    again = download.next("quick", HEDGE_DELAY_SECONDS)
     assert again.first == first.first
-    assert download.next("quick", 2 * SLOW) is None  # once is enough
+    assert download.next("quick", 2 * HEDGE_DELAY_SECONDS) is None  # once is enough
     download.arrived(again)
     assert download.left == 0
     assert not download.is_needed(first)
@@ -91,11 +96,11 @@ def test_failed_hedge_is_not_reissued_while_another_is_pending():
     download = Download([SIZE], bytes(1))
     download.offer("slow", None)
     download.offer("quick", None)
-    slow, quick = download.next("slow", 0.0), download.next("quick", SLOW)
+    slow, quick = download.next("slow", 0.0), download.next("quick", HEDGE_DELAY_SECONDS)
     download.failed(slow, "broke")
-    assert download.next("slow", SLOW) is None
+    assert download.next("slow", HEDGE_DELAY_SECONDS) is None
     download.failed(quick, "broke")
-    assert download.next("slow", SLOW) is not None
+    assert download.next("slow", HEDGE_DELAY_SECONDS) is not None
 
 
 def test_download_completes_with_one_honest_holder():

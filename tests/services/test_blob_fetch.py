@@ -14,7 +14,7 @@ from wetware.services.blobs.core.manifest import AT_ONCE, PIECE
 from wetware.services.blobs.fetch import BlobFetcher
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore, NoBlobError
-from wetware.services.blobs.transfer import WINDOW
+from wetware.services.blobs.transfer import MAX_REQUESTS_PER_HOLDER
 
 FILES = {
     "large": random.Random(4).randbytes(80 * PIECE + 5),
@@ -143,18 +143,18 @@ async def test_lying_holder_is_dropped(blob, fetcher, change):
     fetcher.peers = Others(liar, honest)
     await fetcher.fetch(blob.cid)
     assert content(fetcher, blob) == FILES
-    assert liar.bytes <= WINDOW * AT_ONCE  # what it was asked for before it was found out
+    assert liar.bytes <= MAX_REQUESTS_PER_HOLDER * AT_ONCE  # what it was asked for before it was found out
     assert honest.bytes <= blob.manifest.size
 
 
 async def test_fetch_fails_when_all_holders_lie(blob, fetcher, tmp_path):
     fetcher.peers = Others(Kept(blob, lambda piece: piece[:-1]), None, Nothing(blob))
-    with pytest.raises(NoBlobError, match="sent other bytes") as raised:
+    with pytest.raises(NoBlobError, match="sent corrupt data") as raised:
         await fetcher.fetch(blob.cid)
     assert "it is asleep" in str(raised.value)
     assert "does not have it" in str(raised.value)
     other = scan(write_files(tmp_path / "other", {"x": b"x"}))
-    with pytest.raises(NoBlobError, match="another manifest"):
+    with pytest.raises(NoBlobError, match="manifest that does not match"):
         await fetcher.fetch(other.cid, client(Kept(blob)))
     assert not fetcher.store.cids()
 
@@ -197,7 +197,7 @@ async def test_partial_holders_together_complete_a_blob(blob, fetcher):
 
 
 async def test_fetch_fails_when_chunks_are_missing_everywhere(blob, fetcher, monkeypatch):
-    monkeypatch.setattr("wetware.services.blobs.transfer.GRACE", 0.0)
+    monkeypatch.setattr("wetware.services.blobs.transfer.STALL_TIMEOUT_SECONDS", 0.0)
     fetcher.peers = Others(Kept(blob, part={1, 2, 3}))
     with pytest.raises(NoBlobError):
         await fetcher.fetch(blob.cid)
@@ -205,7 +205,7 @@ async def test_fetch_fails_when_chunks_are_missing_everywhere(blob, fetcher, mon
 
 async def test_two_processes_with_one_store_fetch_once(blob, fetcher, monkeypatch):
     """Two processes with one store: one of them fetches."""
-    monkeypatch.setattr("wetware.services.blobs.fetch.LOOK_AGAIN", 0.01)
+    monkeypatch.setattr("wetware.services.blobs.fetch.POLL_INTERVAL_SECONDS", 0.01)
     gate = asyncio.Event()
     one, two = Kept(blob, gate=gate), Kept(blob)
     other = BlobFetcher(BlobStore(fetcher.store.root))

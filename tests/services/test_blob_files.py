@@ -70,7 +70,7 @@ def test_non_unicode_file_name_is_rejected(data):
         (data / os.fsdecode(b"\xff")).write_bytes(b"")
     except OSError:
         pytest.skip("this file system has no such names")
-    with pytest.raises(LocalError, match="no valid Unicode"):
+    with pytest.raises(LocalError, match="not valid Unicode"):
         scan(data)
 
 
@@ -79,7 +79,7 @@ def test_file_changed_after_scan_is_detected(data):
     assert blob.name == "data"
     with (data / "a").open("ab") as file:
         file.write(b"more")
-    with pytest.raises(LocalError, match="has changed"):
+    with pytest.raises(LocalError, match="changed during the upload"):
         blob.read_pieces(0, 1)
     (data / "a").unlink()
     with pytest.raises(LocalError, match="cannot be read any more"):
@@ -102,7 +102,7 @@ async def test_cancellation_stops_hashing(tmp_path):
 def test_oversized_file_is_not_read(tmp_path):
     with (tmp_path / "large").open("wb") as file:
         file.truncate(1 << 40)
-    with pytest.raises(LimitError, match="larger than a blob"):
+    with pytest.raises(LimitError, match="maximum blob size"):
         scan(tmp_path / "large", pytest.fail)
 
 
@@ -119,14 +119,14 @@ def test_copy_never_overwrites(tmp_path, data):
     assert os.access(target / "b/run", os.X_OK)
     assert not os.access(target / "b/c", os.X_OK)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["copy", "data"]
-    with pytest.raises(LocalError, match="is there already"):
+    with pytest.raises(LocalError, match="already exists"):
         BlobCopy(blob.cid, blob.manifest, target)
     (tmp_path / "link").symlink_to("nowhere")
-    with pytest.raises(LocalError, match="is there already"):
+    with pytest.raises(LocalError, match="already exists"):
         BlobCopy(blob.cid, blob.manifest, tmp_path / "link")
     late = BlobCopy(blob.cid, blob.manifest, tmp_path / "late")
     (tmp_path / "late").write_bytes(b"mine")
-    with pytest.raises(LocalError, match="has come there"):
+    with pytest.raises(LocalError, match="created during the download"):
         late.finish()
     assert (tmp_path / "late").read_bytes() == b"mine"
 

@@ -211,7 +211,7 @@ def test_blob_in_use_is_not_evicted_or_removed(tmp_path):
     put(store, files[1])
     put(store, files[2])
     assert used in store.cids()
-    with pytest.raises(LocalError, match="a program uses"):
+    with pytest.raises(LocalError, match="a program is using"):
         BlobStore(store.root).remove(used)
     tree.close()
     assert store.remove(used)
@@ -246,7 +246,7 @@ def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatc
     with pytest.raises(LimitError, match="disk"):
         incoming.write(1, 1, blob.read_pieces(1, 1))
     incoming.close()
-    monkeypatch.setattr(space, "SPARE", 1 << 60)
+    monkeypatch.setattr(space, "DISK_RESERVE_BYTES", 1 << 60)
     with pytest.raises(LimitError, match="disk is nearly full"):
         put(store, big)
     assert store.read(pinned, "", 0, 9) == b"kept"
@@ -334,7 +334,7 @@ def test_upload_with_an_escaping_path_is_rejected(store):
 
 
 def test_unbounded_upload_hits_the_limit_and_is_cleaned_up(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.services.blobs.upload._STEP", PIECE)
+    monkeypatch.setattr("wetware.services.blobs.upload._MAX_RESERVATION_BYTES", PIECE)
     store = BlobStore(tmp_path / "store", 4 * PIECE)
     upload = Upload(store)
     for _ in range(2):

@@ -66,13 +66,13 @@ async def test_a_handle_can_only_be_narrowed(tmp_path, data):
                 handle.fetch(cid),
             )
             for call in calls:
-                with pytest.raises(RemoteError, match="permits to read"):
+                with pytest.raises(RemoteError, match="read-only"):
                     await call
         for call in (one.read(other), one.only(other), one.directory(other)):
-            with pytest.raises(RemoteError, match="of the blob"):
+            with pytest.raises(RemoteError, match="restricted to the blob"):
                 await call
         missing = BlobCid.parse("z22FzFvWZQ5e1YzyswAwRwEyNYGWsvXDbm9mdpGcmNsYGGS25Fasbc")
-        with pytest.raises(RemoteError, match="permits to read"):
+        with pytest.raises(RemoteError, match="read-only"):
             await reading.directory(missing)
 
 
@@ -84,9 +84,9 @@ async def test_policy_controls_blob_access(tmp_path):
         berts = blobs_of((await world.client(key=bert)).session)
         cid = await annas.put(b"for all")
         assert await berts.read(cid) == b"for all"
-        with pytest.raises(RemoteError, match="permits to read"):
+        with pytest.raises(RemoteError, match="read-only"):
             await berts.put(b"x")
-        with pytest.raises(LocalError, match="has to grant 'blobs'"):
+        with pytest.raises(LocalError, match="must grant 'blobs'"):
             blobs_of((await world.client()).session)
         world.nodes[0].guests.revoke(anna.peer, "anna has left")
         for call in (annas.read(cid), annas.put(b"x"), annas.list()):
@@ -123,8 +123,8 @@ async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
 
 
 async def test_open_handles_are_limited_per_account(tmp_path, data, monkeypatch):
-    monkeypatch.setitem(server._OF_ACCOUNT, server._UPLOADS, 2)
-    monkeypatch.setitem(server._OF_ACCOUNT, server._DIRECTORIES, 2)
+    monkeypatch.setitem(server._ACCOUNT_LIMITS, server._UPLOADS, 2)
+    monkeypatch.setitem(server._ACCOUNT_LIMITS, server._DIRECTORIES, 2)
     async with blob_nodes(tmp_path, 1) as world:
         anna, bert = [blobs_of((await world.client()).session) for _ in range(2)]
         cid = await anna.put(data)

@@ -93,7 +93,7 @@ async def test_invalid_name_is_rejected(place, name):
 
 
 async def test_null_capability_is_rejected(place):
-    with pytest.raises(RemoteError, match="and not nothing"):
+    with pytest.raises(RemoteError, match="null capability"):
         await place.client().capability.set(id="x", cap=None)
 
 
@@ -120,7 +120,7 @@ async def test_name_of_a_dead_provider_can_be_claimed(place):
 
 
 async def test_listing_is_paginated(place, monkeypatch):
-    monkeypatch.setattr("wetware.services.capstore.server.PAGE", 3)
+    monkeypatch.setattr("wetware.services.capstore.server.PAGE_SIZE", 3)
     store = place.client()
     for name in ("b/2", "a", "b/1", "b/4", "b/3", "c"):
         await store.set(name, Thing())
@@ -147,7 +147,7 @@ async def test_a_handle_can_only_be_narrowed(place):
         writer.read_only().set("c", Thing()),
         reader.namespace("a").write_only().set("x", Thing()),
     ):
-        with pytest.raises(RemoteError, match="this handle does not permit to"):
+        with pytest.raises(RemoteError, match=r"this handle does not permit (reading|writing)"):
             await refused
 
 
@@ -387,7 +387,7 @@ async def test_watch_is_filtered_by_prefix(place):
 
 async def test_a_slow_watcher_gets_the_last_state(place, monkeypatch):
     """Also where its deletions are forgotten meanwhile."""
-    monkeypatch.setattr("wetware.services.capstore.core.table.REMEMBERED", 2)
+    monkeypatch.setattr("wetware.services.capstore.core.table.MAX_TOMBSTONES", 2)
     store = place.client()
     for name in "abcde":
         await store.set(name, Thing())

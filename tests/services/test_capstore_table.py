@@ -9,9 +9,9 @@ from wetware.errors import LimitError, LocalError
 from wetware.services.capstore.core.table import (
     ENTRIES,
     MAX_NAME,
+    MAX_TOMBSTONES,
     NAMES,
-    PAGE,
-    REMEMBERED,
+    PAGE_SIZE,
     Change,
     LostEntryError,
     Table,
@@ -135,7 +135,7 @@ class Watcher:
                 after = page[-1].name if page else ""
             return True
         changes, self.revision = told
-        assert len(changes) <= PAGE
+        assert len(changes) <= PAGE_SIZE
         assert [change.name for change in changes] == list({change.name: None for change in changes})
         for change in changes:
             if change.state == "deleted":
@@ -187,10 +187,10 @@ def test_watcher_state_matches_the_table(seed, monkeypatch):
 
 def test_deletion_history_is_bounded():
     table, mine = Table(), quota()
-    for number in range(3 * REMEMBERED):
+    for number in range(3 * MAX_TOMBSTONES):
         table.set(str(number), "x", mine)
         table.delete(str(number))
-    assert len(table._deleted) == REMEMBERED
+    assert len(table._deleted) == MAX_TOMBSTONES
     assert table.changes("", 1) is None
     assert table.changes("", table.revision) == ([], table.revision)
 

@@ -117,7 +117,7 @@ async def test_closed_channel_drains_and_then_raises(place):
     await here.close()
     with pytest.raises(RemoteError, match="the channel is closed"):
         await there.send("d")
-    with pytest.raises(RemoteError, match="closed already"):
+    with pytest.raises(RemoteError, match="already closed"):
         await there.close()
     assert await all_of(there) == ["a", "b", "c"]
     with pytest.raises(ChannelClosedError):
@@ -221,7 +221,7 @@ async def test_numbered_deliveries_of_a_dead_receiver_are_redelivered(place):
         await channel.send(value)
     receiving = (await Receivable(hook_of(there.capability)).receiving()).receiving
     assert [(await receiving.next(number=n)).value.as_text() for n in (1, 2, 3)] == ["a", "b", "c"]
-    with pytest.raises(RemoteError, match="neither accepted nor rejected"):
+    with pytest.raises(RemoteError, match="accept or reject its value first"):
         await receiving.next(number=3)
     await receiving.settle(accepted=[2, 7], rejected=[3])
     assert await channel.receive() == "c"
@@ -352,7 +352,7 @@ async def test_receive_fails_when_the_last_sender_dies(place):
     await turns()
     place.vats.pop()  # it offers a handle
     assert await receiver.receive() == "a"
-    with pytest.raises(BrokenError, match="nobody is left who could send to it"):
+    with pytest.raises(BrokenError, match="no holder is left that could send to it"):
         await receiver.receive()
 
 
@@ -363,7 +363,7 @@ async def test_send_fails_when_the_last_receiver_dies(place):
     await turns()
     assert not sending.done()
     release(channel.capability)
-    with pytest.raises(BrokenError, match="nobody is left who could receive from it"):
+    with pytest.raises(BrokenError, match="no holder is left that could receive from it"):
         await sending
 
 
@@ -443,7 +443,7 @@ async def test_select_across_nodes_can_only_receive(place):
     got = [(await select(*ends)).value for _ in range(100)]
     for name in "ab":
         assert [value for value in got if value[0] == name] == [f"{name}{number}" for number in range(50)]
-    with pytest.raises(LocalError, match="channels of several nodes can only receive"):
+    with pytest.raises(LocalError, match="across nodes can only receive"):
         await select(ends[0], (ends[1], "x"))
     waits = asyncio.ensure_future(select(*ends))
     await turns()

@@ -18,5 +18,5 @@ def test_joined_messages_split_back(messages):
     [([1], b""), ([], b"a"), ([2, 2], b"abc"), ([1, 1, 1, 0], b"abc"), ([2**32 - 1], b"a")],
 )
 def test_inconsistent_sizes_are_rejected(sizes, contents):
-    with pytest.raises(RowError, match="have come"):
+    with pytest.raises(RowError, match="were received"):
         cut(sizes, contents, 3)

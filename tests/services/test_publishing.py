@@ -90,19 +90,19 @@ async def test_publish_by_a_revoked_account_reports_the_reason():
 
 async def test_small_batches_are_acknowledged_in_threes(monkeypatch):
     """And before the publisher is answered, what it has sent is read."""
-    monkeypatch.setattr(receiver, "ANSWER_WITHIN", CAP)
+    monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", CAP)
     async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
         topic = await there.topic()
         outbox = there.relays._outboxes[here.me]
         for number in (1, 2, 3):
-            assert len(outbox._under_way) == number - 1
+            assert len(outbox._in_flight) == number - 1
             await topic.publish(b"%d" % number)
             assert await contents(messages, 1) == [b"%d" % number]
-        await until(lambda: not outbox._under_way)
+        await until(lambda: not outbox._in_flight)
 
 
 async def test_single_batch_is_acknowledged_after_a_delay():
     async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
         await (await there.topic()).publish(b"one")
         assert await contents(messages, 1) == [b"one"]
-        await until(lambda: not there.relays._outboxes[here.me]._under_way)
+        await until(lambda: not there.relays._outboxes[here.me]._in_flight)

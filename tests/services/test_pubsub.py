@@ -254,7 +254,7 @@ async def test_quotas_of_idle_accounts_are_dropped(node, monkeypatch):
 
 @pytest.mark.parametrize("name", ["", "x" * 256, "a\0b"])
 async def test_invalid_topic_name_is_rejected(node, name):
-    with pytest.raises(RemoteError, match="name of a topic"):
+    with pytest.raises(RemoteError, match="invalid topic name"):
         await node.router().join(name=name)
 
 
@@ -290,7 +290,7 @@ async def test_inconsistent_packed_sizes_fail_only_that_handle(node):
     topic, bad = await join(node.router(), "news"), await join(node.router(), "news")
     async with topic.subscribe() as messages:
         await bad.capability.publish_row(sizes=[3, 1], contents=b"abc")
-        with pytest.raises(RemoteError, match="have come"):
+        with pytest.raises(RemoteError, match="were received"):
             await bad.drain()
         await topic.publish(b"good")
         assert (await anext(messages)).content == b"good"

@@ -22,7 +22,7 @@ from wetware.services.pubsub.topic import join, router_of
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch):
     """A subscription begins when all nodes know of it; after a second, on a busy machine, they may not."""
-    monkeypatch.setattr(capabilities, "SPREAD_PATIENCE", CAP)
+    monkeypatch.setattr(capabilities, "ANNOUNCE_WAIT_SECONDS", CAP)
 
 
 @contextlib.asynccontextmanager
@@ -117,7 +117,7 @@ async def test_messages_missed_while_disconnected_are_counted():
 
 async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
     """What waits for it is bounded; it learns how much it missed, also where nothing follows."""
-    monkeypatch.setattr(outbox, "WAITING_BATCHES", 5)
+    monkeypatch.setattr(outbox, "MAX_QUEUED_BATCHES", 5)
     async with Net(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):
         gate = asyncio.Event()
 

@@ -1,1 +1,1 @@
-"""The capabilities that a session can hold besides the executor, a file or folder each."""
+"""The capabilities that a session can hold besides the executor, one file or folder each."""

@@ -1,6 +1,6 @@
-"""Files and directories by the hash of their content: the store that each node has.
+"""Blobs: files and directories that each node stores under the hash of their content.
 
-`client` is for programs that hold a handle of the blobs; `server` is the node's side.
+`client` is for programs that hold the capability; `server` is the node's side.
 """
 
 from __future__ import annotations

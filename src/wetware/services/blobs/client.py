@@ -1,12 +1,12 @@
-"""The client of a node's blobs, for programs of the host and for guests.
+"""The client for a node's blobs, used by host programs and by guests.
 
     blobs = Blobs(client)
-    cid = await blobs.put("data")              # a file or a directory of this machine; bytes are a file
+    cid = await blobs.put("data")              # a local file or directory, or the bytes of a file
     beginning = await blobs.read(cid, "a.csv", size=100)
     await blobs.save(cid, "copy")
 
-Guests import this file, too: the modules that read and hash local files, which guests lack, are imported at
-their first use.
+Guests import this file too. They lack the modules that read and hash local files, so those are imported on
+first use.
 """
 
 from __future__ import annotations
@@ -33,29 +33,29 @@ if TYPE_CHECKING:
 
 __all__ = ["Blobs", "TellProgress", "blobs_of"]
 
-MAX_READ: Final = 1 << 20
-AHEAD: Final = 4
-"""The most reads that are under way at a time."""
+MAX_READ_BYTES: Final = 1 << 20
+MAX_READS_IN_FLIGHT: Final = 4
+"""The maximum number of concurrent reads in `stream`."""
 
 
 def blobs_of(session: Session) -> Blobs:
-    """The blobs of a session. Raises `LocalError` where none were granted."""
+    """Return the blob client of a session. Raises `LocalError` if blobs were not granted."""
     for extra in session.extra:
         if extra.name == "blobs":
             return Blobs(extra.client)
     raise LocalError(
-        "this session holds no blobs: a node's policy has to grant 'blobs', and whoever spawns a program "
-        "has to hand them on"
+        "this session has no blobs: the node's policy must grant 'blobs', and a program's spawner must pass "
+        "them on"
     )
 
 
 class Blobs:
-    """The blobs of a node.
+    """A client for the blobs on one node.
 
-    Blobs are named by their CIDs: as text, or as the `BlobCid` that `put` gives.
+    Blobs are identified by CID, given as text or as the `BlobCid` that `put` returns.
 
     Attributes:
-        capability: the handle of the blobs, to be handed on.
+        capability: the underlying capability, which can be passed to others.
     """
 
     __slots__ = ("capability",)
@@ -72,25 +72,25 @@ class Blobs:
         name: str | None = None,
         told: Callable[[int, int], None] | None = None,
     ) -> BlobCid:
-        """Store a file or a directory at the node; only the parts that the node lacks are sent.
+        """Upload a file or directory to the node, and return its CID. Only missing data is sent.
 
         Args:
-            content: the path of a file or a directory, or the bytes of a file.
-            pin: whether the blob is to stay until it is unpinned.
-            name: the blob's name in lists; by default the name of the file or directory.
-            told: progress callback: (bytes that the node has, total bytes).
+            content: the path of a file or directory, or the bytes of a file.
+            pin: whether to protect the blob from eviction until it is unpinned.
+            name: the blob's name in listings; by default the name of the file or directory.
+            told: a progress callback, called with (bytes that the node has, total bytes).
 
         Raises:
-            LocalError: the path does not exist, or has files of a kind that blobs cannot hold.
-            LimitError: the node has no room for the blob.
-            RemoteError: this handle may only read.
+            LocalError: the path does not exist, or contains files that blobs cannot store.
+            LimitError: the node has no space for the blob.
+            RemoteError: this handle is read-only.
         """
         if isinstance(content, bytes):
-            cid = await self._upload({"": _parts_of(content)})
+            cid = await self._upload({"": _chunks_of(content)})
         else:
             try:
                 from wetware.services.blobs.local_files import scan
-            except ImportError:  # guests do not hash: the node does it for them
+            except ImportError:  # guests cannot hash, so the node does it
                 path = Path(content)
                 name = path.name if name is None else name
                 cid = await self._upload(_files_of(path))
@@ -103,7 +103,7 @@ class Blobs:
         return cid
 
     async def _upload(self, files: Mapping[str, Iterable[bytes]]) -> BlobCid:
-        """Have the node make a blob of files, which are sent part by part; returns its CID."""
+        """Stream files to the node, which builds a blob from them. Return its CID."""
         upload = (await self.capability.upload()).upload
         for path, parts in files.items():
             if path:
@@ -120,7 +120,7 @@ class Blobs:
         name: str = "",
         told: Callable[[int, int], None] | None = None,
     ) -> None:
-        """As `put`, for a blob that was hashed before."""
+        """Like `put`, for a blob that has already been hashed."""
         from wetware.services.blobs.local_source import LocalSource
 
         await self.capability.fetch(
@@ -139,11 +139,11 @@ class Blobs:
         name: str = "",
         told: Callable[[int, int], None] | None = None,
     ) -> None:
-        """Have the node get a blob from the other nodes of its cluster.
+        """Have the node fetch a blob from the other nodes of its cluster.
 
         Raises:
-            RemoteError: none of the other nodes has the blob.
-            LimitError: the node has no room for the blob.
+            RemoteError: no other node has the blob.
+            LimitError: the node has no space for the blob.
         """
         progress = None if told is None else TellProgress(told)
         await self.capability.fetch(cid=_cid(cid).binary, progress=progress, pin=pin, name=name)
@@ -152,13 +152,13 @@ class Blobs:
     async def read(
         self, cid: BlobCid | str, path: str = "", *, offset: int = 0, size: int | None = None
     ) -> bytes:
-        """A file of a blob, or a part of it.
+        """Read a file of a blob, or a range of it.
 
         Args:
             cid: the blob.
-            path: the path of the file in the blob's directory; empty for a blob that is a file.
+            path: the file's path within the blob; empty if the blob is a single file.
             offset: the position of the first byte.
-            size: the number of bytes; by default all up to the end.
+            size: the number of bytes; by default everything up to the end.
 
         Raises:
             RemoteError: the node does not have the blob, or the blob has no such file.
@@ -168,28 +168,28 @@ class Blobs:
     async def stream(
         self, cid: BlobCid | str, path: str = "", *, offset: int = 0, size: int | None = None
     ) -> AsyncGenerator[bytes, None]:
-        """As `read`, piece by piece, for files that are too large for memory."""
+        """Like `read`, but yield chunks, for files that are too large for memory."""
         name = _cid(cid).binary
         end = None if size is None else offset + size
-        under_way: list[Any] = []
+        in_flight: list[Any] = []
         try:
             while True:
-                while len(under_way) < AHEAD and (end is None or offset < end):
-                    most = MAX_READ if end is None else min(MAX_READ, end - offset)
-                    question = self.capability.read(cid=name, path=path, offset=offset, limit=most)
-                    under_way.append((most, asyncio.ensure_future(question)))
-                    offset += most
-                if not under_way:
+                while len(in_flight) < MAX_READS_IN_FLIGHT and (end is None or offset < end):
+                    limit = MAX_READ_BYTES if end is None else min(MAX_READ_BYTES, end - offset)
+                    call = self.capability.read(cid=name, path=path, offset=offset, limit=limit)
+                    in_flight.append((limit, asyncio.ensure_future(call)))
+                    offset += limit
+                if not in_flight:
                     return
-                most, question = under_way.pop(0)
-                content = bytes((await question).content)
+                limit, call = in_flight.pop(0)
+                content = bytes((await call).content)
                 if content:
                     yield content
-                if len(content) < most:
+                if len(content) < limit:
                     return
-        finally:  # also where the caller has stopped reading early
-            for _, question in under_way:
-                question.cancel()
+        finally:  # also if the caller stops reading early
+            for _, call in in_flight:
+                call.cancel()
 
     async def save(
         self,
@@ -198,16 +198,16 @@ class Blobs:
         *,
         told: Callable[[int, int], None] | None = None,
     ) -> Path:
-        """Copy a blob to a new path of this machine; an interrupted copy is resumed.
+        """Download a blob to a new local path. An interrupted download is resumed.
 
         Args:
             cid: the blob.
-            target: the path of the copy.
-            told: progress callback: (bytes received, total bytes).
+            target: the destination path.
+            told: a progress callback, called with (bytes received, total bytes).
 
         Raises:
-            LocalError: the path exists already.
-            RemoteError: the node does not have the blob, or sends wrong bytes.
+            LocalError: the path already exists.
+            RemoteError: the node does not have the blob, or sends corrupt data.
         """
         try:
             from wetware.services.blobs.copies import BlobCopy
@@ -215,7 +215,7 @@ class Blobs:
             from wetware.services.blobs.transfer import Holder, Transfer
         except ImportError:
             raise LocalError(
-                "programs in WebAssembly get no copies: read the blob, or have it given as a directory"
+                "guests cannot save blobs: read the blob instead, or have it mounted as a directory"
             ) from None
 
         name, path = _cid(cid), Path(target)
@@ -230,12 +230,12 @@ class Blobs:
         return path
 
     async def directory(self, cid: BlobCid | str) -> Volume:
-        """The blob as a read-only directory for programs of that node, for `dirs`. Raises as `fetch`."""
+        """Return the blob as a read-only volume, to pass in `dirs` on that node. Raises like `fetch`."""
         return (await self.capability.directory(cid=_cid(cid).binary)).volume
 
-    # --- what is there ---
+    # --- listing and retention ---
     async def list(self) -> list[Blob]:
-        """The blobs that the node has, by CID."""
+        """Return the blobs on the node, sorted by CID."""
         found: list[Blob] = []
         after = b""
         while True:
@@ -246,29 +246,29 @@ class Blobs:
             after = bytes(found[-1].cid)
 
     async def pin(self, cid: BlobCid | str, name: str = "") -> None:
-        """Keep a blob until it is unpinned. Raises `RemoteError` where the node does not have the blob."""
+        """Protect a blob from eviction. Raises `RemoteError` if the node does not have it."""
         await self.capability.pin(cid=_cid(cid).binary, name=name)
 
     async def unpin(self, cid: BlobCid | str) -> bool:
-        """Let the node drop a blob when it needs room; returns whether the blob was pinned."""
+        """Let the node evict a blob when it needs space. Return whether the blob was pinned."""
         return (await self.capability.unpin(cid=_cid(cid).binary)).unpinned
 
     async def remove(self, cid: BlobCid | str) -> bool:
-        """Remove a blob; returns whether the node had it. Raises `RemoteError` while a program uses it."""
+        """Remove a blob, and return whether the node had it. Raises `RemoteError` if a program uses it."""
         return (await self.capability.remove(cid=_cid(cid).binary)).removed
 
-    # --- narrower handles ---
+    # --- restricted handles ---
     async def read_only(self) -> Blobs:
-        """A handle that can only read the same blobs."""
+        """Return a read-only handle for the same blobs."""
         return Blobs((await self.capability.read_only()).blobs)
 
     async def only(self, cid: BlobCid | str) -> Blobs:
-        """A handle that can only read one blob."""
+        """Return a read-only handle for one blob."""
         return Blobs((await self.capability.only(cid=_cid(cid).binary)).blobs)
 
 
 class TellProgress(Progress_Server):
-    """The capability that a node tells its progress; it calls a function: (bytes received, total bytes)."""
+    """A capability that receives a node's progress reports, and calls `told(bytes received, total bytes)`."""
 
     __slots__ = ("_told",)
 
@@ -279,16 +279,16 @@ class TellProgress(Progress_Server):
         self._told(done, total)
 
 
-def _parts_of(content: bytes) -> Iterator[bytes]:
-    return (content[at : at + MAX_READ] for at in range(0, len(content), MAX_READ))
+def _chunks_of(content: bytes) -> Iterator[bytes]:
+    return (content[at : at + MAX_READ_BYTES] for at in range(0, len(content), MAX_READ_BYTES))
 
 
 def _files_of(path: Path) -> dict[str, Iterator[bytes]]:
-    """The parts of a file, or of all files in a directory, by the files' paths there."""
+    """Return the chunks of a file, or of each file in a directory, by relative path."""
 
     def parts(file: Path) -> Iterator[bytes]:
         with file.open("rb") as opened:
-            while part := opened.read(MAX_READ):
+            while part := opened.read(MAX_READ_BYTES):
                 yield part
 
     if not path.is_dir():

@@ -1,14 +1,13 @@
-"""The copying of a blob to plain files of this machine: `ww blob get`.
+"""Downloads a blob to ordinary local files, as `ww blob get` does.
 
-Rules that hold here:
+Invariants:
 
-1. A copy never replaces anything. It grows beside its target, in `.NAME.DIGEST`, and moves there when it is
-   complete (test_a_copy_replaces_nothing).
-2. An interrupted copy is resumed: its pieces are checked first (test_a_copy_is_resumed).
-3. All files are made anew in a folder of this user's, and a manifest has no path that leads out of it
-   (`core/manifest.py`).
+1. A download never overwrites anything. It is built next to its target, in `.NAME.DIGEST`, and renamed when
+   it is complete.
+2. An interrupted download is resumed, after its existing pieces have been verified.
+3. All files are created in a private folder, and no path in a manifest can escape it (`core/manifest.py`).
 
-The methods wait for the disk. The named tests are in `tests/services/test_blob_copies.py`.
+All methods block on disk I/O. Tested in `tests/services/test_blob_copies.py`.
 """
 
 from __future__ import annotations
@@ -31,19 +30,19 @@ __all__ = ["BlobCopy"]
 
 
 class BlobCopy:
-    """A copy under way.
+    """A download in progress.
 
     Args:
         cid: the blob's CID.
         manifest: the blob's manifest.
-        target: the path of the copy, which must not exist yet.
+        target: the destination path, which must not exist yet.
 
     Attributes:
         manifest: the blob's manifest.
-        here: a byte for each piece: 1 where the piece is written already.
+        here: one byte per piece: 1 if the piece has been written.
 
     Raises:
-        LocalError: the target exists, or cannot be made.
+        LocalError: the target exists, or cannot be created.
     """
 
     def __init__(self, cid: BlobCid, manifest: Manifest, target: Path) -> None:
@@ -51,24 +50,24 @@ class BlobCopy:
         self.here = bytearray(manifest.count)
         self._target = target
         if os.path.lexists(target):
-            raise LocalError(f"{target} is there already: name another path, or remove it")
+            raise LocalError(f"{target} already exists: choose another path, or remove it")
         if not target.parent.is_dir():
-            raise LocalError(f"{target.parent} is no directory, and so nothing can be put there")
+            raise LocalError(f"{target.parent} is not a directory: create it, or choose another path")
         self._draft = target.with_name(f".{target.name}.{cid.hex[:16]}")
         self._draft.mkdir(mode=0o700, exist_ok=True)
         for number, entry in enumerate(manifest.entries):
-            if os.altsep and os.sep in entry.path:  # an ordinary character in the blob, a separator here
-                raise LocalError(f"this system can have no file named {entry.path[:60]!r}")
+            if os.altsep and os.sep in entry.path:  # an ordinary character in the blob, but a separator here
+                raise LocalError(f"this system does not allow the file name {entry.path[:60]!r}")
             path = self._path(number)
             (path if entry.directory else path.parent).mkdir(parents=True, exist_ok=True)
             if not entry.directory:
-                self._begin(path, number)
+                self._create_or_verify(path, number)
 
     def _path(self, number: int) -> Path:
         return self._draft / "blob" / self.manifest.entries[number].path
 
-    def _begin(self, path: Path, number: int) -> None:
-        """Make a file in its full size, or check the pieces that an interrupted copy has written."""
+    def _create_or_verify(self, path: Path, number: int) -> None:
+        """Create a file at its full size, or verify the pieces left by an interrupted download."""
         entry, numbers = self.manifest.entries[number], self.manifest.pieces_of(number)
         try:
             with path.open("xb") as file:
@@ -76,7 +75,7 @@ class BlobCopy:
         except FileExistsError:
             if path.stat().st_size != entry.size:
                 raise LocalError(
-                    f"two names of the blob are one on this disk, and {entry.path!r} is one of them"
+                    f"{entry.path!r} collides with another of the blob's paths on this file system"
                 ) from None
             with path.open("rb") as file:
                 for piece in self.manifest.run(numbers.start, len(numbers)):
@@ -84,7 +83,7 @@ class BlobCopy:
                         self.here[numbers.start + piece.number] = 1
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
-        """Check and write consecutive pieces. Raises `WrongPieceError` for wrong bytes."""
+        """Verify and write consecutive pieces. Raises `WrongPieceError` if one is corrupt."""
         for number, piece, part in checked_pieces(self.manifest, first, count, content):
             with self._path(piece.entry).open("r+b", buffering=0) as file:
                 file.seek(piece.offset)
@@ -94,14 +93,14 @@ class BlobCopy:
             self.here[number] = 1
 
     def finish(self) -> None:
-        """Move the complete copy to its target. Raises `LocalError` if the target exists by now."""
+        """Move the finished download to its target. Raises `LocalError` if the target now exists."""
         for number, entry in enumerate(self.manifest.entries):
             if entry.executable:
                 path = self._path(number)
                 path.chmod(path.stat().st_mode | 0o111 & (path.stat().st_mode >> 2))
         made = self._draft / "blob"
         if os.path.lexists(self._target):
-            raise LocalError(f"{self._target} has come there meanwhile; the copy is at {made}")
+            raise LocalError(f"{self._target} was created during the download; the copy is at {made}")
         made.rename(self._target)
         with contextlib.suppress(OSError):
             shutil.rmtree(self._draft)

@@ -1,19 +1,19 @@
-"""The fetching of blobs into the store of a node, from the nodes and clients that have them.
+"""Fetches blobs into a node's store from *holders*: the nodes and clients that have them.
 
-Rules that hold here:
+Invariants:
 
-1. Callers that ask for a blob that is being fetched wait for the same transfer. When no caller waits any
-   more, the transfer ends, and its pieces stay for the next one (test_fetched_once_for_all).
-2. The named source and the nodes of the cluster are asked, several at once, including nodes that have only a
-   part of the blob yet (`transfer.py`).
-3. Memory stays flat, however large the blob is: an account has a few transfers at a time, each with a few
-   pieces.
-4. A manifest is accepted if its hash is the blob's CID, and a piece if its hash is in the manifest. So a
-   holder that sends wrong bytes is detected at once, and costs only those (test_a_liar_costs_its_pieces).
-5. Each account has transfers of its own, and gets pieces only from nodes at which it can read the blob. A
-   blob that is hidden from it is fetched as if it were not here.
+1. Concurrent callers for one blob share one transfer. It is cancelled when the last caller leaves, and its
+   pieces are kept for the next attempt.
+2. The given source and the cluster's nodes are used in parallel, including nodes that so far have only part
+   of the blob (`transfer.py`).
+3. Memory use does not depend on the blob's size: an account has a few transfers at a time, each with a few
+   pieces in flight.
+4. A manifest is accepted only if its hash is the blob's CID, and a piece only if its hash is in the manifest.
+   Corrupt data is therefore detected immediately, and only that data is fetched again.
+5. Each account has its own transfers, and gets pieces only from nodes where it can read the blob. A local
+   blob that is hidden from it is fetched as if it were absent.
 
-The named tests are in `tests/services/test_blob_fetch.py`.
+Tested in `tests/services/test_blob_fetch.py`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.incoming import BusyError, Incoming, WrongPieceError
 from wetware.services.blobs.store import NoBlobError
-from wetware.services.blobs.transfer import PATIENCE, Holder, Transfer
+from wetware.services.blobs.transfer import REQUEST_TIMEOUT_SECONDS, Holder, Transfer
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -41,31 +41,31 @@ if TYPE_CHECKING:
 
 __all__ = ["BlobFetcher", "BlobPeers", "ask_nodes", "received_manifest"]
 
-ASKED: Final = 16
-"""The number of nodes that are asked at the same time whether they have a blob."""
-QUICK: Final = 15.0
-"""Seconds that a node has to answer which pieces it holds."""
-LOOK_AGAIN: Final = 0.5
-"""Seconds between two looks at other nodes' new pieces, or at another process that fetches the blob."""
-TOLD: Final = 8
-"""The most holders that an error names."""
+MAX_CONCURRENT_QUERIES: Final = 16
+"""How many nodes are queried concurrently for a blob."""
+QUERY_TIMEOUT_SECONDS: Final = 15.0
+"""The time that a node has to report which pieces it has."""
+POLL_INTERVAL_SECONDS: Final = 0.5
+"""How often to check other nodes for new pieces, or another local process that is fetching the blob."""
+MAX_HOLDERS_IN_ERROR: Final = 8
+"""The maximum number of holders that an error message lists."""
 
 
 class BlobPeers(Protocol):
-    """The methods of the cluster that fetching blobs needs."""
+    """The cluster operations that fetching needs."""
 
     def others(self) -> Iterable[PeerId]:
-        """The other nodes."""
+        """Return the peer ids of the other nodes."""
 
     async def blobs(self, peer: PeerId) -> BlobSource:
-        """The blobs of another node. Raises a `WetwareError` where the node cannot be reached."""
+        """Return another node's blob source. Raises a `WetwareError` if the node cannot be reached."""
 
 
 class BlobFetcher:
-    """The transfers of blobs to one node.
+    """Manages the blob transfers to one node.
 
     Args:
-        store: the store that gets the blobs.
+        store: the store that receives the blobs.
 
     Attributes:
         peers: the other nodes of the cluster; None outside a cluster.
@@ -74,7 +74,7 @@ class BlobFetcher:
     def __init__(self, store: BlobStore) -> None:
         self.store = store
         self.peers: BlobPeers | None = None
-        self._under_way: dict[tuple[BlobCid, Viewer], _Fetch] = {}
+        self._in_progress: dict[tuple[BlobCid, Viewer], _Fetch] = {}
         self._closed = False
 
     async def fetch(
@@ -88,25 +88,26 @@ class BlobFetcher:
         private: bool = False,
         viewer: Viewer = NODE,
     ) -> None:
-        """Fetch a blob into the store, unless it is there already.
+        """Fetch a blob into the store, unless it is already there.
 
         Args:
             cid: the blob.
-            source: a holder of the blob that the caller knows.
-            told: progress callback: (bytes received, total bytes).
-            slots: limits the caller's transfers; a transfer counts for the caller that began it.
-            pin: called in a thread to pin the blob once it is here; raises `NoBlobError` if it was removed
-                again.
-            private: whether the node itself fetches an account's blob (`Incoming`).
+            source: a holder of the blob, if the caller knows one.
+            told: a progress callback, called with (bytes received, total bytes).
+            slots: limits the caller's concurrent transfers. A shared transfer counts for the caller that
+                started it.
+            pin: called in a thread to pin the blob once it has arrived. It raises `NoBlobError` if the blob
+                has already been evicted, which repeats the fetch.
+            private: whether the node itself is fetching an account's blob (see `Incoming`).
             viewer: the account that fetches.
 
         Raises:
-            NoBlobError: no holder gave the blob; the message says which ones were asked.
-            LimitError: the store has no room for the blob.
+            NoBlobError: no holder supplied the blob; the message lists those that were tried.
+            LimitError: the store has no space for the blob.
         """
         while True:
             if self._closed:
-                raise ClosedError("this node is closing and fetches nothing any more")
+                raise ClosedError("cannot fetch the blob: this node is closing")
             if not await asyncio.to_thread(self.has, cid, viewer, claim=source is not None):
                 await self._join(cid, source, told, slots, viewer, private=private)
             if pin is None:
@@ -114,13 +115,13 @@ class BlobFetcher:
             try:
                 await asyncio.to_thread(pin, cid)
             except NoBlobError:
-                continue  # the blob was removed at once, to make room for another one
+                continue  # the blob was evicted before it could be pinned
             return
 
     def has(self, cid: BlobCid, viewer: Viewer, *, claim: bool = False) -> bool:
-        """Return True if a blob is here and not hidden from the viewer. With `claim`, give it a hold.
+        """Return True if a blob is here and not hidden from the viewer. With `claim`, add a hold for it.
 
-        Waits for the disk.
+        Blocks on disk I/O.
         """
         manifest = self.store.manifest(cid)
         if manifest is None or not viewer.account:
@@ -134,13 +135,13 @@ class BlobFetcher:
             return True
 
     async def readable(self, cid: BlobCid, viewer: Viewer) -> bool | None:
-        """Return True if the viewer can read a blob at some node; None if no reachable node has it."""
+        """Return whether the viewer can read a blob on some node, or None if no reachable node has it."""
         here = await asyncio.to_thread(self.store.access, cid)
         found = [] if here is None else [viewer.can_read(here)]
 
         async def ask(holder: Holder) -> None:
             with contextlib.suppress(WetwareError, TimeoutError):
-                async with asyncio.timeout(QUICK):
+                async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                     answer = await (await holder.source()).held(cid=cid.binary)
                 if answer.all:
                     found.append(viewer.can_read(_access_in(answer)))
@@ -160,13 +161,13 @@ class BlobFetcher:
         private: bool,
     ) -> None:
         key = cid, viewer
-        fetch = self._under_way.get(key)
+        fetch = self._in_progress.get(key)
         if fetch is None or fetch.task.done():
-            fetch = self._under_way[key] = _Fetch(
+            fetch = self._in_progress[key] = _Fetch(
                 cid, self, slots or asyncio.Semaphore(), viewer, private=private
             )
         if source is not None:
-            fetch.offer(Holder("whoever sends it", source))
+            fetch.offer(Holder("the sender", source))
         if told is not None:
             fetch.told.append(told)
         fetch.waiting += 1
@@ -178,13 +179,13 @@ class BlobFetcher:
                 fetch.told.remove(told)
             if not fetch.waiting:
                 fetch.task.cancel()
-                if self._under_way.get(key) is fetch:
-                    del self._under_way[key]
+                if self._in_progress.get(key) is fetch:
+                    del self._in_progress[key]
 
     async def close(self) -> None:
-        """End the transfers that are under way."""
+        """Cancel the transfers in progress."""
         self._closed = True
-        tasks = [fetch.task for fetch in self._under_way.values()]
+        tasks = [fetch.task for fetch in self._in_progress.values()]
         for task in tasks:
             task.cancel()
         if tasks:
@@ -192,7 +193,7 @@ class BlobFetcher:
 
 
 class _Fetch:
-    """The fetching of one blob, for all callers that wait for it."""
+    """The fetch of one blob, shared by all callers that wait for it."""
 
     def __init__(
         self, cid: BlobCid, fetcher: BlobFetcher, slots: asyncio.Semaphore, viewer: Viewer, *, private: bool
@@ -204,15 +205,15 @@ class _Fetch:
         self.told: list[Callable[[int, int], None]] = []
         self._fetcher = fetcher
         self._slots = slots
-        self._holders: dict[Holder, bytes | None] = {}  # with the pieces that each has; None for all
-        self._missed: dict[str, str] = {}  # the name of a node or client -> why it gave no blob
+        self._holders: dict[Holder, bytes | None] = {}  # holder -> bitmap of its pieces, or None for all
+        self._failures: dict[str, str] = {}  # holder name -> why it failed
         self._news = asyncio.Event()
         self._sought = False
         self._transfer: Transfer | None = None
         self.task = asyncio.get_running_loop().create_task(self._run(), name=f"fetch {cid}")
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
-        """Add a holder, or its new pieces: a bit for each piece that it has; None for all."""
+        """Add a holder or update its pieces, given as a bitmap, or as None if it has all of them."""
         self._holders[holder] = pieces
         if self._transfer is not None:
             self._transfer.offer(holder, pieces)
@@ -220,55 +221,59 @@ class _Fetch:
 
     async def _run(self) -> None:
         async with self._slots:
-            seeking = asyncio.create_task(self._seek())
+            seeking = asyncio.create_task(self._find_holders())
             try:
                 incoming = await self._claim(await self._manifest())
                 if incoming is None:
                     return
                 try:
                     await self._receive(incoming)
-                    # a cancellation waits: else `close` would unlock the folder while its files are moved
+                    # Delay cancellation, or `close` would unlock the folder while its files are being moved.
                     await uninterrupted(asyncio.to_thread(incoming.finish))
                 finally:
                     incoming.close()
             finally:
                 seeking.cancel()
                 await asyncio.gather(seeking, return_exceptions=True)
-                # this object and the transfer hold each other, and whoever has sent the blob, with open files
+                # Break the reference cycle with the transfer, which would keep the sender's files open.
                 self._transfer = None
                 self._holders.clear()
 
     async def _claim(self, manifest: Manifest) -> Incoming | None:
-        """Begin the transfer into the store; None where another process has fetched the blob meanwhile."""
+        """Start the transfer into the store.
+
+        Return None if another process has fetched the blob meanwhile.
+        """
         store = self._fetcher.store
         while True:
             try:
                 claiming = asyncio.to_thread(
                     Incoming, store, self.cid, manifest, private=self._private, viewer=self._viewer
                 )
-                # a cancellation waits: else an `Incoming` could be lost in the thread, with its folder locked
+                # Delay cancellation, or the thread could create an `Incoming` that is never closed, leaving
+                # its folder locked.
                 return await uninterrupted(claiming, Incoming.close)
             except BusyError:
-                await asyncio.sleep(LOOK_AGAIN)
+                await asyncio.sleep(POLL_INTERVAL_SECONDS)
             if await asyncio.to_thread(self._fetcher.has, self.cid, self._viewer, claim=True):
                 return None
 
     async def _receive(self, incoming: Incoming) -> None:
-        transfer = self._transfer = Transfer(self.cid, incoming, told=self._tell)
+        transfer = self._transfer = Transfer(self.cid, incoming, told=self._report_progress)
         transfer.sought = self._sought
         for holder, pieces in self._holders.items():
             transfer.offer(holder, pieces)
         if not await transfer.run():
-            self._missed |= transfer.story()
-            raise self._nobody()
+            self._failures |= transfer.story()
+            raise self._not_found_error()
 
-    def _tell(self, done: int, total: int) -> None:
+    def _report_progress(self, done: int, total: int) -> None:
         for told in self.told:
             told(done, total)
 
-    # --- who has it ---
-    async def _seek(self) -> None:
-        """Ask the nodes of the cluster which pieces they have; ask those with a part of the blob again."""
+    # --- finding holders ---
+    async def _find_holders(self) -> None:
+        """Query the cluster's nodes for their pieces, and keep polling those that have only some."""
         if self._fetcher.peers is not None:
             await ask_nodes(self._fetcher.peers, self._ask_held)
         self._sought = True
@@ -276,19 +281,19 @@ class _Fetch:
         while True:
             if self._transfer is not None:
                 self._transfer.sought = True
-                self._transfer.news.set()  # a holder may be slow by now: its pieces are asked of others, too
-            await asyncio.sleep(LOOK_AGAIN)
+                self._transfer.news.set()  # let the transfer duplicate requests to slow holders
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
             for holder in [holder for holder, pieces in self._holders.items() if pieces is not None]:
                 await self._ask_held(holder)
 
     async def _ask_held(self, holder: Holder) -> None:
         try:
-            async with asyncio.timeout(QUICK):
+            async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                 answer = await (await holder.source()).held(cid=self.cid.binary)
         except TimeoutError:
-            self._missed[holder.name] = f"did not answer within {QUICK:g} s"
+            self._failures[holder.name] = f"did not answer within {QUERY_TIMEOUT_SECONDS:g} s"
         except WetwareError as error:
-            self._missed[holder.name] = f"could not be asked ({error})"
+            self._failures[holder.name] = f"could not be asked ({error})"
         else:
             access = _access_in(answer)
             if (answer.all or len(answer.pieces)) and self._viewer.can_fetch(access):
@@ -296,10 +301,10 @@ class _Fetch:
                     self._viewer = self._viewer._replace(private=True)
                 self.offer(holder, None if answer.all else bytes(answer.pieces))
             else:
-                self._missed[holder.name] = "does not have it"
+                self._failures[holder.name] = "does not have it"
 
     async def _manifest(self) -> Manifest:
-        """The manifest, from the first holder that sends the right one."""
+        """Return the manifest from the first holder that sends a valid one."""
         asked: set[Holder] = set()
         while True:
             self._news.clear()
@@ -307,26 +312,26 @@ class _Fetch:
             for holder in [holder for holder in self._holders if holder not in asked]:
                 asked.add(holder)
                 try:
-                    async with asyncio.timeout(PATIENCE):
+                    async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                         return await received_manifest(await holder.source(), self.cid)
                 except TimeoutError:
-                    self._missed[holder.name] = f"did not answer within {PATIENCE:g} s"
+                    self._failures[holder.name] = f"did not answer within {REQUEST_TIMEOUT_SECONDS:g} s"
                 except WetwareError as error:
-                    self._missed[holder.name] = str(error)
+                    self._failures[holder.name] = str(error)
                 del self._holders[holder]
             if sought and asked.issuperset(self._holders):
-                raise self._nobody()
+                raise self._not_found_error()
             await self._news.wait()
 
-    def _nobody(self) -> NoBlobError:
-        told = [f"{name} {why}" for name, why in self._missed.items()]
-        more = f"; and {len(told) - TOLD} more" if len(told) > TOLD else ""
-        asked = "; ".join(told[:TOLD]) or "there is nobody to ask"
-        return NoBlobError(f"the blob {self.cid} is not here, and nobody gave it: {asked}{more}")
+    def _not_found_error(self) -> NoBlobError:
+        told = [f"{name} {why}" for name, why in self._failures.items()]
+        more = f"; and {len(told) - MAX_HOLDERS_IN_ERROR} more" if len(told) > MAX_HOLDERS_IN_ERROR else ""
+        asked = "; ".join(told[:MAX_HOLDERS_IN_ERROR]) or "there is no other node to ask"
+        return NoBlobError(f"the blob {self.cid} is not here, and no holder supplied it: {asked}{more}")
 
 
 def _access_in(answer: Any) -> Access:
-    """Read the access to a blob from a node's answer to `held`."""
+    """Read a blob's access rights from a node's response to `held`."""
     if answer.owner:
         return Access(frozenset((answer.owner,)), private=True, session=True)
     holders = frozenset(answer.holders)
@@ -335,22 +340,22 @@ def _access_in(answer: Any) -> Access:
 
 
 async def ask_nodes(peers: BlobPeers, ask: Callable[[Holder], Awaitable[object]]) -> None:
-    """Call `ask` for all other nodes of the cluster, for `ASKED` nodes at a time."""
+    """Call `ask` for every other node of the cluster, `MAX_CONCURRENT_QUERIES` at a time."""
     rest = iter([Holder(f"node {peer}", connect=partial(peers.blobs, peer)) for peer in peers.others()])
 
-    async def some() -> None:
-        for holder in rest:  # shared: each takes the next one
+    async def worker() -> None:
+        for holder in rest:  # the workers share this iterator
             await ask(holder)
 
-    await asyncio.gather(*(some() for _ in range(ASKED)))
+    await asyncio.gather(*(worker() for _ in range(MAX_CONCURRENT_QUERIES)))
 
 
 async def received_manifest(source: BlobSource, cid: BlobCid) -> Manifest:
-    """The manifest of a blob, from a source that may have it.
+    """Request and verify a blob's manifest from a source.
 
     Raises:
         NoBlobError: the source does not have the blob.
-        WrongPieceError: the source sends another manifest.
+        WrongPieceError: the manifest does not match the CID.
         WetwareError: the source cannot be reached.
     """
     content = bytes((await source.manifest(cid=cid.binary)).manifest)
@@ -359,7 +364,7 @@ async def received_manifest(source: BlobSource, cid: BlobCid) -> Manifest:
         if not content:
             raise NoBlobError("does not have it")
         if BlobCid.of(content) != cid:
-            raise WrongPieceError("sent another manifest than was asked for")
+            raise WrongPieceError("sent a manifest that does not match the CID")
         return Manifest.parse(content)
 
     return await asyncio.to_thread(checked)

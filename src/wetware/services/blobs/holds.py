@@ -30,7 +30,7 @@ _PRECEDENCE: Final = ("session", "pin", "named", "cached")
 
 
 class HoldFiles:
-    """The holds of one blob store. Callers of `write` and `all` hold the store's lock."""
+    """The holds of one blob store. Callers of `write` and `all` must hold the store's lock."""
 
     def __init__(self, root: Path) -> None:
         self._folders = [root / name for name in _FOLDERS]

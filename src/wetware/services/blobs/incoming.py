@@ -1,21 +1,20 @@
-"""The folder of a blob on its way into a store: `ROOT/incoming/DIGEST/`.
+"""The staging folder of a blob that is being received: `ROOT/incoming/DIGEST/`.
 
     manifest    the blob's manifest
-    room        a sparse file as large as the room that the transfer has reserved (`space.py`)
-    KEY         each content that was begun
+    room        a sparse file whose size is the space that the transfer has reserved (`space.py`)
+    KEY         each content that is partly or fully written
 
-Rules that hold here:
+Invariants:
 
-1. One transfer at a time has the folder, and its lock. The pieces that a killed transfer has left are
-   checked, and used by the next one (test_a_transfer_is_resumed).
-2. Only pieces that match the manifest are written (test_a_wrong_piece_is_not_written).
-3. Files, and pieces of large files, that any blob of the store has already are not fetched. Nor are pieces of
-   zeros, which take no room on the disk either (test_only_what_is_missing).
-4. The contents and the manifest move to their places in the store when the whole blob is on the disk.
+1. One transfer at a time locks the folder. Pieces left by a killed transfer are verified and reused.
+2. Only pieces that match the manifest are written.
+3. Files, and pieces of large files, that any blob in the store already has are not fetched. Neither are
+   all-zero pieces, which also take no disk space.
+4. The contents and the manifest are moved into the store only when the whole blob is on disk.
 5. Contents that the sending account cannot read are fetched again. Otherwise it could confirm a guess at
-   another account's data, or get that data for its hashes (test_guesses_at_sessions).
+   another account's data, or obtain that data by knowing only its hashes.
 
-Every method waits for the disk, and may be called from any thread. The named tests are in
+All methods block on disk I/O, and may be called from any thread. Tested in
 `tests/services/test_blob_store.py`.
 """
 
@@ -46,9 +45,9 @@ if TYPE_CHECKING:
 
 __all__ = ["BusyError", "Incoming", "WrongPieceError", "checked_pieces"]
 
-_ZEROS: Final = digest_of(bytes(PIECE))
-_SYNC_ALL: Final = 64
-"""The number of new files from which on one `sync` of all file systems replaces an `fsync` of each file."""
+_ZERO_PIECE_DIGEST: Final = digest_of(bytes(PIECE))
+_GLOBAL_SYNC_FILE_COUNT: Final = 64
+"""With this many new files or more, one `sync` of all file systems replaces an `fsync` per file."""
 
 
 class BusyError(RemoteError):
@@ -56,26 +55,26 @@ class BusyError(RemoteError):
 
 
 class WrongPieceError(RemoteError):
-    """The received bytes are not the piece that was asked for."""
+    """The received data does not match the requested piece."""
 
 
 class Incoming:
-    """A transfer into a store; to be closed, whether it was finished or not.
+    """A transfer into a store. It must be closed, whether or not it finished.
 
     Args:
         store: the store.
         cid: the blob's CID.
         manifest: the blob's manifest.
-        private: whether the node itself fetches an account's blob, and so may use all contents.
+        private: whether the node itself is fetching an account's blob, and so may reuse any content.
         viewer: the account that sends or fetches the blob, and gets a hold on it.
 
     Attributes:
-        here: a byte for each piece: 1 where the piece need not be fetched.
-        access: who can read the pieces while the transfer runs.
+        here: one byte per piece: 1 if the piece need not be fetched.
+        access: who can read the pieces during the transfer.
 
     Raises:
-        BusyError: another process fetches the blob.
-        LimitError: the store has no room for the blob.
+        BusyError: another process is fetching the blob.
+        LimitError: the store has no space for the blob.
     """
 
     def __init__(
@@ -99,8 +98,8 @@ class Incoming:
         self._contents = manifest.contents()
         self._lock = threading.Lock()
         self.here = bytearray(manifest.count)
-        self._missing: dict[str, int] = {}  # pieces that each content still lacks
-        self._sparse: set[str] = set()  # contents with pieces that are not written, being zeros
+        self._missing: dict[str, int] = {}  # content key -> number of missing pieces
+        self._sparse: set[str] = set()  # contents with all-zero pieces, which are not written
         self._descriptor = -1
         with store.locked():
             self._claim()
@@ -112,12 +111,12 @@ class Incoming:
         store.incoming[cid] = self
 
     def _claim(self) -> None:
-        """Lock the folder, and reserve the room. The caller holds the store's lock."""
+        """Lock the folder and reserve the space. The caller holds the store's lock."""
         self._folder.mkdir(mode=0o700, exist_ok=True)
         self._descriptor = os.open(self._folder, os.O_RDONLY | os.O_CLOEXEC)
         try:
             if not lock(self._descriptor):
-                raise BusyError(f"another process fetches the blob {self._cid}")
+                raise BusyError(f"another process is fetching the blob {self._cid}")
             write_private(self._folder / "manifest", self.manifest.encode(), replace=True)
             contents = str(self._store.root / "contents")
             self._hidden = set() if self._private else self._store.hidden_from(self._viewer)
@@ -142,7 +141,7 @@ class Incoming:
         with (self._folder / ROOM).open("ab") as file:
             file.truncate(size)
 
-    # --- what is here already ---
+    # --- reusing local data ---
     def _prepare(self) -> None:
         """Mark the pieces that need not be fetched."""
         for number, entry in enumerate(self.manifest.entries):
@@ -154,15 +153,15 @@ class Incoming:
         for key in self._missing:
             number = self._contents[key]
             entry, first = self.manifest.entries[number], self.manifest.pieces_of(number).start
-            for at in _positions(entry.pieces, _ZEROS):
+            for at in _positions(entry.pieces, _ZERO_PIECE_DIGEST):
                 self._sparse.add(key)
-                self._wrote(key, first + at)
+                self._mark_written(key, first + at)
             if key in begun:
                 self._resume(key)
         self._copy_pieces()
 
     def _resume(self, key: str) -> None:
-        """Check and mark the pieces of a content that an earlier transfer has written."""
+        """Verify and mark the pieces of a content that an earlier transfer wrote."""
         entry = self.manifest.entries[self._contents[key]]
         numbers = self.manifest.pieces_of(self._contents[key])
         with (self._folder / key).open("rb") as file:
@@ -171,7 +170,7 @@ class Incoming:
                 if not self.here[number] and digest_of(file.read(piece.size)) == entry.content.digest(
                     piece.number
                 ):
-                    self._wrote(key, number)
+                    self._mark_written(key, number)
                 file.seek(piece.offset + piece.size)
 
     def _copy_pieces(self) -> None:
@@ -192,7 +191,7 @@ class Incoming:
         for cid in others:
             other = self._store.read_manifest(cid, self._store.root / "manifests" / cid.hex)
             for key, entry in {} if other is None else other.contents().items():
-                pieces = other.entries[entry].pieces  # type: ignore[union-attr]  # it has some
+                pieces = other.entries[entry].pieces  # type: ignore[union-attr]  # the loop is empty for None
                 if key in seen or len(pieces) <= DIGEST_SIZE:
                     continue
                 seen.add(key)
@@ -209,23 +208,23 @@ class Incoming:
                             self.write(wanted[digest], 1, file.read(PIECE))
                             del wanted[digest]
 
-    # --- what comes ---
+    # --- receiving ---
     def has(self, piece: Piece) -> bool:
-        """Whether a piece can be read from here."""
+        """Return whether a piece has been received."""
         key = self.manifest.key(piece.entry)
         first = self.manifest.pieces_of(self._contents[key]).start
         return bool(self.here[first + piece.number])
 
     def path(self, key: str) -> Path:
-        """The path of a content until the blob is complete."""
+        """Return the temporary path of a content, valid until the blob is complete."""
         return self._folder / key
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
-        """Check and write consecutive pieces.
+        """Verify and write consecutive pieces.
 
         Raises:
-            WrongPieceError: a piece has wrong bytes; the pieces before it were written.
-            LimitError: the disk is full; the transfer is over, and its room is free again.
+            WrongPieceError: a piece is corrupt. The pieces before it were written.
+            LimitError: the disk is full. The transfer is aborted, and its space is freed.
         """
         descriptor, opened, folder = -1, "", str(self._folder)
         try:
@@ -240,39 +239,39 @@ class Incoming:
                     flags = os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC
                     descriptor, opened = os.open(f"{folder}/{key}", flags, 0o600), key
                 _write(descriptor, part, piece.offset)
-                self._wrote(key, number)
+                self._mark_written(key, number)
         except OSError as error:
-            # another thread that has found the disk full has removed the folder already
+            # If the folder is gone, another thread has already found the disk full and removed it.
             if error.errno not in (errno.ENOSPC, errno.EDQUOT) and self._folder.exists():
                 raise
             shutil.rmtree(self._folder, ignore_errors=True)
             raise LimitError(
-                "the disk of the blobs is full: make room there, or lower the limit of the store",
+                "the blob store's disk is full: free some space, or lower the store's limit",
                 limit="disk",
             ) from None
         finally:
             if descriptor >= 0:
                 os.close(descriptor)
 
-    def _wrote(self, key: str, number: int) -> None:
+    def _mark_written(self, key: str, number: int) -> None:
         with self._lock:  # two threads that write the same piece must count it once
             if not self.here[number]:
                 self.here[number] = 1
                 self._missing[key] -= 1
 
-    # --- the end ---
+    # --- finishing ---
     def finish(self) -> None:
-        """Move the blob into the store. All its pieces have to be here."""
+        """Move the blob into the store. All its pieces must be present."""
         assert all(self.here)
         for key in self._sparse:
-            with (self._folder / key).open("ab") as file:  # zeros at the end were not written
+            with (self._folder / key).open("ab") as file:  # trailing zeros were not written
                 file.truncate(self.manifest.entries[self._contents[key]].size)
         folder, contents = str(self._folder), str(self._store.root / "contents")
-        # the contents reach the disk before the manifest: else a power failure could leave a manifest without
-        # them, and so a blob that counts as complete and cannot be read
-        for key in self._missing if len(self._missing) < _SYNC_ALL else ():
+        # Sync the contents before writing the manifest. Otherwise a power failure could leave a manifest
+        # without its contents: a blob that counts as complete but cannot be read.
+        for key in self._missing if len(self._missing) < _GLOBAL_SYNC_FILE_COUNT else ():
             _sync(f"{folder}/{key}")
-        if len(self._missing) >= _SYNC_ALL:
+        if len(self._missing) >= _GLOBAL_SYNC_FILE_COUNT:
             os.sync()
         manifest = self._store.root / "manifests" / self._cid.hex
         with self._store.locked():
@@ -294,7 +293,7 @@ class Incoming:
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def close(self) -> None:
-        """Unlock the folder, so that another transfer can go on with it."""
+        """Unlock the folder, so that another transfer can resume it."""
         if self._store.incoming.get(self._cid) is self:
             del self._store.incoming[self._cid]
         if self._descriptor >= 0:
@@ -305,20 +304,20 @@ class Incoming:
 def checked_pieces(
     manifest: Manifest, first: int, count: int, content: bytes | memoryview
 ) -> Iterator[tuple[int, Piece, memoryview]]:
-    """Check consecutive pieces against a manifest; yields the number, place and bytes of each.
+    """Verify consecutive pieces against a manifest, and yield the index, location and bytes of each.
 
     Raises:
-        WrongPieceError: a piece has wrong bytes; the pieces before it were yielded.
+        WrongPieceError: a piece is corrupt. The pieces before it were yielded.
     """
     view, at = memoryview(content), 0
     for number, piece in enumerate(manifest.run(first, count), first):
         part = view[at : at + piece.size]
         at += piece.size
         if digest_of(part) != manifest.entries[piece.entry].content.digest(piece.number):
-            raise WrongPieceError("sent other bytes than were asked for")
+            raise WrongPieceError("sent corrupt data")
         yield number, piece, part
     if at != len(view):
-        raise WrongPieceError("sent more bytes than were asked for")
+        raise WrongPieceError("sent more bytes than were requested")
 
 
 def _write(descriptor: int, content: memoryview, offset: int) -> None:
@@ -337,7 +336,7 @@ def _positions(digests: bytes, wanted: bytes) -> Iterator[int]:
 
 
 def _sync(path: Path | str) -> None:
-    """Wait until a file, or the names in a folder, are on the disk."""
+    """Flush a file, or the entries of a folder, to disk."""
     descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         with contextlib.suppress(OSError):  # some file systems do not support it

@@ -1,15 +1,15 @@
-"""Files and directories of this machine as blobs, hashed and read piece by piece.
+"""Hashes local files and directories as blobs, and reads them piece by piece.
 
-Rules that hold here:
+Invariants:
 
-1. Memory stays flat, however large a file is.
-2. A link is followed where it leads inside the directory; a link that leads out is refused, since it would
-   send files that the user did not name (test_links_that_lead_out).
-3. Only files and directories are accepted; an error names anything else. A name that is no Unicode is
-   refused, too: a program could not open it.
-4. A file that has changed since it was hashed is refused (test_a_file_that_changes).
+1. Memory use does not depend on the size of a file.
+2. A symbolic link is followed if it stays inside the directory. One that leads outside is rejected, since it
+   would upload files that the user did not name.
+3. Only regular files and directories are accepted, and the error names anything else. Names that are not
+   valid Unicode are rejected too, because a program could not open them.
+4. A file that has changed since it was hashed is rejected.
 
-The named tests are in `tests/services/test_blob_files.py`.
+Tested in `tests/services/test_blob_files.py`.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 __all__ = ["LocalBlob", "scan", "scan_in_thread"]
 
-_OWNER_RUNS: Final = 0o100
+_OWNER_EXECUTE_BIT: Final = 0o100
 
 
 class LocalBlob:
@@ -59,22 +59,22 @@ class LocalBlob:
 
     @classmethod
     def of_files(cls, name: str, files: Mapping[str, LocalBlob]) -> LocalBlob:
-        """A directory of files that were hashed before, given by their paths there."""
+        """Combine already hashed files, given by relative path, into a directory blob."""
         entries = [part.manifest.entries[0]._replace(path=path) for path, part in files.items()]
         places = {path: part._files[""] for path, part in files.items()}  # noqa: SLF001 - of this class
         return cls(name, Manifest(entries, directory=True), places)
 
     def read_pieces(self, first: int, count: int) -> bytes:
-        """The bytes of consecutive pieces.
+        """Read consecutive pieces.
 
         Raises:
-            LocalError: a file has changed, or is gone.
+            LocalError: a file has changed or was removed.
         """
         if not 0 < count <= self.manifest.count - first:
             raise LocalError("the blob has no such pieces")
         pieces = list(self.manifest.run(first, count))
         if sum(piece.size for piece in pieces) > AT_ONCE:
-            raise LocalError("more pieces at once than one message takes: ask for fewer")
+            raise LocalError("the requested pieces do not fit in one message: request fewer")
         read = []
         for entry, within in groupby(pieces, key=lambda piece: piece.entry):
             together = list(within)
@@ -91,19 +91,19 @@ class LocalBlob:
         except OSError as error:
             raise LocalError(f"{path} cannot be read any more: {error.strerror}") from None
         if changed or len(content) != size:
-            raise LocalError(f"{path} has changed while it was sent: send it again")
+            raise LocalError(f"{path} changed during the upload: send it again")
         return content
 
 
 def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = None) -> LocalBlob:
-    """Hash a file or a directory; this takes a second for some GB.
+    """Hash a file or a directory, at a few GB per second.
 
     Args:
         path: the path of the file or directory.
-        told: called now and then with the number of bytes hashed since the last call.
+        told: called periodically with the number of bytes hashed since the last call.
 
     Raises:
-        LocalError: the path does not exist, cannot be read, or has files of a kind that blobs cannot hold.
+        LocalError: the path does not exist, cannot be read, or contains files that blobs cannot store.
         LimitError: the content is too large for a blob.
     """
     root = Path(path)
@@ -117,7 +117,7 @@ def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = No
             if len(entries) >= MAX_FILES:
                 raise LimitError(f"{path} has more than {MAX_FILES} files", limit="files", allowed=MAX_FILES)
             state, pieces = _hash(found, told)
-            executable = directory and bool(state.st_mode & _OWNER_RUNS)
+            executable = directory and bool(state.st_mode & _OWNER_EXECUTE_BIT)
             entries.append(Entry(name, state.st_size, pieces, executable))
             files[name] = found, _version(state)
     except OSError as error:
@@ -128,28 +128,28 @@ def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = No
 async def scan_in_thread(
     path: str | os.PathLike[str], told: Callable[[int], object] | None = None
 ) -> LocalBlob:
-    """As `scan`, in a thread; hashing stops when the caller is cancelled."""
-    over = threading.Event()
+    """Run `scan` in a thread. Hashing stops if the caller is cancelled."""
+    cancelled = threading.Event()
 
-    def tell(size: int) -> None:
-        if over.is_set():
-            raise ClosedError("nobody waits for the hashes any more")
+    def on_progress(size: int) -> None:
+        if cancelled.is_set():
+            raise ClosedError("hashing was cancelled")
         if told is not None:
             told(size)
 
     try:
-        return await asyncio.to_thread(scan, path, tell)
+        return await asyncio.to_thread(scan, path, on_progress)
     finally:
-        over.set()
+        cancelled.set()
 
 
 def _walk(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | None]]:
-    """The files below a folder, as pairs of relative name and path; the path is None for an empty folder.
+    """Yield (relative name, path) for each file below a folder. The path is None for an empty folder.
 
-    `above` are the real paths of the folders on the way, from the blob's root to this folder.
+    `above` has the real paths of the folders from the blob's root down to this one.
     """
     if len(above) > MAX_DEPTH:
-        raise LimitError(f"{folder} lies too deep", limit="path")
+        raise LimitError(f"{folder} is too deeply nested", limit="path")
     with os.scandir(folder) as listing:
         found = sorted(listing, key=lambda entry: entry.name)
     for entry in found:
@@ -159,8 +159,8 @@ def _walk(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | N
             where = "nowhere" if not target.exists() else "in a circle" if target in above else ""
             if where or not target.is_relative_to(above[0]):
                 raise LocalError(
-                    f"{path} is a link that leads {where or 'out of the directory'}: remove it, or put what "
-                    "is meant in its place"
+                    f"{path} is a link that leads {where or 'out of the directory'}: remove it, or "
+                    "replace it with a copy of its target"
                 )
         if not entry.is_dir():
             yield entry.name, path
@@ -174,25 +174,25 @@ def _walk(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | N
 
 
 def _hash(path: Path, told: Callable[[int], object] | None) -> tuple[os.stat_result, bytes]:
-    """The state of a file, and the hashes of its pieces."""
-    # without O_NONBLOCK, opening a named pipe would wait for a writer
+    """Return a file's `stat` result and the hashes of its pieces."""
+    # Without O_NONBLOCK, opening a named pipe would wait for a writer.
     with os.fdopen(os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK), "rb", buffering=0) as file:
         state = os.fstat(file.fileno())
         if not stat.S_ISREG(state.st_mode):
-            raise LocalError(f"{path} is neither a file nor a directory, and can be in no blob")
+            raise LocalError(f"{path} is neither a file nor a directory, so it cannot be part of a blob")
         if state.st_size > MAX_SIZE:
-            raise LimitError(f"{path} is larger than a blob may be", limit="blob", allowed=MAX_SIZE)
+            raise LimitError(f"{path} exceeds the maximum blob size", limit="blob", allowed=MAX_SIZE)
         hashes = []
         buffer = memoryview(bytearray(min(PIECE, state.st_size)))
         for offset in range(0, state.st_size, PIECE):
             size = min(PIECE, state.st_size - offset)
             if file.readinto(buffer[:size]) != size:
-                raise LocalError(f"{path} changes while it is read: try again when it does not")
+                raise LocalError(f"{path} changed while it was being read: try again once it is stable")
             hashes.append(digest_of(buffer[:size]))
             if told is not None:
                 told(size)
         if _version(os.fstat(file.fileno())) != _version(state):
-            raise LocalError(f"{path} changes while it is read: try again when it does not")
+            raise LocalError(f"{path} changed while it was being read: try again once it is stable")
         return state, b"".join(hashes)
 
 

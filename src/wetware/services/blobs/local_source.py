@@ -1,4 +1,4 @@
-"""A blob of this machine as a source, from which nodes fetch it."""
+"""Serves a local blob to the nodes that fetch it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["LocalSource"]
 
 
 class LocalSource(BlobSource_Server):
-    """A blob of this machine as a source, from which nodes fetch it."""
+    """A `BlobSource` for one local blob."""
 
     __slots__ = ("_blob", "_reads")
 
@@ -32,5 +32,5 @@ class LocalSource(BlobSource_Server):
 
     async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
         if cid != self._blob.cid.binary:
-            raise LocalError("this is another blob than was offered")
+            raise LocalError("this source does not have the requested blob")
         return {"content": await self._reads.run(partial(self._blob.read_pieces, first, count))}

@@ -1,4 +1,4 @@
-"""A program as a source for nodes: whole, in parts, or in pieces like those of a blob."""
+"""Serves a program to nodes: whole, in byte ranges, or in pieces like a blob."""
 
 from __future__ import annotations
 
@@ -27,17 +27,20 @@ class ProgramPieces:
 
     @classmethod
     async def of(cls, content: bytes) -> Self:
-        """Make the pieces of a program; a large one is hashed in a thread, not to hold up the event loop."""
+        """Hash a program's pieces.
+
+        A large one is hashed in a thread, so that the event loop is not blocked.
+        """
         return cls(content) if len(content) <= AT_ONCE else await asyncio.to_thread(cls, content)
 
     def pieces(self, first: int, count: int) -> memoryview:
-        """Up to `count` pieces from `first` on: fewer at the end, or for too long an answer."""
+        """Return up to `count` pieces from `first`; fewer at the end, or if they exceed one message."""
         start = first * PIECE
         return memoryview(self.content)[start : start + min(count * PIECE, AT_ONCE)]
 
 
 class ProgramSource(BytecodeCache_Server, BlobSource_Server):
-    """The source of one program, for any number of nodes that lack it.
+    """Serves one program to any number of nodes that lack it.
 
     Attributes:
         cid: the program's CID.
@@ -49,7 +52,7 @@ class ProgramSource(BytecodeCache_Server, BlobSource_Server):
 
     def __init__(self, content: bytes) -> None:
         self._content = content
-        self._hashing = asyncio.Lock()  # without it, nodes that ask at once would each have the pieces hashed
+        self._hashing = asyncio.Lock()  # otherwise concurrent requests would each hash the program
         self._program: ProgramPieces | None = None
         self.cid = Cid.of(content)
 

@@ -1,4 +1,4 @@
-"""What an account may do with the blobs of a node: its rights, its limit, and releasing its holds."""
+"""An account's rights to a node's blobs, its limit, and the release of its holds."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 __all__ = ["BLOBS", "BlobRights", "InFlight", "release_blob"]
 
 BLOBS: Final = "blobs"
-"""The name of the blobs in a session, and in a policy's grants; there, `blobs:read` grants only reading."""
+"""The name of the capability in sessions and in policies. `blobs:read` grants read-only access."""
 
 
 class BlobRights(NamedTuple):
-    """An account's view of the blobs, the maximum bytes that it may keep, and whether it may write."""
+    """An account's view of the blobs, the maximum bytes that it may store, and whether it may write."""
 
     viewer: Viewer
     limit: int | None = None
@@ -44,7 +44,7 @@ class BlobRights(NamedTuple):
 
 
 class InFlight:
-    """The bytes of an account that are not pinned and cannot be evicted: transfers and open directories."""
+    """Counts an account's unpinned bytes that cannot be evicted: transfers and open directories."""
 
     __slots__ = ("__weakref__", "_open", "_size")
 
@@ -73,7 +73,7 @@ class InFlight:
         self._size -= size
 
     def add_while_alive(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
-        """Count a blob once, until all its users are garbage. Raises as `add`."""
+        """Count a blob once, until all its users have been garbage-collected. Raises like `add`."""
         if not self._open[cid]:
             self.add(size, limit)
         self._open[cid] += 1
@@ -87,12 +87,12 @@ class InFlight:
 
 
 def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool) -> bool:
-    """Unpin or remove a blob for an account. Return False if there was nothing to do. Waits for the disk.
+    """Unpin or remove a blob for an account. Return False if there was nothing to do. Blocks on disk I/O.
 
     The content stays while another account, or a value of the key-value store, holds it.
 
     Raises:
-        LocalError: only holds that the account cannot release keep the blob, or a program uses it.
+        LocalError: the account cannot release any of the blob's holds, or a program is using it.
     """
     access, holds = store.access(cid), store.holds.of(cid.hex)
     if access is None:

@@ -1,19 +1,18 @@
-"""The blobs of a node as capabilities: `blobs.capnp`.
+"""A node's blobs as capabilities: `blobs.capnp`.
 
-Rules that hold here:
+Invariants:
 
-1. A handle reads, or reads and writes; all blobs, or one. A handle that is made from it can do no more
-   (test_a_handle_can_only_be_narrowed).
-2. Only a handle of all blobs lists them. Without one, a blob is found by its CID alone, which cannot be
-   guessed.
-3. A revoked account's handles refuse every call.
-4. The store is opened at the first use: most nodes never use it.
-5. A handle answers for a blob that its account cannot read (`core/access.py`) as if the blob were not here.
-   It unpins and removes only the account's own holds (test_sessions_of_others).
-6. Transfers, uploads and directories are limited for each account by itself: an account whose sources hang
-   does not delay the others (test_what_an_account_may_hold).
+1. A handle is read-only or read-write, and covers all blobs or one. A handle derived from it never has more
+   rights.
+2. Only a handle for all blobs can list them. Otherwise a blob can be found only by its unguessable CID.
+3. The handles of a revoked account reject every call.
+4. The store is opened on first use, since most nodes never need it.
+5. A blob that the account cannot read (`core/access.py`) is reported as absent. A handle unpins and removes
+   only its account's own holds.
+6. Transfers, uploads and directories are limited per account, so one whose sources hang cannot delay the
+   others.
 
-The named tests are in `tests/services/test_blobs.py`.
+Tested in `tests/services/test_blobs.py`.
 """
 
 from __future__ import annotations
@@ -51,26 +50,26 @@ __all__ = ["BLOBS", "BlobsServer", "NodeBlobs", "SourceServer"]
 
 K = TypeVar("K")
 
-MAX_READ: Final = 1 << 20
-PAGE: Final = 1000
-TRANSFERS: Final = 4
-"""The most transfers of one account that run at a time; others wait."""
+MAX_READ_BYTES: Final = 1 << 20
+PAGE_SIZE: Final = 1000
+MAX_TRANSFERS_PER_ACCOUNT: Final = 4
+"""The maximum number of concurrent transfers per account. Further ones wait."""
 _UPLOADS: Final = "uploads of blobs"
 _DIRECTORIES: Final = "directories of blobs that are held"
-_OF_NODE: Final = {_UPLOADS: 256, _DIRECTORIES: 1024}
-_OF_ACCOUNT: Final = {_UPLOADS: 32, _DIRECTORIES: 256}
-TELL_EVERY: Final = 0.2
-"""Seconds between two reports of a transfer's progress."""
+_NODE_LIMITS: Final = {_UPLOADS: 256, _DIRECTORIES: 1024}
+_ACCOUNT_LIMITS: Final = {_UPLOADS: 32, _DIRECTORIES: 256}
+PROGRESS_INTERVAL_SECONDS: Final = 0.2
+"""The minimum time between progress reports."""
 
 
 class NodeBlobs(Generic[K]):
-    """The blobs of one node; accounts are of the type K.
+    """The blobs of one node. `K` is the type of accounts.
 
     Args:
         open_store: opens the store.
 
     Attributes:
-        rights_of: returns the rights that the node's policy gives to an account now.
+        rights_of: returns the rights that the node's policy currently gives to an account.
     """
 
     def __init__(self, open_store: Callable[[], BlobStore]) -> None:
@@ -80,13 +79,13 @@ class NodeBlobs(Generic[K]):
         self._opening: asyncio.Task[BlobFetcher] | None = None
         self._peers: BlobPeers | None = None
         self._handles: weakref.WeakSet[_Holder] = weakref.WeakSet()
-        self._quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
+        self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._transfers: weakref.WeakValueDictionary[K | None, asyncio.Semaphore] = (
             weakref.WeakValueDictionary()
         )
 
     async def opened(self) -> BlobFetcher:
-        """The fetcher, with the opened store. Raises `LocalError` where the store cannot be used."""
+        """Open the store if needed, and return its fetcher. Raises `LocalError` if it is unusable."""
         if self._opening is None or (self._opening.done() and self._opening.exception() is not None):
             self._opening = asyncio.ensure_future(self._begin())
         return await asyncio.shield(self._opening)
@@ -108,25 +107,25 @@ class NodeBlobs(Generic[K]):
             rights = BlobRights(NODE) if account is None else BlobRights.shared(str(account))
         transfers = self._transfers.get(account)
         if transfers is None:
-            transfers = self._transfers[account] = asyncio.Semaphore(TRANSFERS)
+            transfers = self._transfers[account] = asyncio.Semaphore(MAX_TRANSFERS_PER_ACCOUNT)
         quota = self._quotas.node if account is None else self._quotas.of(account)
         holder = _Holder(account, quota, transfers, rights, self._in_flight.setdefault(account, InFlight()))
         self._handles.add(holder)
         return BlobsServer(self, holder, write=rights.write)
 
     def granted(self, account: K, grant: Grant) -> BlobsServer | None:
-        """The handle that a grant gives to an account; None for a grant without blobs."""
+        """Return the handle that a grant gives to an account, or None if it does not include blobs."""
         granted = grant.tenant or BLOBS in grant or f"{BLOBS}:read" in grant
         return self.handle(account, BlobRights.of(str(account), grant)) if granted else None
 
     def revoke(self, account: K, why: str) -> None:
-        """Refuse all calls of an account's handles; the blobs that it has sent stay."""
+        """Reject all calls on an account's handles. Its blobs are not removed."""
         for holder in list(self._handles):
             if holder.account == account:
                 holder.revoked = why
 
     async def close(self) -> None:
-        """End all transfers: the node closes."""
+        """Cancel all transfers."""
         if self._opening is not None:
             await asyncio.wait([self._opening])
             if self._opening.exception() is None:
@@ -134,7 +133,7 @@ class NodeBlobs(Generic[K]):
 
 
 class _Holder:
-    """An account that holds handles: its quota, its transfers, and the reason if it was revoked."""
+    """The state that an account's handles share: its quota, its transfers, and any revocation."""
 
     __slots__ = ("__weakref__", "account", "in_flight", "limit", "quota", "revoked", "transfers", "viewer")
 
@@ -154,13 +153,13 @@ class _Holder:
         self.revoked = ""
 
     def take(self, kind: str, what: object) -> None:
-        """Count an object in the quota until it is freed. Raises `LimitError` where the quota is used up."""
+        """Count an object toward the quota until it is freed. Raises `LimitError` if the quota is full."""
         self.quota.take(kind)
         weakref.finalize(what, self.quota.add, kind, -1).atexit = False
 
 
 class BlobsServer(SourceServer, Blobs_Server):
-    """A handle of a node's blobs, perhaps for reading alone, or for one blob."""
+    """A handle for a node's blobs, optionally read-only or restricted to one blob."""
 
     __slots__ = ("_holder", "_only", "_write")
 
@@ -176,9 +175,9 @@ class BlobsServer(SourceServer, Blobs_Server):
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
         if write and not self._write:
-            raise FailedError("this handle permits to read blobs, and not to send, pin or remove any")
+            raise FailedError("this handle is read-only: it cannot upload, pin or remove blobs")
         if self._only is not None and cid != self._only:
-            raise FailedError(f"this handle is of the blob {self._only} alone")
+            raise FailedError(f"this handle is restricted to the blob {self._only}")
 
     @property
     def _viewer(self) -> Viewer:
@@ -205,7 +204,7 @@ class BlobsServer(SourceServer, Blobs_Server):
     ) -> None:
         self._check(cid, write=True)
         fetcher = await self._blobs.opened()
-        told = _Teller(progress) if progress else None
+        told = _ProgressReporter(progress) if progress else None
         holder, size = self._holder, 0
         if source and holder.limit is not None:  # refuse before the transfer, not after it
             manifest = await received_manifest(source, cid)
@@ -224,22 +223,22 @@ class BlobsServer(SourceServer, Blobs_Server):
     async def list(self, *, after: Any, limit: int, context: Any) -> Any:
         self._check(self._only)
         store = (await self._blobs.opened()).store
-        behind, most = bytes(after), min(limit or PAGE, PAGE)
+        start_after, page_size = bytes(after), min(limit or PAGE_SIZE, PAGE_SIZE)
 
-        def look() -> tuple[list[Any], bool]:
+        def read_page() -> tuple[list[Any], bool]:
             hidden, holds = store.sessions(), dict(store.held())
             cids = [
                 cid
                 for cid in store.cids()
-                if cid.binary > behind
+                if cid.binary > start_after
                 and self._only in (None, cid)
                 and cid.hex not in hidden
                 and self._viewer.can_list(holds.get(cid, ()))
             ]
-            found = (store.stored(cid, self._viewer) for cid in cids[:most])
-            return [blob for blob in found if blob is not None], len(cids) > most
+            found = (store.stored(cid, self._viewer) for cid in cids[:page_size])
+            return [blob for blob in found if blob is not None], len(cids) > page_size
 
-        blobs, more = await asyncio.to_thread(look)
+        blobs, more = await asyncio.to_thread(read_page)
         return {
             "blobs": [
                 {
@@ -279,7 +278,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         self._check(blob)
         store = (await self._blobs.opened()).store
         await self._check_readable(store, blob)
-        size = min(limit or MAX_READ, MAX_READ)
+        size = min(limit or MAX_READ_BYTES, MAX_READ_BYTES)
         return {"content": await self._reads.run(partial(store.read, blob, path, offset, size))}
 
     async def upload(self, *, context: Any) -> Any:
@@ -304,14 +303,14 @@ class BlobsServer(SourceServer, Blobs_Server):
                 await self._check_readable(store, blob)
                 tree = await asyncio.to_thread(open_tree, store, blob)
             except NoBlobError:
-                # the blob is not here yet, or was removed right after it had come
+                # The blob is not here yet, or was evicted right after it arrived.
                 await self._fetch(blob, source, progress)
             else:
                 self._holder.take(_DIRECTORIES, tree)
                 await self._count_unpinned(store, blob, tree)
                 return {"volume": BlobVolume(tree)}
         await self._check_readable(store, blob)
-        raise NoBlobError(f"there is no room for the blob {blob} beside what else comes here")
+        raise NoBlobError(f"the blob {blob} keeps being evicted by other transfers: the store is too full")
 
     async def _count_unpinned(self, store: BlobStore, cid: BlobCid, tree: Tree) -> None:
         """Count an open directory that is not pinned: it cannot be evicted either."""
@@ -346,7 +345,7 @@ class UploadServer(Upload_Server):
         self._upload = upload
 
     def released(self) -> None:
-        """Drop an unfinished upload: its capability has no holder any more."""
+        """Discard an unfinished upload when its capability is released."""
         self._upload.close()
         self._uncount()
 
@@ -373,7 +372,7 @@ class UploadServer(Upload_Server):
 
 
 class BlobVolume(VolumeServer):
-    """A read-only directory of the store, as a volume for programs; it is not removed while it is held."""
+    """A blob as a read-only volume. The blob is not removed while the volume is held."""
 
     __slots__ = ("_tree",)
 
@@ -384,29 +383,29 @@ class BlobVolume(VolumeServer):
         self._tree = tree
 
     def narrowed(self, inside: tuple[str, ...], *, writable: bool) -> BlobVolume:
-        """A volume for a directory inside this one."""
+        """Return a volume for a subdirectory."""
         return BlobVolume(self._tree, inside)
 
 
-class _Teller:
-    """Reports a transfer's progress to a capability, at most every `TELL_EVERY` seconds."""
+class _ProgressReporter:
+    """Reports a transfer's progress to a capability, at most once per `PROGRESS_INTERVAL_SECONDS`."""
 
     def __init__(self, progress: Progress) -> None:
         self._progress = progress
         self._last = -1.0
-        self._telling = False
+        self._reporting = False
 
     def __call__(self, done: int, total: int) -> None:
         now = asyncio.get_running_loop().time()
-        if done == total or (now - self._last >= TELL_EVERY and not self._telling):
+        if done == total or (now - self._last >= PROGRESS_INTERVAL_SECONDS and not self._reporting):
             self._last = now
-            self._telling = True
-            asyncio.ensure_future(self._tell(done, total))  # noqa: RUF006 - it ends with the connection
+            self._reporting = True
+            asyncio.ensure_future(self._report(done, total))  # noqa: RUF006 - it ends with the connection
 
-    async def _tell(self, done: int, total: int) -> None:
+    async def _report(self, done: int, total: int) -> None:
         try:
             await self._progress.update(done=done, total=total)
         except WetwareError:
-            self._last = float("inf")  # the receiver is gone: report no more
+            self._last = float("inf")  # the receiver is gone, so stop reporting
         finally:
-            self._telling = False
+            self._reporting = False

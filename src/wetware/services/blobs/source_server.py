@@ -21,7 +21,7 @@ __all__ = ["SourceServer"]
 
 
 class SourceServer(BlobSource_Server):
-    """The source of blobs for other nodes, which have to know the blobs' CIDs."""
+    """Serves blobs to other nodes, which must know their CIDs."""
 
     __slots__ = ("_blobs", "_reads")
 

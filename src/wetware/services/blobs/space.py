@@ -1,19 +1,19 @@
-"""The room in a store of blobs: the count of used bytes, and the removal of blobs where room is needed.
+"""Space accounting and eviction for a blob store.
 
-Rules that hold here:
+Invariants:
 
-1. A transfer reserves its room at the beginning, so that two transfers cannot both count on the same room.
-2. The order of removal: abandoned transfers; contents that no manifest names; then blobs, the least recently
-   used first (test_what_was_used_longest_ago_goes_first).
-3. A blob that is pinned, or that a program uses, is never removed. Where the others do not make enough room,
-   the request is refused, and none is removed (test_nothing_pinned_is_lost).
-4. The last `SPARE` bytes of the disk are never filled, whatever the limit says.
-5. A file counts as one block at least, as on the disk.
-6. No call takes longer for each other blob or file that the store has (test_beside_many_others). So the bytes
-   are counted once, and the count is kept with the times at which the folders were changed: where an earlier
-   version has changed one, the bytes are counted anew. A manifest never changes, and is read once.
+1. A transfer reserves its space at the start, so that two transfers cannot count on the same free space.
+2. Eviction removes abandoned transfers first, then contents that no manifest refers to, then the least
+   recently used blobs.
+3. A blob that is pinned or in use by a program is never evicted. If the others do not free enough space, the
+   request is refused and no blob is evicted.
+4. The last `DISK_RESERVE_BYTES` of the disk are never filled, whatever the limit.
+5. File sizes are rounded up to whole blocks, as on the disk.
+6. The cost of a call does not grow with the number of other blobs. The used bytes are counted once, and
+   stored with the folders' modification times; they are recounted if an earlier version has changed a folder.
+   Manifests are immutable, so each is read once.
 
-Callers hold the lock of the store. The named tests are in `tests/services/test_blob_store.py`.
+Callers must hold the store's lock. Tested in `tests/services/test_blob_store.py`.
 """
 
 from __future__ import annotations
@@ -39,19 +39,19 @@ if TYPE_CHECKING:
 __all__ = ["ROOM", "Space", "charged_sizes", "room_for"]
 
 ROOM: Final = "room"
-"""The file whose size is the room that a transfer has reserved; it is sparse, and takes none itself."""
-SPARE: Final = 256 << 20
+"""The name of a sparse file whose size is the space that a transfer has reserved."""
+DISK_RESERVE_BYTES: Final = 256 << 20
 BLOCK: Final = 4096
 
-_COUNT: Final = "used"
-"""The file with the bytes of contents and manifests, and when these folders were changed last."""
-_COUNTED: Final = ("contents", "manifests")
-_MOST_KNOWN: Final = 1 << 18
-"""The most contents whose manifests are remembered: some 60 MB of memory."""
+_COUNT_FILE: Final = "used"
+"""The file that caches the used bytes, with the modification times of the counted folders."""
+_COUNTED_FOLDERS: Final = ("contents", "manifests")
+_MAX_INDEXED_CONTENTS: Final = 1 << 18
+"""The maximum number of contents in the in-memory index, which then takes about 60 MB."""
 
 
 def room_for(size: int) -> int:
-    """The bytes that a file of this size takes on the disk: whole blocks."""
+    """Return the disk space that a file of this size takes, in whole blocks."""
     return -(-size // BLOCK) * BLOCK
 
 
@@ -64,60 +64,60 @@ def charged_sizes(name: str, manifest: Manifest) -> dict[str, int]:
 
 
 class Space:
-    """The room of one store.
+    """The space accounting of one store.
 
     Args:
         store: the store.
-        max_bytes: the most bytes that the store may hold.
+        max_bytes: the store's capacity.
     """
 
     def __init__(self, store: BlobStore, max_bytes: int) -> None:
         self._store = store
         self._root = store.root
         self.max_bytes = max_bytes
-        self._named: dict[str, dict[str, int]] = {}  # manifest -> the contents that it names, and their sizes
-        self._large: dict[str, int] = {}  # the sizes of those manifests that exceed a block
-        self._references: Counter[str] = Counter()  # content -> the number of these manifests that name it
-        self._sessions: set[str] = set()  # those of these manifests that are of saved sessions
+        self._named: dict[str, dict[str, int]] = {}  # manifest -> size of each content that it lists
+        self._large: dict[str, int] = {}  # the sizes of the manifests that exceed a block
+        self._references: Counter[str] = Counter()  # content -> number of manifests that list it
+        self._sessions: set[str] = set()  # the manifests of saved sessions
 
-    # --- how much there is ---
+    # --- accounting ---
     def used(self) -> int:
-        """The bytes that are used, or reserved by transfers."""
-        return self._count() + self._promised()
+        """Return the bytes that are used, or reserved by transfers."""
+        return self._count() + self._reserved_bytes()
 
     def _count(self) -> int:
-        """The bytes of contents and manifests."""
+        """Return the bytes of all contents and manifests, from the cached count if it is current."""
         with contextlib.suppress(OSError, ValueError):
-            size, *changed = map(int, (self._root / _COUNT).read_bytes().split())
+            size, *changed = map(int, (self._root / _COUNT_FILE).read_bytes().split())
             if changed == self._changed():
                 return size
         total = 0
-        for part in _COUNTED:
+        for part in _COUNTED_FOLDERS:
             with os.scandir(self._root / part) as found:
                 for entry in found:
                     with contextlib.suppress(FileNotFoundError):
                         total += room_for(entry.stat().st_size)
-        self._keep(total)
+        self._save_count(total)
         return total
 
     def _changed(self) -> list[int]:
-        return [(self._root / part).stat().st_mtime_ns for part in _COUNTED]
+        return [(self._root / part).stat().st_mtime_ns for part in _COUNTED_FOLDERS]
 
-    def _keep(self, total: int) -> None:
-        with contextlib.suppress(OSError):  # without the file, as on a full disk, the next call counts anew
-            (self._root / _COUNT).write_text(" ".join(map(str, (total, *self._changed()))))
+    def _save_count(self, total: int) -> None:
+        with contextlib.suppress(OSError):  # if this fails, as on a full disk, the next call recounts
+            (self._root / _COUNT_FILE).write_text(" ".join(map(str, (total, *self._changed()))))
 
     @contextlib.contextmanager
     def changing(self) -> Iterator[list[int]]:
-        """Keep the count right while the block adds and removes files; the block appends the bytes of each.
+        """Keep the cached count current while the block adds and removes files.
 
-        Removed bytes are negative.
+        The block appends each file's size to the yielded list, negated for a removal.
         """
         before, changes = self._count(), list[int]()
         yield changes
-        self._keep(before + sum(changes))
+        self._save_count(before + sum(changes))
 
-    def _promised(self) -> int:
+    def _reserved_bytes(self) -> int:
         promised = 0
         for _, folder in self._store.manifests_under_way():
             with contextlib.suppress(OSError):
@@ -125,18 +125,18 @@ class Space:
         return promised
 
     def _free(self) -> int:
-        """The bytes that can still be reserved on the disk."""
-        return shutil.disk_usage(self._root).free - SPARE - self._promised()
+        """Return the disk space that can still be reserved."""
+        return shutil.disk_usage(self._root).free - DISK_RESERVE_BYTES - self._reserved_bytes()
 
     def _missing(self, needed: int) -> int:
         return max(self.used() + needed - self.max_bytes, needed - self._free())
 
-    # --- what may go ---
+    # --- eviction ---
     def make(self, needed: int) -> None:
-        """Make room for `needed` bytes, by removing other blobs if necessary.
+        """Free space for `needed` bytes, evicting other blobs if necessary.
 
         Raises:
-            LimitError: the blobs that may be removed are too small.
+            LimitError: evicting every evictable blob would not free enough.
         """
         missing = self._missing(needed)
         if missing <= 0:
@@ -146,12 +146,12 @@ class Space:
         missing = self._missing(needed)
         if missing <= 0:
             return
-        arriving = self._survey()
-        gone = self._unnamed(arriving)
+        arriving = self._refresh_index()
+        gone = self._orphaned_contents(arriving)
         freed = sum(gone.values())
         chosen: list[BlobCid] = []
         dropped: Counter[str] = Counter()
-        for cid in self._by_use():
+        for cid in self._least_recently_used():
             if freed >= missing:
                 break
             if self._store.pin_name(cid) is not None or self._in_use(cid):
@@ -174,30 +174,30 @@ class Space:
                 allowed=allowed,
             )
         with self.changing() as changes:
-            changes += [-self._unname(cid) for cid in chosen]
+            changes += [-self._remove_manifest(cid) for cid in chosen]
             changes += [-_unlink(self._store.content_path(key)) for key in gone]
 
     def remove(self, cid: BlobCid) -> None:
-        """Remove one blob, pinned or not. Raises `LocalError` where a program uses it."""
+        """Remove one blob, even if it is pinned. Raises `LocalError` if a program is using it."""
         if self._in_use(cid):
-            raise LocalError(f"a program uses the blob {cid}: it can be removed when that has ended")
-        arriving = self._survey()
+            raise LocalError(f"cannot remove the blob {cid}: a program is using it; wait until it exits")
+        arriving = self._refresh_index()
         with self.changing() as changes:
-            changes.append(-self._unname(cid))
+            changes.append(-self._remove_manifest(cid))
             for key in self._named.get(cid.hex, ()):
                 if self._references[key] == 1 and key not in arriving:
                     changes.append(-_unlink(self._store.content_path(key)))
 
-    def _unname(self, cid: BlobCid) -> int:
-        """Remove a blob's manifest and its directory; returns the bytes of the manifest."""
+    def _remove_manifest(self, cid: BlobCid) -> int:
+        """Remove a blob's manifest, tree and holds. Return the space that the manifest took."""
         shutil.rmtree(self._root / "trees" / cid.hex, ignore_errors=True)
         size = _unlink(self._root / "manifests" / cid.hex)
         self._store.holds.write(cid.hex, ())  # last: a blob without holds is not private
         return size
 
-    def _survey(self) -> set[str]:
-        """Read the manifests that are new; returns the contents that transfers under way need."""
-        if len(self._references) > _MOST_KNOWN:
+    def _refresh_index(self) -> set[str]:
+        """Update the index of manifests, and return the contents that running transfers need."""
+        if len(self._references) > _MAX_INDEXED_CONTENTS:
             self._named.clear()
             self._large.clear()
             self._references.clear()
@@ -214,10 +214,10 @@ class Space:
             path = self._root / "manifests" / name
             try:
                 manifest = self._store.read_manifest(BlobCid.from_hex(name), path)
-            except LocalError:  # a draft, or no file of ours
+            except LocalError:  # a temporary or foreign file
                 continue
             if manifest is None:
-                with self.changing() as changes:  # a damaged manifest: its blob cannot be read any more
+                with self.changing() as changes:  # the manifest is damaged, so its blob is unreadable
                     changes.append(-_unlink(path))
                 continue
             self.learn(name, manifest)
@@ -228,7 +228,7 @@ class Space:
         return arriving
 
     def learn(self, name: str, manifest: Manifest) -> None:
-        """Remember the contents that the manifest with this file name lists."""
+        """Index the contents that the manifest with this file name lists."""
         if name not in self._named:
             self._named[name] = {key: manifest.entries[n].size for key, n in manifest.contents().items()}
             self._references.update(self._named[name].keys())
@@ -238,8 +238,8 @@ class Space:
                 self._sessions.add(name)
 
     def sessions(self) -> frozenset[str]:
-        """The names of the manifests that are of saved sessions."""
-        self._survey()
+        """Return the names of the manifests of saved sessions."""
+        self._refresh_index()
         return frozenset(self._sessions)
 
     def names(self) -> Collection[str]:
@@ -248,7 +248,7 @@ class Space:
 
     def sizes(self, names: Iterable[str]) -> dict[str, int]:
         """Return the `charged_sizes` of several blobs together."""
-        self._survey()
+        self._refresh_index()
         sizes: dict[str, int] = {}
         for name in names:
             sizes.update(self._named.get(name, {}))
@@ -257,27 +257,27 @@ class Space:
         return sizes
 
     def only_in(self, names: Iterable[str]) -> set[str]:
-        """Return the contents that no other blobs than these have."""
+        """Return the contents that occur only in these blobs."""
         named = Counter(key for name in names for key in self._named.get(name, ()))
         return {key for key, count in named.items() if count == self._references[key]}
 
     def with_larger_files(self, size: int, excluded: Collection[str]) -> list[BlobCid]:
         """Return the blobs that have a file of more than `size` bytes, except the excluded ones."""
-        self._survey()
+        self._refresh_index()
         return [
             BlobCid.from_hex(name)
             for name, sizes in self._named.items()
             if max(sizes.values(), default=0) > size and name not in excluded
         ]
 
-    def _by_use(self) -> list[BlobCid]:
-        """The blobs, the least recently used first."""
+    def _least_recently_used(self) -> list[BlobCid]:
+        """Return the blobs, least recently used first."""
         with os.scandir(self._root / "manifests") as found:
             used = sorted((entry.stat().st_mtime, entry.name) for entry in found if entry.name in self._named)
         return [BlobCid.from_hex(name) for _, name in used]
 
-    def _unnamed(self, arriving: set[str]) -> dict[str, int]:
-        """The contents that neither a manifest nor a transfer names, with the room that each takes."""
+    def _orphaned_contents(self, arriving: set[str]) -> dict[str, int]:
+        """Return the disk space of each content that no manifest or transfer refers to."""
         with os.scandir(self._root / "contents") as found:
             return {
                 entry.name: room_for(entry.stat().st_size)
@@ -295,7 +295,7 @@ class Space:
 
 
 def _unlink(path: Path) -> int:
-    """Remove a file, if it exists; returns the room that it took."""
+    """Remove a file if it exists, and return the space that it took."""
     try:
         size = path.stat().st_size
         path.unlink()

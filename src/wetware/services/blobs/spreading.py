@@ -1,4 +1,4 @@
-"""The choice of the nodes that keep something for their cluster."""
+"""Chooses the nodes that store the replicas of a blob."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ __all__ = ["order", "spread"]
 
 
 def order(cid: BlobCid, peers: Iterable[str]) -> list[str]:
-    """The nodes in the order in which they are to keep a blob: another one for each blob."""
+    """Rank the nodes for a blob by rendezvous hashing, so that each blob gets a different order."""
     return sorted(peers, key=lambda peer: sha256(cid.binary + peer.encode()).digest())
 
 
 async def spread(
     places: Sequence[str], wanted: int, ask: Callable[[str], Awaitable[None]]
 ) -> tuple[int, str]:
-    """Have as many nodes keep something as wanted; their number, and why another one did not."""
+    """Call `ask` on nodes until `wanted` succeed. Return the number that did, and the last failure."""
     rest, had, failure = list(places), 0, ""
     while rest and had < wanted:
         asked, rest = rest[: wanted - had], rest[wanted - had :]

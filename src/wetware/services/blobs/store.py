@@ -2,25 +2,25 @@
 
     ROOT/format              the version of this layout
     ROOT/manifests/DIGEST    the manifest of each complete blob
-    ROOT/contents/KEY        the files that blobs consist of, each once (`Content.key`)
-    ROOT/pins/DIGEST         the accounts that keep a blob (`holds.py`)
+    ROOT/contents/KEY        the deduplicated files that blobs consist of (`Content.key`)
+    ROOT/pins/DIGEST         the accounts that have pinned a blob (`holds.py`)
     ROOT/cached/DIGEST       the accounts that sent or fetched a blob without pinning it
-    ROOT/incoming/DIGEST/    a blob on its way here (`incoming.py`)
+    ROOT/incoming/DIGEST/    a blob that is being received (`incoming.py`)
     ROOT/trees/DIGEST/       a directory as programs see it: links to contents (`trees.py`)
     ROOT/used                the number of used bytes, valid while no folder has changed (`space.py`)
 
-Rules that hold here:
+Invariants:
 
-1. The folder is the only truth; everything in memory is derived from it, and anew after a change. A manifest
-   is written last, when all its contents are on the disk: so each listed blob is complete, whenever a process
-   was killed (test_killed_at_any_moment).
+1. The folder is the source of truth. Everything in memory is derived from it, and refreshed after a change.
+   A manifest is written last, when all its contents are on disk, so every listed blob is complete even after
+   a crash.
 2. Any number of processes may share a store. Code that moves or removes files holds the lock of ROOT; code
    that only reads copes with files that were removed.
-3. The store never holds more than `max_bytes`. To make room, it removes the least recently used blobs, but
-   none that are pinned, used by a program or on their way here (`space.py`).
-4. Only this user may read or write the folder: contents that others could change would not be trusted.
+3. The store never holds more than `max_bytes`. To free space, it evicts the least recently used blobs,
+   except those that are pinned, used by a program or being received (`space.py`).
+4. Only this user may read or write the folder: contents are not verified again when they are read.
 
-The named tests are in `tests/services/test_blob_store.py`.
+Tested in `tests/services/test_blob_store.py`.
 """
 
 from __future__ import annotations
@@ -53,10 +53,10 @@ __all__ = ["DEFAULT_MAX_BYTES", "NAMED", "BlobStore", "NoBlobError", "Stored"]
 
 FORMAT: Final = b"wetware blobs 1\n"
 DEFAULT_MAX_BYTES: Final = 20 << 30
-_PARTS: Final = ("manifests", "contents", "pins", "cached", "incoming", "trees")
-_PARSED: Final = 16
-"""The number of parsed manifests that are kept in memory."""
-_LONGEST_NAME: Final = 255
+_SUBFOLDERS: Final = ("manifests", "contents", "pins", "cached", "incoming", "trees")
+_MANIFEST_CACHE_SIZE: Final = 16
+"""The number of parsed manifests that are cached in memory."""
+_MAX_NAME_LENGTH: Final = 255
 _MIN_BLOB_COUNT: Final = 1024
 """The number of blobs that any limit allows; larger limits allow one per block."""
 
@@ -67,16 +67,16 @@ class NoBlobError(LocalError):
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """A blob of the store.
+    """The description of a blob in the store.
 
     Attributes:
         cid: the blob's CID.
-        size: the bytes of all its files.
+        size: the total size of its files in bytes.
         files: the number of its files.
         directory: whether the blob is a directory.
-        pinned: whether the blob is kept until it is unpinned.
-        name: the name with which the blob was pinned; empty without one.
-        used: the time of the last use, in seconds since 1970.
+        pinned: whether the blob is protected from eviction.
+        name: the name that the blob was pinned with; empty if it has none.
+        used: the Unix time of the last use.
     """
 
     cid: BlobCid
@@ -89,19 +89,19 @@ class Stored:
 
 
 class BlobStore:
-    """A store of blobs; its methods wait for the disk, and may be called from any thread.
+    """A blob store. Its methods block on disk I/O, and may be called from any thread.
 
     Args:
-        root: the folder of the store, which is made if it is missing.
-        max_bytes: the most bytes that the store may hold.
+        root: the store's folder, which is created if it is missing.
+        max_bytes: the store's capacity.
 
     Attributes:
-        root: the folder, all links resolved.
-        space: counts the used bytes, and makes room.
-        incoming: the transfers of this process, by the blobs' CIDs.
+        root: the folder, with all symbolic links resolved.
+        space: counts the used bytes, and evicts blobs.
+        incoming: this process's transfers, by CID.
 
     Raises:
-        LocalError: the folder cannot be used, or a later version has written it.
+        LocalError: the folder cannot be used, or was written by a later version.
     """
 
     def __init__(self, root: Path, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
@@ -123,18 +123,18 @@ class BlobStore:
             raise LocalError(
                 f"{self.root} was written by a later version of wetware: use that, or another directory"
             )
-        for part in _PARTS:
+        for part in _SUBFOLDERS:
             (self.root / part).mkdir(mode=0o700, exist_ok=True)
         if not found:
             write_private(path, FORMAT, replace=True)
 
     def locked(self) -> contextlib.AbstractContextManager[None]:
-        """The lock of the store, for moving and removing files; to be held for an instant only."""
+        """Return the store's lock, which is needed to move or remove files. Hold it only briefly."""
         return one_at_a_time(self.root)
 
     # --- reading ---
     def manifest(self, cid: BlobCid) -> Manifest | None:
-        """The manifest of a complete blob; None where the blob is not here. The call counts as a use."""
+        """Return the manifest of a complete blob, or None if it is absent. This counts as a use."""
         path = self.root / "manifests" / cid.hex
         try:
             os.utime(path)
@@ -145,14 +145,14 @@ class BlobStore:
             known = self.read_manifest(cid, path)
             if known is not None:
                 self._parsed[cid] = known
-                while len(self._parsed) > _PARSED:
+                while len(self._parsed) > _MANIFEST_CACHE_SIZE:
                     with contextlib.suppress(KeyError):  # another thread was faster
                         self._parsed.popitem(last=False)
         return known
 
     @staticmethod
     def read_manifest(cid: BlobCid, path: Path) -> Manifest | None:
-        """Read the file of a manifest; None where it is missing or damaged."""
+        """Read a manifest file. Return None if it is missing or damaged."""
         try:
             content = path.read_bytes()
             return Manifest.parse(content) if BlobCid.of(content) == cid else None
@@ -160,14 +160,14 @@ class BlobStore:
             return None
 
     def content_path(self, key: str) -> Path:
-        """The path of a content, whether it is here or not."""
+        """Return the path of a content, whether or not it exists."""
         return self.root / "contents" / key
 
     def read_pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
-        """The bytes of consecutive pieces, at most `AT_ONCE`.
+        """Read consecutive pieces, up to `AT_ONCE`.
 
         Raises:
-            NoBlobError: a piece is not here.
+            NoBlobError: a piece is not in the store.
         """
         arriving = self.incoming.get(cid)
         manifest = self.manifest(cid)
@@ -180,7 +180,7 @@ class BlobStore:
         pieces = list(manifest.run(first, count))
         total = sum(piece.size for piece in pieces)
         if total > AT_ONCE:
-            raise LocalError("more pieces at once than one message takes: ask for fewer")
+            raise LocalError("the requested pieces do not fit in one message: request fewer")
         if arriving is not None and not all(map(arriving.has, pieces)):
             raise NoBlobError(f"a piece of the blob {cid} is not here yet")
         read = []
@@ -188,17 +188,17 @@ class BlobStore:
             key, together = manifest.key(entry), list(within)
             paths = (self.content_path(key), *(() if arriving is None else (arriving.path(key),)))
             size = together[-1].offset + together[-1].size - together[0].offset
-            read.append(_part(paths, together[0].offset, size))
+            read.append(_read_range(paths, together[0].offset, size))
         content = read[0] if len(read) == 1 else b"".join(read)
         if len(content) != total:
             raise NoBlobError(f"a piece of the blob {cid} is not here any more")
         return content
 
     def read(self, cid: BlobCid, path: str, offset: int, limit: int) -> bytes:
-        """A part of a file of a blob; empty behind the file's end.
+        """Read a range of a file in a blob. Return empty bytes past the end of the file.
 
         Raises:
-            NoBlobError: the blob is not here, or has no such file.
+            NoBlobError: the blob is not in the store, or has no such file.
         """
         manifest = self.manifest(cid)
         if manifest is None:
@@ -209,7 +209,7 @@ class BlobStore:
         size = min(limit, manifest.entries[number].size - offset)
         if size <= 0:
             return b""
-        content = _part((self.content_path(manifest.key(number)),), offset, size)
+        content = _read_range((self.content_path(manifest.key(number)),), offset, size)
         if len(content) != size:
             raise NoBlobError(f"the blob {cid} is not here any more")
         return content
@@ -236,20 +236,20 @@ class BlobStore:
         return hidden
 
     def sessions(self) -> frozenset[str]:
-        """The digests of the saved sessions among the blobs, in hexadecimal digits."""
+        """Return the hexadecimal digests of the blobs that are saved sessions."""
         with self.locked():
             return self.space.sessions()
 
     def cids(self) -> list[BlobCid]:
-        """The complete blobs, in the order of their digests."""
+        """Return the CIDs of the complete blobs, sorted by digest."""
         found = []
         for name in sorted(path.name for path in (self.root / "manifests").iterdir()):
-            with contextlib.suppress(LocalError):  # a draft, or no file of ours
+            with contextlib.suppress(LocalError):  # a temporary or foreign file
                 found.append(BlobCid.from_hex(name))
         return found
 
     def stored(self, cid: BlobCid, viewer: Viewer = NODE) -> Stored | None:
-        """The description of a blob; None where the blob is not here. The call does not count as a use."""
+        """Describe a blob, or return None if it is absent. This does not count as a use."""
         path = self.root / "manifests" / cid.hex
         manifest = self._parsed.get(cid) or self.read_manifest(cid, path)
         if manifest is None:
@@ -282,7 +282,7 @@ class BlobStore:
         return None if manifest is None else Access.of(holds, session=manifest.session)
 
     def private_to(self, cid: BlobCid) -> str | None:
-        """Return the account whose saved session a blob is; empty for the node's, None for another blob."""
+        """Return the owner of a saved session: "" for the node, None if the blob is not a session."""
         access = self.access(cid)
         return max(access.holders, default="") if access is not None and access.session else None
 
@@ -291,11 +291,11 @@ class BlobStore:
         self.hold(cid, Hold("", "pin", name=name))
 
     def hold(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
-        """Add a hold on a blob, in place of the owner's earlier hold of that kind.
+        """Add a hold on a blob, replacing the owner's earlier hold of that kind.
 
         Raises:
-            NoBlobError: the blob is not here.
-            LimitError: the owner would keep more than `limit` bytes.
+            NoBlobError: the blob is not in the store.
+            LimitError: the owner would exceed `limit` bytes.
         """
         with self.locked():
             manifest = self.manifest(cid)
@@ -303,7 +303,7 @@ class BlobStore:
                 raise NoBlobError(f"the blob {cid} is not here: fetch it first")
             if limit is not None:
                 self._check_limit(hold.owner, cid, manifest, limit)
-            self.add_hold(cid, hold._replace(name=hold.name[:_LONGEST_NAME]), manifest.size)
+            self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]), manifest.size)
 
     def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
         """Add a hold without any check. Needs the lock."""
@@ -343,7 +343,7 @@ class BlobStore:
             return gone
 
     def discard(self, cid: BlobCid, chosen: Callable[[Hold], bool]) -> None:
-        """Release holds as `release` with `remove` does; a blob that a program uses is evicted later."""
+        """Like `release` with `remove`, but leave a blob that a program is using to be evicted later."""
         try:
             self.release(cid, chosen, remove=True)
         except LocalError:
@@ -359,7 +359,7 @@ class BlobStore:
             ]
 
     def usage(self) -> dict[str, int]:
-        """Return the bytes that each account keeps. Content that its blobs share counts once."""
+        """Return the bytes that each account stores. Content that its blobs share counts once."""
         with self.locked():
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
             return {owner: sum(self.space.sizes(self._kept_by(owner)).values()) for owner in owners}
@@ -405,7 +405,7 @@ class BlobStore:
         return bool(self.release(cid, lambda hold: hold.kind != "cached"))
 
     def remove(self, cid: BlobCid) -> bool:
-        """Unpin and remove a blob; returns whether it was here. Raises `LocalError` if a program uses it."""
+        """Unpin and remove a blob. Return whether it existed. Raises `LocalError` if a program uses it."""
         with self.locked():
             if not (self.root / "manifests" / cid.hex).exists():
                 return False
@@ -414,14 +414,14 @@ class BlobStore:
             return True
 
     def manifests_under_way(self) -> Iterator[tuple[BlobCid, Path]]:
-        """The folders of transfers, including those that a killed process has left, with the blobs' CIDs."""
+        """Yield the CID and folder of each transfer, including those left by killed processes."""
         for path in sorted((self.root / "incoming").iterdir()):
             with contextlib.suppress(LocalError):
                 yield BlobCid.from_hex(path.name), path
 
 
-def _part(paths: tuple[Path, ...], offset: int, size: int) -> bytes:
-    """Bytes of the first of these files that exists; fewer at its end, none where no file exists."""
+def _read_range(paths: tuple[Path, ...], offset: int, size: int) -> bytes:
+    """Read a range of the first file that exists. Return fewer bytes at its end, and none without a file."""
     for path in paths:
         try:
             descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)

@@ -1,7 +1,7 @@
-"""Blocking calls that run in a thread, one after the other.
+"""Runs blocking calls in a thread, in order and in batches.
 
-Each hop to a thread and back costs two hand-overs of the interpreter, which take long on a busy machine. So
-the calls that come while a thread is at work wait, and then run together in one hop.
+Each round trip to a thread hands over the GIL twice, which is slow on a busy machine. So calls that arrive
+while the thread is working are queued, and then run together in one round trip.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ __all__ = ["ThreadTurns"]
 
 T = TypeVar("T")
 
-TOGETHER: Final = 8
-"""The most calls of one hop: their results are in memory together."""
+MAX_BATCH_CALLS: Final = 8
+"""The maximum number of calls per batch. Their results are all in memory at the same time."""
 
 
 class ThreadTurns:
-    """Runs blocking calls in their order."""
+    """Runs blocking calls in submission order."""
 
     def __init__(self) -> None:
         self._waiting: list[tuple[Callable[[], Any], asyncio.Future[Any]]] = []
         self._turn: asyncio.Task[None] | None = None
 
     async def run(self, call: Callable[[], T]) -> T:
-        """Run a call; returns its result, or raises its error. It runs on if the caller is cancelled."""
+        """Run a call, and return its result or raise its error. It still runs if the caller is cancelled."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[T] = loop.create_future()
         self._waiting.append((call, future))
@@ -39,8 +39,8 @@ class ThreadTurns:
     async def _work(self) -> None:
         try:
             while self._waiting:
-                calls, self._waiting = self._waiting[:TOGETHER], self._waiting[TOGETHER:]
-                outcomes = await asyncio.to_thread(_all, [call for call, _ in calls])
+                calls, self._waiting = self._waiting[:MAX_BATCH_CALLS], self._waiting[MAX_BATCH_CALLS:]
+                outcomes = await asyncio.to_thread(_run_batch, [call for call, _ in calls])
                 for (_, future), (result, error) in zip(calls, outcomes, strict=True):
                     if future.done():
                         continue
@@ -50,11 +50,11 @@ class ThreadTurns:
                         future.set_exception(error)
         finally:
             self._turn = None
-            for _, future in self._waiting:  # only where this task was cancelled: the loop ends
+            for _, future in self._waiting:  # only if this task was cancelled, at loop shutdown
                 future.cancel()
 
 
-def _all(calls: list[Callable[[], Any]]) -> list[tuple[Any, Exception | None]]:
+def _run_batch(calls: list[Callable[[], Any]]) -> list[tuple[Any, Exception | None]]:
     outcomes: list[tuple[Any, Exception | None]] = []
     for call in calls:
         try:

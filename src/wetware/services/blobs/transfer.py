@@ -1,11 +1,11 @@
-"""The transfer of a blob's pieces from several holders at once to one place.
+"""Transfers a blob's pieces from several holders in parallel to one destination.
 
     transfer = Transfer(cid, place)
     transfer.offer(holder)
     await transfer.run()
 
-`core/download.py` decides which holder is asked for which pieces; the place checks each piece before it
-writes it.
+`core/download.py` decides which pieces to request from which holder. The destination verifies each piece
+before writing it.
 """
 
 from __future__ import annotations
@@ -29,16 +29,16 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.wasm.loading.cid import Cid
 
-__all__ = ["PATIENCE", "Holder", "Place", "Transfer"]
+__all__ = ["REQUEST_TIMEOUT_SECONDS", "Holder", "Place", "Transfer"]
 
-WINDOW: Final = 8
-"""The most questions that are under way to each holder."""
-ASKS: Final = 32
-"""The most questions that are under way for one blob."""
-PATIENCE: Final = 60.0
-"""Seconds that a holder has to answer a question, with a megabyte at most."""
-GRACE: Final = 5.0
-"""Seconds that holders of a part of the blob have to get more of it, when no holder has the missing part."""
+MAX_REQUESTS_PER_HOLDER: Final = 8
+"""The maximum number of in-flight requests per holder."""
+MAX_REQUESTS_PER_BLOB: Final = 32
+"""The maximum number of in-flight requests per blob."""
+REQUEST_TIMEOUT_SECONDS: Final = 60.0
+"""The time that a holder has to answer a request, which is for at most one megabyte."""
+STALL_TIMEOUT_SECONDS: Final = 5.0
+"""If no holder has the missing pieces, how long to wait for partial holders to get them."""
 
 
 class Place(Protocol):
@@ -50,19 +50,19 @@ class Place(Protocol):
 
     @property
     def here(self) -> bytearray:
-        """A byte for each piece: 1 where the piece need not be fetched."""
+        """One byte per piece: 1 if the piece need not be fetched."""
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
-        """Check pieces and write them. Raises `WrongPieceError` for wrong bytes."""
+        """Verify and write pieces. Raises `WrongPieceError` if one is corrupt."""
 
 
 class Holder:
     """A node or client that may have a blob.
 
     Args:
-        name: the holder's name in errors.
-        source: the holder's blobs; None where a connection has to be made first.
-        connect: connects with the holder, and again after a lost connection.
+        name: the holder's name in error messages.
+        source: the holder's blob source; None if it must be connected first.
+        connect: connects to the holder, and reconnects after a failure.
     """
 
     __slots__ = ("_connect", "_source", "name")
@@ -78,14 +78,14 @@ class Holder:
         self._connect = connect
 
     async def source(self) -> BlobSource:
-        """The holder's blobs. Raises a `WetwareError` where the holder cannot be reached."""
+        """Return the holder's blob source. Raises a `WetwareError` if the holder cannot be reached."""
         if self._source is None:
             assert self._connect is not None
             self._source = await self._connect()
         return self._source
 
     def failed(self) -> None:
-        """Forget the connection after a failure, so that the next question makes a new one."""
+        """Forget the connection after a failure, so that the next request reconnects."""
         if self._connect is not None:
             self._source = None
 
@@ -96,11 +96,11 @@ class Transfer:
     Args:
         cid: the blob's CID.
         place: the destination of the pieces.
-        told: progress callback: (bytes received, total bytes).
+        told: a progress callback, called with (bytes received, total bytes).
 
     Attributes:
-        news: to be set when a holder was added, or some time has passed: the transfer then looks again.
-        sought: whether the search for holders is over.
+        news: set this to wake the transfer, when a holder was added or some time has passed.
+        sought: whether the search for holders has finished.
     """
 
     def __init__(
@@ -119,27 +119,27 @@ class Transfer:
         self._download = Download(sizes, place.here, start)
         missing = sum(size for size, here in zip(sizes, place.here, strict=True) if not here)
         self._before, self._size = manifest.size - missing, manifest.size
-        self._holders: dict[Holder, int] = {}  # with the number of questions under way to each
-        self._asking: set[asyncio.Task[None]] = set()
+        self._holders: dict[Holder, int] = {}  # holder -> number of in-flight requests
+        self._requests: set[asyncio.Task[None]] = set()
         self._writes = ThreadTurns()
         self.news = asyncio.Event()
         self.sought = False
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
-        """Add a holder, or its new pieces: a bit for each piece that it has; None for all."""
+        """Add a holder or update its pieces, given as a bitmap, or as None if it has all of them."""
         self._holders.setdefault(holder, 0)
         self._download.offer(holder, pieces)
         self.news.set()
 
     def story(self) -> dict[str, str]:
-        """The holders that were given up, with the reasons."""
+        """Return the reason for each dropped holder, by name."""
         return {str(getattr(holder, "name", holder)): why for holder, why in self._download.story().items()}
 
     async def run(self) -> bool:
-        """Fetch all missing pieces; returns False if no holder is left that has the rest.
+        """Fetch all missing pieces. Return False if no remaining holder has them.
 
         Raises:
-            LimitError: there is no room for the pieces.
+            LimitError: there is no space for the pieces.
             OSError: the pieces cannot be written.
         """
         loop = asyncio.get_running_loop()
@@ -147,53 +147,53 @@ class Transfer:
         try:
             while self._download.left:
                 self.news.clear()
-                self._ask_all()
-                if self.sought and not self._asking and self._download.hopeless:
-                    if not self._download.partial() or loop.time() - moved > GRACE:
+                self._send_requests()
+                if self.sought and not self._requests and self._download.hopeless:
+                    if not self._download.partial() or loop.time() - moved > STALL_TIMEOUT_SECONDS:
                         return False
-                elif self._asking:
+                elif self._requests:
                     moved = loop.time()
-                self._tell()
+                self._report_progress()
                 await self.news.wait()
-                for task in [task for task in self._asking if task.done()]:
-                    self._asking.discard(task)
+                for task in [task for task in self._requests if task.done()]:
+                    self._requests.discard(task)
                     task.result()
-            self._tell()
+            self._report_progress()
             return True
         finally:
-            for task in self._asking:
+            for task in self._requests:
                 task.cancel()
-            await asyncio.gather(*self._asking, return_exceptions=True)
+            await asyncio.gather(*self._requests, return_exceptions=True)
 
-    def _tell(self) -> None:
+    def _report_progress(self) -> None:
         if self._told is not None:
             self._told(self._before + self._download.received, self._size)
 
-    def _ask_all(self) -> None:
-        """Send questions to all holders in turn, until the windows are full."""
+    def _send_requests(self) -> None:
+        """Send requests to the holders round-robin, until the windows are full."""
         loop = asyncio.get_running_loop()
         asked = True
         while asked:
             asked = False
-            for holder, under_way in self._holders.items():
-                if under_way >= WINDOW or len(self._asking) >= ASKS:
+            for holder, in_flight in self._holders.items():
+                if in_flight >= MAX_REQUESTS_PER_HOLDER or len(self._requests) >= MAX_REQUESTS_PER_BLOB:
                     continue
                 ask = self._download.next(holder, loop.time())
                 if ask is not None:
                     self._holders[holder] += 1
-                    task = loop.create_task(self._ask(holder, ask))
+                    task = loop.create_task(self._request(holder, ask))
                     task.add_done_callback(lambda _: self.news.set())
-                    self._asking.add(task)
+                    self._requests.add(task)
                     asked = True
 
-    async def _ask(self, holder: Holder, ask: Ask) -> None:
+    async def _request(self, holder: Holder, ask: Ask) -> None:
         download = self._download
         try:
-            async with asyncio.timeout(PATIENCE):
+            async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 source = await holder.source()
                 answer = await source.pieces(cid=self._cid.binary, first=ask.first, count=ask.count)
         except TimeoutError:
-            download.failed(ask, f"did not send a piece within {PATIENCE:g} s")
+            download.failed(ask, f"did not send a piece within {REQUEST_TIMEOUT_SECONDS:g} s")
         except WetwareError as error:
             holder.failed()
             download.failed(ask, f"failed ({error})")

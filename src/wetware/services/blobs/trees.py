@@ -1,12 +1,11 @@
 """Blobs as read-only directories for programs.
 
-Rules that hold here:
+Invariants:
 
-1. A directory has links to the contents of the store: it is made once for all programs, and takes no room of
-   its own. Programs can only read it.
-2. A process holds the lock of a directory while one of its programs uses it; the directory is not removed
-   before (test_nothing_pinned_is_lost).
-3. All paths of a directory lie inside it: a manifest has none that leads out (`core/manifest.py`).
+1. A directory consists of hard links to the store's contents, so it is shared by all programs and takes no
+   extra space. Programs can only read it.
+2. A node holds a directory's lock while one of its programs is using it, which prevents its removal.
+3. No path escapes the directory, because manifests cannot contain such paths (`core/manifest.py`).
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ __all__ = ["Tree", "open_tree"]
 
 
 class Tree:
-    """A directory of a store, which is not removed while this object is open.
+    """A directory in a blob store, which is not removed while this object is open.
 
     Attributes:
         path: the path of the directory.
@@ -60,22 +59,22 @@ class Tree:
 
 
 def open_tree(store: BlobStore, cid: BlobCid) -> Tree:
-    """Make the directory of a blob, if necessary, and lock it.
+    """Create a blob's directory if necessary, and lock it.
 
     Raises:
         NoBlobError: the store does not have the blob.
-        LocalError: the blob is a file.
+        LocalError: the blob is a single file.
     """
     manifest = store.manifest(cid)
     if manifest is None:
         raise NoBlobError(f"the blob {cid} is not here")
     if not manifest.directory:
-        raise LocalError(f"the blob {cid} is a file, and programs are given directories")
+        raise LocalError(f"the blob {cid} is a file, but only directories can be mounted")
     trees = store.root / "trees"
     path = trees / cid.hex
     with store.locked():
         if not path.exists():
-            for left in trees.glob(".*"):  # drafts of killed processes
+            for left in trees.glob(".*"):  # left by killed processes
                 shutil.rmtree(left, ignore_errors=True)
             draft = trees / f".{secrets.token_hex(8)}"
             try:
@@ -108,8 +107,8 @@ def _link_all(store: BlobStore, cid: BlobCid, manifest: Manifest, root: Path) ->
             raise NoBlobError(f"a file of the blob {cid} is not here any more") from None
         except FileExistsError:
             raise LocalError(
-                f"{entry.path!r} and another name of the blob are one on the disk of this node"
+                f"{entry.path!r} collides with another of the blob's paths on this node's file system"
             ) from None
-        except OSError:  # too many links, or none on this file system
+        except OSError:  # too many hard links, or the file system has none
             with contextlib.suppress(FileNotFoundError):
                 shutil.copyfile(content, path)

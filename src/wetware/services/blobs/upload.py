@@ -1,7 +1,7 @@
-"""Uploads: blobs made of bytes that a program writes, whose CID is known only at the end.
+"""Uploads: blobs built from bytes that a program writes, whose CID is known only at the end.
 
-An upload has a folder beside those of transfers, under a random name, and reserves its room as it grows. At
-its end it becomes a transfer. So the folder of a killed process is removed as that of a transfer.
+An upload has a randomly named folder next to those of transfers, and reserves space as it grows. When it
+finishes, it becomes a transfer. The folder of a killed process is cleaned up like that of a transfer.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ if TYPE_CHECKING:
 
 __all__ = ["Upload"]
 
-_STEP: Final = 64 << 20
-"""The maximum reservation at a time. Reservations start small, since they evict other blobs."""
+_MAX_RESERVATION_BYTES: Final = 64 << 20
+"""The maximum size of one reservation. Reservations start small, since they evict other blobs."""
 
 
 class Upload:
-    """An upload under way; to be closed. Its methods wait for the disk, and run one at a time.
+    """An upload in progress, which must be closed. Its methods block on disk I/O, and run one at a time.
 
     Args:
-        store: the store that gets the blob.
+        store: the store that receives the blob.
         viewer: the account that uploads, and gets a hold on the blob.
-        limit: the maximum bytes that the account may keep; None for no limit.
+        limit: the maximum bytes that the account may store; None for no limit.
     """
 
     def __init__(self, store: BlobStore, viewer: Viewer = NODE, limit: int | None = None) -> None:
@@ -44,13 +44,13 @@ class Upload:
         self._limit = limit
         self._store = store
         self._folder = store.root / "incoming" / secrets.token_hex(DIGEST_SIZE)
-        self._turn = threading.Lock()
+        self._lock = threading.Lock()
         self._entries: list[Entry] = []
-        self._path: str | None = None  # of the file under way; None before the first one
+        self._path: str | None = None  # of the current file; None before the first one
         self._executable = False
         self._hashes: list[bytes] = []
-        self._rest = bytearray()  # the beginning of the next piece
-        self._size = self._used = self._room = 0
+        self._rest = bytearray()  # the incomplete next piece
+        self._size = self._used = self._reserved = 0
         self._descriptor = -1
         with store.locked():
             self._folder.mkdir(mode=0o700)
@@ -58,24 +58,26 @@ class Upload:
             lock(self._descriptor)
 
     def file(self, path: str, *, executable: bool = False) -> None:
-        """Begin a file of a directory; the following writes are its content.
+        """Start the next file of a directory. The following writes are its content.
 
         Raises:
-            LocalError: the path is empty, or the blob is one file without a path.
+            LocalError: the path is empty, or the blob was started as a single file.
             LimitError: there are too many files.
         """
-        with self._turn:
+        with self._lock:
             self._check()
             if not path or self._path == "":
-                raise LocalError("a blob is one file without a path, or a directory of files with theirs")
+                raise LocalError("invalid path: a blob is one unnamed file, or a directory of named files")
             self._end_file()
             if len(self._entries) >= MAX_FILES:
-                raise LimitError(f"a blob has at most {MAX_FILES} files", limit="files", allowed=MAX_FILES)
+                raise LimitError(
+                    f"a blob can have at most {MAX_FILES} files", limit="files", allowed=MAX_FILES
+                )
             self._path, self._executable = path, executable
 
     def write(self, content: bytes | memoryview) -> None:
-        """Add bytes to the file under way. Raises `LimitError` where there is no room."""
-        with self._turn:
+        """Append bytes to the current file. Raises `LimitError` if there is no space."""
+        with self._lock:
             self._check()
             self._path = self._path or ""
             self._rest += content
@@ -84,8 +86,8 @@ class Upload:
                 del self._rest[:PIECE]
 
     def finish(self) -> BlobCid:
-        """Move the blob into the store; returns its CID. Raises as `Manifest` and `Incoming`."""
-        with self._turn:
+        """Move the blob into the store and return its CID. Raises like `Manifest` and `Incoming`."""
+        with self._lock:
             self._check()
             directory = bool(self._path)
             self._path = self._path or ""
@@ -100,7 +102,7 @@ class Upload:
                         (self._folder / f"-{number}").replace(self._folder / entry.content.key)
                 place = self._store.root / "incoming" / cid.hex
                 with self._store.locked():
-                    self._store.space.drop_unused(place)  # the remains of a killed transfer of the same blob
+                    self._store.space.drop_unused(place)  # left by a killed transfer of the same blob
                     if not place.exists():
                         self._folder.rename(place)
                     os.close(self._descriptor)
@@ -108,7 +110,7 @@ class Upload:
                 incoming = Incoming(self._store, cid, manifest, viewer=self._viewer)
                 try:
                     if not all(incoming.here):
-                        raise LimitError("there is no room for the blob beside what else comes here")
+                        raise LimitError("the upload was evicted by other transfers: the store is too full")
                     incoming.finish()
                 finally:
                     incoming.close()
@@ -134,7 +136,7 @@ class Upload:
 
     def _check(self) -> None:
         if self._descriptor < 0:
-            raise ClosedError("this upload is finished: begin another one")
+            raise ClosedError("this upload is finished: start a new one")
 
     def _end_file(self) -> None:
         if self._path is None:
@@ -147,13 +149,13 @@ class Upload:
 
     def _put(self, piece: bytes) -> None:
         self._used += room_for(len(piece))
-        if self._used > self._room:
+        if self._used > self._reserved:
             with self._store.locked():
-                step = min(_STEP, self._used)
+                step = min(_MAX_RESERVATION_BYTES, self._used)
                 self._store.space.make(step)
-                self._room += step
+                self._reserved += step
                 with (self._folder / ROOM).open("ab") as file:
-                    file.truncate(self._room)
+                    file.truncate(self._reserved)
         self._hashes.append(digest_of(piece))
         with (self._folder / f"-{len(self._entries)}").open("ab") as file:
             file.write(piece)

@@ -1,9 +1,9 @@
-"""Capabilities by name: the store that each node has.
+"""The capability store: each node's registry of named capabilities.
 
     await store.set("greeter", Greeter())
     greeter = await store.get("greeter", GreeterClient)
 
-`store` has the class for programs; `server` is the node's part.
+`store` is the client for programs; `server` is the node's side.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The liveness of a capability: whether its provider is still there."""
+"""Checks whether the provider of a capability is still alive."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 __all__ = ["answers", "end_of", "is_lost", "is_remote", "probe"]
 
 _NO_INTERFACE: Final = 0x8E3C5E0A1F8B7D42
-"""An interface that no object has: a living provider answers `unimplemented`."""
+"""An interface id that no object implements, so a live provider responds with `unimplemented`."""
 
 
 def end_of(capability: Client) -> Any:
-    """The object that calls to a capability reach from here, behind all membranes."""
+    """Return the local object that calls to a capability end up at, behind all membranes."""
     hook: Any = hook_of(capability)
     end = hook.resolved()
     while (inner := getattr(end, "inner", None)) is not None:
@@ -32,21 +32,21 @@ def end_of(capability: Client) -> Any:
 
 
 def is_lost(capability: Client) -> bool:
-    """Whether every call is known to fail: the connection has ended, or the capability was revoked."""
+    """Return whether calls are known to fail, because the connection closed or the capability was revoked."""
     end = end_of(capability)
     connection = getattr(end, "connection", None)
     return isinstance(end, BrokenCap) or (connection is not None and connection.error is not None)
 
 
 def is_remote(capability: Client) -> bool:
-    """Whether a capability is behind a connection, so that only an answer shows that its provider lives."""
+    """Return whether a capability is behind a connection, so that only a response proves it alive."""
     return getattr(end_of(capability), "connection", None) is not None
 
 
 def probe(capability: Client, lost: Callable[[], object]) -> Answer:
-    """Ask the provider for an answer of any kind; `lost` is called if it is gone, however late."""
+    """Ping the provider. `lost` is called if it turns out to be gone, however long that takes."""
     hook = hook_of(capability)
-    assert hook is not None, "a store keeps no null"
+    assert hook is not None, "a store never holds a null capability"
 
     def answered(answer: Answer) -> None:
         if isinstance(answer.failure, BrokenError):
@@ -58,7 +58,7 @@ def probe(capability: Client, lost: Callable[[], object]) -> Answer:
 
 
 async def answers(capability: Client) -> bool:
-    """Whether the provider is there. It may take any time to answer."""
+    """Ping the provider, without a timeout, and return whether it is alive."""
     answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
     lost: list[bool] = []
     question = probe(capability, lambda: lost.append(True))

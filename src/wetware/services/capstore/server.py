@@ -1,20 +1,18 @@
-"""The capability store of a node, and its handles: `capstore.capnp`.
+"""A node's capability store and its handles: `capstore.capnp`.
 
-Rules that hold here:
+Invariants:
 
-1. A handle reads, writes, or both, within its namespace; a handle made from it can do no more
-   (test_a_handle_can_only_be_narrowed). To write the names of the whole cluster is a right of its own
-   (test_who_may_set_the_names_of_the_cluster).
-2. An entry counts for the account through whose handle it was set. A revoked account's entries are deleted,
-   and its handles refuse every call (test_a_revoked_account).
-3. An entry whose provider is gone is shown as lost: at once where the provider was connected with this node,
-   and after `PROBE` seconds where it is reached through another one (test_a_provider_behind_another_node).
-4. A caller that waits for changes costs nothing until there are some.
-5. Names that begin with `cluster/` are those of the whole cluster: what is set, or deleted, under them goes
-   through `SharedNames`, which keep the table in line. Their entries of other nodes are an `Elsewhere`, whose
-   loss the other node tells.
+1. A handle can read, write or both, within its namespace. A handle derived from it never has more rights.
+   Writing cluster-wide names is a separate right.
+2. An entry counts toward the account whose handle set it. When an account is revoked, its entries are deleted
+   and its handles reject every call.
+3. An entry whose provider is gone is marked as lost: immediately if the provider was connected to this node,
+   and within `PROBE_INTERVAL_SECONDS` if it is reached through another node.
+4. A caller that watches for changes costs nothing until there are some.
+5. Names that start with `cluster/` are cluster-wide. Writes to them go through `SharedNames`, which keeps the
+   table in sync. An entry provided by another node is an `Elsewhere`, and that node reports its loss.
 
-The named tests are in `tests/services/test_capstore.py`.
+Tested in `tests/services/test_capstore.py`.
 """
 
 from __future__ import annotations
@@ -35,7 +33,7 @@ from wetware.schema.capstore_capnp import (
     VersionedStore_Server,
     VersionedStore_State,
 )
-from wetware.services.capstore.core.table import ENTRIES, NAMES, PAGE, Change, Table
+from wetware.services.capstore.core.table import ENTRIES, NAMES, PAGE_SIZE, Change, Table
 from wetware.services.capstore.liveness import is_lost, is_remote, probe
 from wetware.services.capstore.shared_names import Elsewhere, is_shared
 
@@ -52,7 +50,7 @@ __all__ = ["CAP_STORE", "CapStoreServer", "NodeStore"]
 K = TypeVar("K")
 
 CAP_STORE: Final = "capStore"
-"""The name of the store in policies; with one of `_RIGHTS` behind a colon, that alone."""
+"""The name of the grant in policies. `capStore:RIGHT` grants only one of `_RIGHTS`."""
 _RIGHTS: Final = {
     "read": {"read"},
     "write": {"write", "cluster"},
@@ -61,19 +59,19 @@ _RIGHTS: Final = {
 }
 """The rights of handles, by their names in policies.
 
-`cluster` is to write the names of the whole cluster, `write` all others.
+`cluster` allows writing cluster-wide names, and `write` all other names.
 """
 
 _WATCHES: Final = "watchers of the capability store"
-_OF_NODE: Final = {ENTRIES: 16_384, NAMES: 1 << 20, _WATCHES: 4096}
-_OF_ACCOUNT: Final = {ENTRIES: 1024, NAMES: 64 << 10, _WATCHES: 256}
+_NODE_LIMITS: Final = {ENTRIES: 16_384, NAMES: 1 << 20, _WATCHES: 4096}
+_ACCOUNT_LIMITS: Final = {ENTRIES: 1024, NAMES: 64 << 10, _WATCHES: 256}
 
-SWEEP: Final = 0.5
-"""Seconds between two looks for lost providers."""
-PROBE: Final = 5.0
-"""Seconds between two probes of providers that are reached through other nodes."""
-AT_ONCE: Final = 1000
-"""Entries that one sweep checks."""
+SWEEP_INTERVAL_SECONDS: Final = 0.5
+"""How often to check for lost providers."""
+PROBE_INTERVAL_SECONDS: Final = 5.0
+"""How often to ping providers that are reached through other nodes."""
+SWEEP_BATCH_SIZE: Final = 1000
+"""The number of entries that one sweep checks."""
 
 _STATES: Final = {
     "live": VersionedStore_State.LIVE,
@@ -83,7 +81,7 @@ _STATES: Final = {
 
 
 class _Holder:
-    """An account that holds handles: its quota, and the reason why it was revoked, if it was."""
+    """The state that an account's handles share: its quota, and any revocation."""
 
     __slots__ = ("__weakref__", "account", "quota", "revoked")
 
@@ -94,10 +92,10 @@ class _Holder:
 
 
 class NodeStore(Generic[K]):
-    """The store of one node; accounts are of the type K.
+    """The capability store of one node. `K` is the type of accounts.
 
     Args:
-        shared: makes the part of this node in the names of its cluster, at their first use.
+        shared: creates this node's view of the cluster-wide names, on first use.
 
     Attributes:
         table: the entries of the store.
@@ -108,27 +106,27 @@ class NodeStore(Generic[K]):
         self.table: Table[Client | Elsewhere] = Table()
         self._make_shared = shared
         self._shared: SharedNames | None = None
-        self.quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
+        self.quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
         self._watching: dict[asyncio.Future[None], str] = {}
         self._probes: dict[str, Answer] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._sweeps = 0
-        self._at = ""
+        self._sweep_cursor = ""
 
     def handle(self, account: K | None = None) -> CapStoreServer:
-        """A handle with all rights, for an account; None stands for the node itself."""
+        """Return a handle with all rights for an account. None means the node itself."""
         quota = self.quotas.node if account is None else self.quotas.of(account)
         holder = _Holder(account, quota)
         self._holders.add(holder)
         return CapStoreServer(self, holder)
 
     def client(self) -> VersionedStore:
-        """A client of the store for the node itself."""
+        """Return a client of the store for the node itself."""
         return VersionedStore(hook_of(self.handle()))
 
     def granted(self, account: K, grant: Any) -> CapStoreServer | None:
-        """The handle that a grant (of names) gives to an account; None for none."""
+        """Return the handle that a grant gives to an account, or None if it does not include the store."""
         if CAP_STORE in grant:
             return self.handle(account)
         named = [rights for name, rights in _RIGHTS.items() if f"{CAP_STORE}:{name}" in grant]
@@ -140,7 +138,7 @@ class NodeStore(Generic[K]):
         )
 
     def revoke(self, account: K, why: str) -> None:
-        """Delete the entries of an account, and have its handles refuse every call."""
+        """Delete an account's entries, and make its handles reject every call."""
         for holder in list(self._holders):
             if holder.account == account:
                 holder.revoked = why
@@ -152,7 +150,7 @@ class NodeStore(Generic[K]):
             self.changed(name)
 
     def shared(self, name: str) -> SharedNames | None:
-        """The names of the cluster, if this name, or beginning of names, is one of them."""
+        """Return the `SharedNames` if this name or prefix is cluster-wide, else None."""
         if self._shared is None and is_shared(name) and self._make_shared is not None:
             self._shared = self._make_shared()
         return self._shared if is_shared(name) else None
@@ -162,33 +160,33 @@ class NodeStore(Generic[K]):
         self._make_shared = shared
 
     async def leave(self) -> None:
-        """End the part of this node in the names of its cluster."""
+        """Stop taking part in the cluster-wide names."""
         shared, self._shared, self._make_shared = self._shared, None, None
         if shared is not None:
             await shared.close()
 
     # --- changes ---
     def changed(self, name: str) -> None:
-        """An entry was changed here: tell the cluster, where it knows the name, and as `told`."""
+        """Handle a local change: propagate it to the cluster if the name is shared, then call `told`."""
         if self._shared is not None and is_shared(name):
             self._shared.changed(name)
         self.told(name)
 
     def told(self, name: str) -> None:
-        """An entry has changed: tell those who wait for it, and look after its provider."""
+        """Wake the watchers of a changed entry, and restart the liveness checks of its provider."""
         if (question := self._probes.pop(name, None)) is not None:
             question.cancel()
         for waiting, prefix in self._watching.items():
             if name.startswith(prefix) and not waiting.done():
                 waiting.set_result(None)
-        self._look_again()
+        self._schedule_sweep()
 
-    def _look_again(self) -> None:
+    def _schedule_sweep(self) -> None:
         if self._timer is None and len(self.table):
-            self._timer = asyncio.get_running_loop().call_later(SWEEP, self._tick)
+            self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._tick)
 
     async def change(self, prefix: str) -> None:
-        """Wait until an entry whose name begins with `prefix` has changed."""
+        """Wait until an entry whose name starts with `prefix` changes."""
         waiting: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._watching[waiting] = prefix
         try:
@@ -200,37 +198,37 @@ class NodeStore(Generic[K]):
     def _tick(self) -> None:
         self._timer = None
         self._sweeps += 1
-        self.sweep(ask=self._sweeps % round(PROBE / SWEEP) == 0)
-        self._look_again()
+        self.sweep(ask=self._sweeps % round(PROBE_INTERVAL_SECONDS / SWEEP_INTERVAL_SECONDS) == 0)
+        self._schedule_sweep()
 
     def sweep(self, *, ask: bool) -> None:
         """Check the next entries for lost providers; with `ask`, probe those behind a connection."""
         for name in [name for name, question in self._probes.items() if question.done]:
             del self._probes[name]
-        entries, self._at = self.table.held(self._at, AT_ONCE)
+        entries, self._sweep_cursor = self.table.held(self._sweep_cursor, SWEEP_BATCH_SIZE)
         for name, held in entries:
             if isinstance(held, Elsewhere):
                 continue
             if is_lost(held):
                 self.lose(name, held)
             elif ask and name not in self._probes and is_remote(held):
-                # one probe at a time: for a paused guest, they would pile up in its channel
+                # One probe at a time, or they would pile up in the channel of a paused guest.
                 self._probes[name] = probe(held, partial(self.lose, name, held))
 
     def look(self, name: str) -> None:
-        """See whether the provider of an entry is known to be gone."""
+        """Mark an entry as lost if its provider is already known to be gone."""
         if self.table.version(name):
             held = self.table.get(name)[0]
             if not isinstance(held, Elsewhere) and is_lost(held):
                 self.lose(name, held)
 
     def lose(self, name: str, held: Client | Elsewhere) -> None:
-        """The provider of a capability is gone."""
+        """Mark an entry as lost if it still holds `held`."""
         if self.table.lose(name, held):
             self.changed(name)
 
     def close(self) -> None:
-        """The node ends."""
+        """Stop the liveness checks."""
         if self._timer is not None:
             self._timer.cancel()
         for question in self._probes.values():
@@ -239,7 +237,7 @@ class NodeStore(Generic[K]):
 
 
 class CapStoreServer(VersionedStore_Server):
-    """A handle of the store: what its holder may do, in which namespace."""
+    """A handle for the store, with a namespace and a set of rights."""
 
     __slots__ = ("_cluster", "_holder", "_prefix", "_read", "_store", "_write")
 
@@ -263,7 +261,7 @@ class CapStoreServer(VersionedStore_Server):
     def narrowed(
         self, prefix: str = "", *, read: bool = True, write: bool = True, cluster: bool = True
     ) -> CapStoreServer:
-        """A handle that can do no more than this one."""
+        """Return a handle with at most the rights of this one."""
         return CapStoreServer(
             self._store,
             self._holder,
@@ -278,7 +276,7 @@ class CapStoreServer(VersionedStore_Server):
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
         if not self._read:
-            raise FailedError("this handle does not permit to read the capability store")
+            raise FailedError("this handle does not permit reading the capability store")
 
     def _check_write(self, name: str) -> None:
         """Check the right to write a name."""
@@ -286,10 +284,10 @@ class CapStoreServer(VersionedStore_Server):
             raise FailedError(self._holder.revoked)
         shared = is_shared(name)
         if not (self._cluster if shared else self._write):
-            what = f"names of the whole cluster, as {name!r} is" if shared else "to the capability store"
+            what = f"the cluster-wide name {name!r}" if shared else "to the capability store"
             right = "cluster" if shared else "node"
             raise FailedError(
-                f"this handle does not permit to write {what}: a node's policy grants that with "
+                f"this handle does not permit writing {what}: the node's policy must grant "
                 f"{CAP_STORE}:{right}"
             )
 
@@ -299,7 +297,7 @@ class CapStoreServer(VersionedStore_Server):
         store, name = self._store, self._prefix + id
         shared = store.shared(name)
         if shared is not None:
-            with contextlib.suppress(BrokenError):  # without a majority, what is known here has to do
+            with contextlib.suppress(BrokenError):  # without a quorum, fall back to the local state
                 await shared.refresh(name)
         store.look(name)
         held, version = store.table.get(name)
@@ -310,7 +308,7 @@ class CapStoreServer(VersionedStore_Server):
 
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix
-        self._store.shared(prefix)  # which begins to follow them
+        self._store.shared(prefix)  # starts following cluster-wide names
         while True:
             self._check()
             told = self._store.table.changes(prefix, since)
@@ -318,7 +316,7 @@ class CapStoreServer(VersionedStore_Server):
                 return {"relist": True}
             changes, revision = told
             if changes:
-                return {"changes": self._told(changes), "revision": revision}
+                return {"changes": self._to_entries(changes), "revision": revision}
             since = revision
             self._holder.quota.take(_WATCHES)
             try:
@@ -326,7 +324,9 @@ class CapStoreServer(VersionedStore_Server):
             finally:
                 self._holder.quota.add(_WATCHES, -1)
 
-    def _told(self, changes: Sequence[Change]) -> list[VersionedStore_Entry | VersionedStore_Entry_Fields]:
+    def _to_entries(
+        self, changes: Sequence[Change]
+    ) -> list[VersionedStore_Entry | VersionedStore_Entry_Fields]:
         start = len(self._prefix)
         return [
             {"id": name[start:], "version": version, "state": _STATES[state]}
@@ -338,12 +338,12 @@ class CapStoreServer(VersionedStore_Server):
         behind = self._prefix + after if after else ""
         if (shared := self._store.shared(self._prefix + prefix)) is not None:
             await shared.refresh(self._prefix + prefix)
-        table, asked = self._store.table, (self._prefix + prefix, behind, min(limit or PAGE, PAGE))
+        table, asked = self._store.table, (self._prefix + prefix, behind, min(limit or PAGE_SIZE, PAGE_SIZE))
         for change in table.page(*asked)[0]:
             if change.state == "live":
                 self._store.look(change.name)
         changes, more = table.page(*asked)
-        return {"entries": self._told(changes), "more": more, "revision": table.revision}
+        return {"entries": self._to_entries(changes), "more": more, "revision": table.revision}
 
     # --- writing ---
     async def set(self, *, id: str, cap: Client, context: Any) -> Any:  # noqa: A002 - the schema's
@@ -352,9 +352,9 @@ class CapStoreServer(VersionedStore_Server):
 
     async def _set(self, name: str, capability: Client, expected: int | None = None) -> int:
         if not capability:
-            raise LocalError("what is stored is a capability, and not nothing; `delete` deletes an entry")
+            raise LocalError("cannot store a null capability; use `delete` to remove an entry")
         if not name:
-            raise LocalError("a capability is stored under a name, and not under nothing")
+            raise LocalError("the name of a capability cannot be empty")
         name = self._prefix + name
         if (shared := self._store.shared(name)) is not None:
             return await shared.set(name, capability, self._holder.quota, expected)
@@ -383,10 +383,10 @@ class CapStoreServer(VersionedStore_Server):
             self._store.changed(name)
         return {"deleted": deleted}
 
-    # --- narrower handles ---
+    # --- restricted handles ---
     async def namespace(self, *, name: str, context: Any) -> Any:
         if not name:
-            raise LocalError("a namespace has a name")
+            raise LocalError("the name of a namespace cannot be empty")
         return {"store": self.narrowed(f"{name}/")}
 
     async def read_only(self, *, context: Any) -> Any:

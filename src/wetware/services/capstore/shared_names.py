@@ -1,4 +1,4 @@
-"""The interface between a node's capability store and the names that its whole cluster knows."""
+"""The interface between a node's capability store and the cluster-wide names."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ if TYPE_CHECKING:
 __all__ = ["SHARED", "Elsewhere", "SharedNames", "is_shared"]
 
 SHARED: Final = "cluster/"
-"""The beginning of the names that the whole cluster knows."""
+"""The prefix of cluster-wide names."""
 
 
 _SHARED_NAME: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED}")
 
 
 def is_shared(name: str) -> bool:
-    """Return True if the whole cluster knows a name: it starts with `SHARED`, also in a tenant's prefix."""
+    """Return True if a name is cluster-wide: it starts with `SHARED`, optionally after a tenant's prefix."""
     return _SHARED_NAME.match(name) is not None
 
 
 class Elsewhere(NamedTuple):
-    """The place of a capability that another node keeps.
+    """The location of a capability that another node holds.
 
     Attributes:
-        home: the peer id and the start of that node.
-        number: the capability's number there.
+        home: that node's peer id and server number.
+        number: the capability's number on that node.
     """
 
     home: str
@@ -36,30 +36,30 @@ class Elsewhere(NamedTuple):
 
 
 class SharedNames(Protocol):
-    """The names that the whole cluster knows, as one node takes part in them."""
+    """One node's access to the cluster-wide names."""
 
     async def set(self, name: str, capability: Client, quota: Quota, expected: int | None = None) -> int:
-        """Keep a capability for the cluster; the version of its entry.
+        """Publish a capability to the cluster, and return the entry's version.
 
         Args:
-            name: the name, which begins with `SHARED`.
-            capability: the capability, which this node keeps.
-            quota: that of the account for which it is kept.
-            expected: the version that the entry has to have; 0: there is none, or it is lost. Where it has
-                another one, nothing is done, and 0 returned. To be called after `refresh`.
+            name: the name, which starts with `SHARED`.
+            capability: the capability, which this node holds.
+            quota: the quota of the account that sets it.
+            expected: the version that the entry must have, or 0 if it must be missing or lost. On a mismatch,
+                nothing changes and 0 is returned. Call `refresh` first.
         """
 
     async def delete(self, name: str, version: int) -> bool:
-        """Delete an entry everywhere, if it has this version or 0 is given."""
+        """Delete an entry on all nodes if it has this version (any, for 0)."""
 
     async def refresh(self, prefix: str) -> None:
-        """Bring the entries whose names begin with `prefix` up to date."""
+        """Bring the entries whose names start with `prefix` up to date."""
 
     async def fetch(self, place: Elsewhere) -> Client:
-        """Get a capability from the node that keeps it. Raises a `BrokenError` where it is gone."""
+        """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
 
     def changed(self, name: str) -> None:
-        """An entry was lost or deleted at this node: tell the others, if it was kept here."""
+        """Tell the other nodes that an entry was lost or deleted here, if this node held it."""
 
     async def close(self) -> None:
-        """End this node's part."""
+        """Stop taking part in the cluster-wide names."""

@@ -1,4 +1,4 @@
-"""The class of capability stores, for programs that were given one: on the host, and inside guests.
+"""The client for a capability store, used by host programs and by guests.
 
     store = store_of(session)
     await store.set("greeter", Greeter())
@@ -29,12 +29,12 @@ C = TypeVar("C", bound=Client)
 
 
 class Entry(NamedTuple):
-    """An entry of a store.
+    """An entry of a capability store.
 
     Attributes:
         name: the name.
-        version: the version, which is another one each time that the entry is set.
-        state: `live`, `lost` (the provider is gone) or, among changes, `deleted`.
+        version: the version, which changes each time the entry is set.
+        state: `live`, `lost` (the provider is gone) or, from `watch`, `deleted`.
     """
 
     name: str
@@ -43,20 +43,20 @@ class Entry(NamedTuple):
 
 
 def store_of(session: Session) -> Store:
-    """The store of a session. Raises `LocalError` where none was granted."""
+    """Return the capability store of a session. Raises `LocalError` if none was granted."""
     if not session.cap_store:
         raise LocalError(
-            "this session holds no capability store: a node's policy has to grant 'capStore', and whoever "
-            "spawns a program has to hand it on"
+            "this session has no capability store: the node's policy must grant 'capStore', and a program's "
+            "spawner must pass it on"
         )
     return Store(session.cap_store)
 
 
 class Store:
-    """A capability store.
+    """A client for a capability store.
 
     Attributes:
-        capability: the store itself, to be handed to others.
+        capability: the underlying capability, which can be passed to others.
     """
 
     __slots__ = ("capability",)
@@ -66,10 +66,10 @@ class Store:
 
     # --- entries ---
     async def set(self, name: str, capability: Client | Server) -> int:
-        """Keep a capability under a name, in the place of an earlier one; the version of the entry.
+        """Store a capability under a name, replacing any earlier one. Return the entry's version.
 
         Raises:
-            LimitError: the account has no room for the entry.
+            LimitError: the account's quota is full.
         """
         return (await self.capability.set(id=name, cap=capability)).version
 
@@ -78,34 +78,34 @@ class Store:
     @overload
     async def get(self, name: str, kind: type[C]) -> C: ...
     async def get(self, name: str, kind: type[C] | None = None) -> Client | C:
-        """The capability of a name.
+        """Return the capability that is stored under a name.
 
         Args:
             name: the name of the entry.
-            kind: the generated class of the interface; without it, the client knows no methods.
+            kind: the generated class of the interface. Without it, the client has no methods.
 
         Raises:
             RemoteError: there is no such entry.
             BrokenError: the provider of the capability is gone.
         """
         found = (await self.capability.get(id=name)).cap
-        return found if kind is None else found._as(kind)  # noqa: SLF001 - its way to cast
+        return found if kind is None else found._as(kind)  # noqa: SLF001 - clients are cast with `_as`
 
     async def delete(self, name: str, version: int = 0) -> bool:
-        """Delete an entry, if it has this version or 0 is given; False where there was none."""
+        """Delete an entry if it has this version (any, for 0). Return whether it was deleted."""
         return (await self.capability.delete(id=name, version=version)).deleted
 
     async def compare_and_set(self, name: str, capability: Client | Server, version: int = 0) -> int | None:
-        """Set an entry that has this version, or with 0 one that is missing or lost.
+        """Set an entry only if it has this version or, for 0, only if it is missing or lost.
 
-        Returns the new version; None where the entry has another one, and nothing was done.
+        Returns the new version, or None if the version did not match and nothing changed.
         """
         answer = await self.capability.compare_and_set(id=name, cap=capability, version=version)
         return answer.version if answer.done else None
 
-    # --- all of them ---
+    # --- listing and watching ---
     async def _list(self, prefix: str) -> tuple[list[Entry], int]:
-        """The entries, and the revision from which on `watch` tells what has changed."""
+        """Return the entries, and the revision from which to watch for changes."""
         found: list[Entry] = []
         revision: int | None = None
         while True:
@@ -116,9 +116,9 @@ class Store:
                 return found, revision
 
     async def watch(self, prefix: str = "") -> AsyncIterator[Entry]:
-        """The entries whose names begin with `prefix`, then each change.
+        """Yield the entries whose names start with `prefix`, and then each change.
 
-        The last state where several came at once.
+        If an entry changes several times in quick succession, only its latest state may be yielded.
         """
         known: dict[str, Entry] = {}
         revision = -1
@@ -145,22 +145,22 @@ class Store:
                 yield entry
 
     async def list(self, prefix: str = "") -> list[Entry]:
-        """The entries whose names begin with `prefix`, by name."""
+        """Return the entries whose names start with `prefix`, sorted by name."""
         return (await self._list(prefix))[0]
 
-    # --- handles that can do less ---
+    # --- restricted handles ---
     def namespace(self, name: str) -> Store:
-        """A store of the entries whose names begin with `name` and a slash, by the rest of their names."""
+        """Return a handle for the entries under `name/`, with that prefix removed from their names."""
         return Store(self.capability.namespace(name=name).store)
 
     def read_only(self) -> Store:
-        """The same store, to get, list and watch."""
+        """Return a handle that can only get, list and watch."""
         return Store(self.capability.read_only().store)
 
     def write_only(self) -> Store:
-        """The same store, to set and delete."""
+        """Return a handle that can only set and delete."""
         return Store(self.capability.write_only().store)
 
 
-def _entry(told: VersionedStore_Entry) -> Entry:
-    return Entry(told.id, told.version, VersionedStore_State(told.state).name.lower())
+def _entry(entry: VersionedStore_Entry) -> Entry:
+    return Entry(entry.id, entry.version, VersionedStore_State(entry.state).name.lower())

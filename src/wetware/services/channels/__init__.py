@@ -1,10 +1,10 @@
-"""Channels: values from senders to receivers, with the semantics of Go's.
+"""Channels: queues of values with the semantics of Go channels.
 
     jobs = Channel.make(str, capacity=8)
     await jobs.send("first")
     async for job in jobs: ...
 
-`channel` has the class for programs; `server` serves channels to them.
+`channel` is the client for programs; `server` serves channels over RPC.
 """
 
 from __future__ import annotations

@@ -1,19 +1,18 @@
-"""The class of channels, for programs that make one or were given one: on the host, and inside guests.
+"""The client for channels, used by host programs and by guests.
 
     jobs = Channel.make(str, capacity=8)            # in this process
-    await worker.start(jobs.receiver().capability)  # hand on less than all of it
+    await worker.start(jobs.receiver().capability)  # pass on a receive-only handle
     await jobs.send("first")
     await jobs.close()
 
-Rules that hold here:
+Invariants:
 
-1. No value is lost. A value whose `receive` was cancelled is in its place again, and so is one whose receiver
-   died before it could accept it: another receiver may then get it, a second time
-   (test_a_receiver_dies_with_a_value).
-2. A `send` that was cancelled, or whose channel's node was lost, has sent its value or has not.
-3. Of a `select` exactly one case happens (test_select_over_the_network).
+1. Delivery is at least once. A value is put back if its `receive` is cancelled, or if its receiver dies
+   before acknowledging it. Another receiver may then get it a second time.
+2. If a `send` is cancelled, or the channel's node is lost, the value may or may not have been sent.
+3. Exactly one case of a `select` takes effect.
 
-The named tests are in `tests/services/test_channels.py`.
+Tested in `tests/services/test_channels.py`.
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ class ChannelClosedError(ClosedError):
 
 
 class Channel(Generic[T]):
-    """A channel of values of one kind, or a handle that can do less.
+    """A channel of values of one type, or a restricted handle for one.
 
     Args:
         capability: a `Chan`, `Sender`, `Recver`, `SendCloser` or `Closer`.
@@ -56,7 +55,7 @@ class Channel(Generic[T]):
             AnyPointer.
 
     Attributes:
-        capability: the channel's capability, to be handed to others.
+        capability: the underlying capability, which can be passed to others.
     """
 
     __slots__ = ("_plain", "_receiver", "capability", "kind")
@@ -69,52 +68,51 @@ class Channel(Generic[T]):
 
     @classmethod
     def make(cls, kind: type[T], capacity: int = 0) -> Channel[T]:
-        """Make a channel in this process.
+        """Create a channel in this process.
 
         Args:
             kind: the type of the values.
-            capacity: the number of values that the buffer holds; with 0, a sender waits until a receiver has
-                its value.
+            capacity: the buffer size in values. With 0, a sender waits until a receiver has taken its value.
         """
         return cls(new_channel(capacity), kind)
 
     @classmethod
     async def make_at(cls, session: Session, kind: type[T], capacity: int = 0) -> Channel[T]:
-        """Make a channel at the node of a session: it outlives this process while others hold it.
+        """Create a channel on a session's node. It outlives this process while others hold it.
 
         Raises:
-            LocalError: the session holds no `channels`.
-            LimitError: the account has too many.
+            LocalError: the session was not granted `channels`.
+            LimitError: the account has too many channels.
         """
         for extra in session.extra:
             if extra.name == CHANNELS:
                 made = await Channels(hook_of(extra.client)).make(capacity=capacity)
                 return cls(made.channel, kind)
-        raise LocalError("this session holds no maker of channels: the node's policy has to grant 'channels'")
+        raise LocalError("this session cannot create channels: the node's policy must grant 'channels'")
 
-    # --- what it is for ---
+    # --- sending and receiving ---
     async def send(self, value: T) -> None:
-        """Send a value; returns once the value is in the buffer, or a receiver has it.
+        """Send a value, and return once it is in the buffer or a receiver has it.
 
         Raises:
             RemoteError: the channel is closed.
             BrokenError: there is no receiver left, or the channel's node is lost.
-            LimitError: too many values wait in the channel.
+            LimitError: too many values are waiting in the channel.
         """
         await self.capability.send(value=self._checked(value))
 
     async def receive(self) -> T:
-        """The next value.
+        """Wait for the next value and return it.
 
         Raises:
-            ChannelClosedError: the channel is closed, and empty.
-            BrokenError: nobody can send any more, or the channel's node is lost.
+            ChannelClosedError: the channel is closed and empty.
+            BrokenError: there is no sender left, or the channel's node is lost.
         """
         if self._receiver is None and not self._plain:
             try:
                 self._receiver = await Receiver.at(self.capability)
             except (UnimplementedError, FailedError):
-                self._plain = True  # a channel of the original, or one behind a membrane
+                self._plain = True  # a Go middleware channel, or one behind a membrane
         if self._receiver is not None:
             value = await self._receiver.next(self._read)
             if value is None:
@@ -123,7 +121,7 @@ class Channel(Generic[T]):
         return await self._take()
 
     async def _take(self) -> T:
-        """As `receive`, where the channel's host knows no `Receiving`."""
+        """Implement `receive` for a channel whose host does not support `Receiving`."""
         call = self.capability.take()
         try:
             answer = await call
@@ -144,10 +142,10 @@ class Channel(Generic[T]):
             raise ChannelClosedError(str(error)) from None
 
     async def close(self) -> None:
-        """Close the channel for senders; values in the buffer are still received.
+        """Close the channel for senders. Buffered values can still be received.
 
         Raises:
-            RemoteError: the channel is closed already.
+            RemoteError: the channel is already closed.
         """
         await self.capability.close()
 
@@ -160,30 +158,30 @@ class Channel(Generic[T]):
         except ChannelClosedError:
             raise StopAsyncIteration from None
 
-    # --- handles that can do less ---
+    # --- restricted handles ---
     def sender(self) -> Channel[T]:
-        """A handle that can send."""
+        """Return a handle that can only send."""
         return Channel(self.capability.new_sender().sender, self.kind)
 
     def receiver(self) -> Channel[T]:
-        """A handle that can receive."""
+        """Return a handle that can only receive."""
         return Channel(self.capability.new_recver().recver, self.kind)
 
     def closer(self) -> Channel[T]:
-        """A handle that can close."""
+        """Return a handle that can only close."""
         return Channel(self.capability.new_closer().closer, self.kind)
 
     def send_closer(self) -> Channel[T]:
-        """A handle that can send and close."""
+        """Return a handle that can only send and close."""
         return Channel(self.capability.new_send_closer().send_closer, self.kind)
 
     # --- values ---
     def _checked(self, value: Any) -> Any:
         kind: Any = self.kind
         if issubclass(kind, Client):
-            return value  # another value than a capability is refused when it is written
+            return value  # anything but a capability is rejected during serialization
         if kind is not object and not isinstance(value, kind):
-            raise LocalError(f"this channel is one of {kind.__name__}, and not of {type(value).__name__}")
+            raise LocalError(f"this channel carries {kind.__name__}, not {type(value).__name__}")
         return value
 
     def _read(self, value: AnyPointerReader) -> T:
@@ -200,9 +198,9 @@ class Channel(Generic[T]):
 
 
 async def _reject(call: Any) -> None:
-    """Give back the value that a cancelled call has taken.
+    """Put back the value that a cancelled call has taken.
 
-    An answer that comes later is released by itself.
+    A response that arrives later is released automatically, which has the same effect.
     """
     if call.done:
         with contextlib.suppress(WetwareError):
@@ -213,9 +211,9 @@ class Selected(NamedTuple):
     """The outcome of a `select`.
 
     Attributes:
-        case: the number of the case that has happened, from 0 on.
-        value: the received value; None where the case was to send, or the channel is closed.
-        open: whether the channel of the case was open.
+        case: the zero-based index of the case that took effect.
+        value: the received value; None for a send, or if the channel is closed.
+        open: whether the case's channel was open.
     """
 
     case: int
@@ -224,19 +222,19 @@ class Selected(NamedTuple):
 
 
 async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = True) -> Selected | None:
-    """Do exactly one of several cases, as soon as one is possible; of several possible ones, any.
+    """Wait until one of several cases can proceed, and perform exactly that one. Ties are broken randomly.
 
     Args:
-        *cases: a channel to receive from, or a tuple of a channel and a value to send.
-        wait: whether to wait; if not, the result is None where no case is possible now.
+        *cases: each is a channel to receive from, or a (channel, value) tuple to send.
+        wait: whether to wait. If false, return None when no case can proceed immediately.
 
     Raises:
-        LocalError: the channels are of several nodes, and one of the cases sends, or `wait` is false.
-        RemoteError: the possible case was to send to a closed channel.
-        BrokenError: there is nobody left at the other end of a channel, or a node is lost.
+        LocalError: the channels are on different nodes, and a case sends or `wait` is false.
+        RemoteError: the chosen case sends to a closed channel.
+        BrokenError: a channel has no holder left at its other end, or a node is lost.
     """
     if not cases:
-        raise LocalError("a select has at least one case")
+        raise LocalError("select needs at least one case")
     wanted = [_case(case) for case in cases]
     first = cases[0] if isinstance(cases[0], Channel) else cases[0][0]
     call = Selectable(hook_of(first.capability)).select(cases=wanted, poll=not wait)
@@ -249,9 +247,9 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
         receivers = [case for case in cases if isinstance(case, Channel)]
         if len(receivers) < len(cases) or not wait:
             raise LocalError(
-                "a select of channels of several nodes can only receive, and wait: make them on one node"
+                "a select across nodes can only receive, and must wait: create the channels on one node"
             ) from None
-        return await _first(receivers)
+        return await _receive_first(receivers)
     if answer.none:
         return None
     chosen = cases[answer.index]
@@ -275,8 +273,8 @@ def _selected(index: int, channel: Channel[Any], answer: Any) -> Selected:
     return Selected(index, value, open=True)
 
 
-async def _first(channels: Sequence[Channel[Any]]) -> Selected:
-    """Receive from all channels at once; keep the first value, and give back the others."""
+async def _receive_first(channels: Sequence[Channel[Any]]) -> Selected:
+    """Receive from all channels concurrently, keep the first value, and put back the others."""
     calls = {asyncio.ensure_future(_take(channel)): index for index, channel in enumerate(channels)}
     try:
         done, _ = await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)

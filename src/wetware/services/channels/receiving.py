@@ -1,13 +1,12 @@
-"""Receiving from a channel of another process: values on approval, named by numbers.
+"""Receives from a channel in another process, acknowledging values by sequence number.
 
-Rules that hold here:
+Invariants:
 
-1. A value is accepted once it was read. All values that a turn of the loop has accepted are reported
-   together, or with the next request for a value (test_what_was_received_is_told_once_a_turn).
-2. A value whose receiver has given up goes back, also where it was under way already
-   (test_a_cancelled_receive_loses_nothing).
+1. A value is accepted once it has been decoded. The acknowledgements of one event loop iteration are sent
+   together, or with the next request for a value.
+2. If a receive is cancelled, its value is put back, even if it was already in flight.
 
-The named tests are in `tests/services/test_channels.py`.
+Tested in `tests/services/test_channels.py`.
 """
 
 from __future__ import annotations
@@ -45,11 +44,11 @@ class Receiver:
 
     @classmethod
     async def at(cls, channel: Client) -> Receiver:
-        """A receiver of a channel. Raises `UnimplementedError` where its host knows none."""
+        """Create a receiver for a channel. Raises `UnimplementedError` if its host does not support that."""
         return cls((await Receivable(hook_of(channel)).receiving()).receiving)
 
     async def next(self, read: Callable[[AnyPointerReader], Any]) -> tuple[Any] | None:
-        """The next value as `read` returns it, in a tuple; None where the channel is closed and empty."""
+        """Return the next value, decoded by `read`, in a 1-tuple. Return None after the last one."""
         self._number = number = self._number + 1
         accepted, self._accepted = self._accepted, []
         try:
@@ -60,10 +59,9 @@ class Receiver:
         except (asyncio.CancelledError, Exception):
             self._capability.settle(accepted=accepted, rejected=[number])
             raise
+        # Defer the acknowledgement, so that it can ride on the next request of the task that gets this value.
         if not self._accepted:
-            self._turns.soon(
-                self._settle
-            )  # after the task that is given this value, which may ask for another
+            self._turns.soon(self._settle)
         self._accepted.append(number)
         return (value,)
 

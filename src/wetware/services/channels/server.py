@@ -1,17 +1,16 @@
 """Channels as capabilities: `channel.capnp`.
 
-Rules that hold here:
+Invariants:
 
-1. A handle can do what its interface says, and gives no handle that can do more
-   (test_handles_do_what_they_are_for).
-2. A channel lives as long as its handles. When the last handle that could send or close is gone, receivers
-   are told after the last value (test_the_last_sender_dies); when the last one that could receive is gone,
-   senders are told (test_the_last_receiver_dies).
-3. A value on approval is in its place again when its delivery is released: by the receiver, or with its
-   connection (test_a_receiver_dies_with_a_value).
-4. Waiting values and calls are bounded for the account that made the channel (test_an_account_is_bounded).
+1. A handle can do only what its interface declares, and cannot derive a handle with more rights.
+2. A channel lives as long as its handles. When the last handle that could send or close is released,
+   receivers get an error after the last value. When the last one that could receive is released, senders get
+   an error.
+3. A provisionally taken value is put back when its delivery is released, by the receiver or by the loss of
+   its connection.
+4. Waiting values and calls count toward the quota of the account that created the channel.
 
-The named tests are in `tests/services/test_channels.py`.
+Tested in `tests/services/test_channels.py`.
 """
 
 from __future__ import annotations
@@ -55,50 +54,50 @@ __all__ = ["CHANNELS", "ChanHandle", "NodeChannels", "new_channel"]
 K = TypeVar("K")
 
 CHANNELS: Final = "channels"
-"""The name of the session's maker of channels, and of its grant in policies."""
+"""The name of the channel factory in sessions, and of its grant in policies."""
 
 _OPEN: Final = "channels"
-_OF_NODE: Final = {_OPEN: 16_384, CALLS: 65_536, BYTES: 256 << 20}
-_OF_ACCOUNT: Final = {_OPEN: 1024, CALLS: 8192, BYTES: 32 << 20}
+_NODE_LIMITS: Final = {_OPEN: 16_384, CALLS: 65_536, BYTES: 256 << 20}
+_ACCOUNT_LIMITS: Final = {_OPEN: 1024, CALLS: 8192, BYTES: 32 << 20}
 MAX_CAPACITY: Final = 1 << 20
 MAX_CASES: Final = 256
 CLOSED: Final = "the channel is closed"
 
 
 class NodeChannels(Generic[K]):
-    """The channels that a node makes for accounts, which are of the type K.
+    """The channels that a node creates for accounts. `K` is the type of accounts.
 
     Attributes:
         quotas: the usage of each account.
     """
 
     def __init__(self) -> None:
-        self.quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
+        self.quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._makers: weakref.WeakSet[ChannelsServer] = weakref.WeakSet()
         self._made: weakref.WeakKeyDictionary[_Host, object] = weakref.WeakKeyDictionary()
 
     def maker(self, account: K) -> ChannelsServer:
-        """The capability with which an account makes channels."""
+        """Return the capability with which an account creates channels."""
         maker = ChannelsServer(account, self.quotas.of(account), self._made)
         self._makers.add(maker)
         return maker
 
     def revoke(self, account: K, why: str) -> None:
-        """End the channels of an account, and refuse to make more for its sessions."""
+        """End an account's channels, and refuse to create more for its sessions."""
         for maker in list(self._makers):
             if maker.account == account:
                 maker.revoked = why
         for host, owner in list(self._made.items()):
             if owner == account:
-                tell(host.channel.no_receivers())
+                resolve_outcomes(host.channel.no_receivers())
 
 
 class ChannelsServer(Channels_Server):
-    """Makes channels for one account.
+    """Creates channels for one account.
 
     Attributes:
         account: the account.
-        revoked: the reason why the account may make no more channels; empty while it may.
+        revoked: why the account's access was revoked; empty if it was not.
     """
 
     __slots__ = ("_made", "_quota", "account", "revoked")
@@ -118,29 +117,30 @@ class ChannelsServer(Channels_Server):
 
 
 def new_channel(capacity: int = 0, quota: Quota | None = None) -> ChanHandle:
-    """Make a channel: a handle that can do everything.
+    """Create a channel, and return a handle with all rights.
 
     Args:
-        capacity: values that its buffer holds.
-        quota: counts it and what waits in it; by default one of its own, as large as an account's.
+        capacity: the buffer size in values.
+        quota: counts the channel and its waiting values and calls. By default it gets its own, as large as an
+            account's.
 
     Raises:
-        LimitError: there are too many, or the buffer is too large.
+        LimitError: there are too many channels, or the capacity is out of range.
     """
     if not 0 <= capacity <= MAX_CAPACITY:
         raise LimitError(
-            f"the buffer of a channel holds 0 to {MAX_CAPACITY} values, and not {capacity}",
+            f"the capacity of a channel must be 0 to {MAX_CAPACITY}, not {capacity}",
             limit="capacity",
             used=capacity,
             allowed=MAX_CAPACITY,
         )
-    quota = Quota(_OF_ACCOUNT) if quota is None else quota
+    quota = Quota(_ACCOUNT_LIMITS) if quota is None else quota
     quota.take(_OPEN)
     return ChanHandle(_Host(Channel(capacity, quota), quota))
 
 
 class _Host:
-    """A channel, with the number of its handles."""
+    """A channel, and the reference counts of its handles."""
 
     __slots__ = ("__weakref__", "_quota", "channel", "receivers", "senders")
 
@@ -155,30 +155,30 @@ class _Host:
         self.senders += sends
         self.receivers += receives
         if sends < 0 and not self.senders:
-            tell(self.channel.no_senders())
+            resolve_outcomes(self.channel.no_senders())
         if receives < 0 and not self.receivers:
-            tell(self.channel.no_receivers())
+            resolve_outcomes(self.channel.no_receivers())
         if not self.senders and not self.receivers:
             self._quota.add(_OPEN, -1)
 
 
-def tell(outcomes: Sequence[Outcome]) -> None:
-    """Answer the calls whose operations have ended."""
+def resolve_outcomes(outcomes: Sequence[Outcome]) -> None:
+    """Resolve the futures of the operations that have completed."""
     for outcome in outcomes:
         if not outcome.operation.answer.done():
             outcome.operation.answer.set_result(outcome)
-        elif outcome.item is not None:  # the call was cancelled in this turn
-            tell(outcome.item.channel.give_back(outcome.item))
+        elif outcome.item is not None:  # the call was cancelled in this loop iteration
+            resolve_outcomes(outcome.item.channel.give_back(outcome.item))
 
 
-def _own(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
-    """The outcome of an operation that was just begun, if it has one; other outcomes are answered."""
+def _own_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
+    """Return the outcome of a just-started operation, if any, and resolve the other outcomes."""
     own = None
     for outcome in outcomes:
         if outcome.operation is operation:
             own = outcome
         else:
-            tell((outcome,))
+            resolve_outcomes((outcome,))
     return own
 
 
@@ -187,51 +187,48 @@ async def run(*cases: Case[Any]) -> Outcome: ...
 @overload
 async def run(*cases: Case[Any], poll: bool) -> Outcome | None: ...
 async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
-    """Do one of several cases, as soon as one is possible; a received value is on approval.
+    """Wait until one of the cases can proceed, and perform it. Values are received provisionally.
 
-    Of several possible cases, the first one happens. With `poll` the result is None where none is possible
-    now.
+    If several can proceed, the first one does. With `poll`, return None if none can proceed immediately.
 
     Raises:
-        FailedError: the case was to send to a closed channel.
-        DisconnectedError: there is nobody left at the other end.
+        FailedError: the case sends to a closed channel.
+        DisconnectedError: the other end has no holder left.
     """
     operation = Operation(cases, approves=True)
-    outcome = _own(operation, start(operation))
+    outcome = _own_outcome(operation, start(operation))
     if outcome is None:
         if poll:
-            tell(withdraw(operation))
+            resolve_outcomes(withdraw(operation))
             return None
         answer = operation.answer = asyncio.get_running_loop().create_future()
         try:
             outcome = await answer
         except asyncio.CancelledError:
-            tell(withdraw(operation))
+            resolve_outcomes(withdraw(operation))
             if answer.done() and not answer.cancelled() and (item := answer.result().item) is not None:
-                tell(item.channel.give_back(item))
+                resolve_outcomes(item.channel.give_back(item))
             raise
     if outcome.how == "abandoned":
         ends = "send to it" if outcome.case.value is None else "receive from it"
-        raise DisconnectedError(
-            f"nobody is left who could {ends}: the holders of the channel's other end are gone"
-        )
+        raise DisconnectedError(f"the channel's other end is gone: no holder is left that could {ends}")
     if outcome.how == "closed" and outcome.case.value is not None:
-        raise FailedError(f"{CLOSED}: nothing is sent any more")
+        raise FailedError(f"{CLOSED}: cannot send")
     return outcome
 
 
-def _kept(value: AnyPointerReader) -> tuple[Receiving_NextResults_Builder, int]:
-    """A copy of a value, apart from the message in which it came, and its size."""
+def _copy_value(value: AnyPointerReader) -> tuple[Receiving_NextResults_Builder, int]:
+    """Copy a value out of the message in which it arrived. Return the copy and its size."""
     made = Receiving_NextResults.new(value=value, open=True)
     return made, sum(map(len, made._m.segments_for_sending()))  # noqa: SLF001 - the root of its message
 
 
 def _sending(host: _Host, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
-    return Case(host.channel, *_kept(value))
+    return Case(host.channel, *_copy_value(value))
 
 
 class _Delivery(Delivery_Server):
-    """A value that a receiver has on approval."""
+    """A value that a receiver has provisionally taken."""
 
     __slots__ = ("_item",)
 
@@ -239,18 +236,18 @@ class _Delivery(Delivery_Server):
         self._item = item
 
     async def accept(self, *, context: Any) -> Any:
-        tell(self._item.channel.accept(self._item))
+        resolve_outcomes(self._item.channel.accept(self._item))
 
     async def reject(self, *, context: Any) -> Any:
-        tell(self._item.channel.give_back(self._item))
+        resolve_outcomes(self._item.channel.give_back(self._item))
 
     def released(self) -> None:
         """Called when the receiver has released the delivery, or is gone."""
-        tell(self._item.channel.give_back(self._item))
+        resolve_outcomes(self._item.channel.give_back(self._item))
 
 
 class _ReceivingServer(Receiving_Server):
-    """The connection of one receiver with a channel, and its values on approval."""
+    """One receiver's attachment to a channel, with its unacknowledged values."""
 
     __slots__ = ("_channel", "_items")
 
@@ -261,13 +258,13 @@ class _ReceivingServer(Receiving_Server):
     async def next(self, *, number: int, accepted: Sequence[int], context: Any) -> Any:
         self._accept(accepted)
         if number in self._items:
-            raise LocalError(f"the number {number} names a value that was neither accepted nor rejected yet")
+            raise LocalError(f"the number {number} is in use: accept or reject its value first")
         item = (await run(Case(self._channel))).item
         if item is None:
             return {}
         if number in self._items:  # two concurrent calls have chosen the same number
-            tell(self._channel.give_back(item))
-            raise LocalError(f"the number {number} names another value already")
+            resolve_outcomes(self._channel.give_back(item))
+            raise LocalError(f"the number {number} is in use by a concurrent call")
         self._items[number] = item
         return item.value
 
@@ -275,21 +272,21 @@ class _ReceivingServer(Receiving_Server):
         self._accept(accepted)
         for number in rejected:
             if (item := self._items.pop(number, None)) is not None:
-                tell(self._channel.give_back(item))
+                resolve_outcomes(self._channel.give_back(item))
 
     def _accept(self, numbers: Sequence[int]) -> None:
         for number in numbers:
             if (item := self._items.pop(number, None)) is not None:
-                tell(self._channel.accept(item))
+                resolve_outcomes(self._channel.accept(item))
 
     def released(self) -> None:
-        """The receiver is gone."""
+        """Put back all unacknowledged values, because the receiver is gone."""
         items, self._items = self._items, {}
         for item in items.values():
-            tell(self._channel.give_back(item))
+            resolve_outcomes(self._channel.give_back(item))
 
 
-async def _known(capability: Client) -> None:
+async def _wait_resolved(capability: Client) -> None:
     """Wait until a promised capability has resolved."""
     loop = asyncio.get_running_loop()
     while capability and (end := cast("Cap", hook_of(capability)).resolved()).is_promise:
@@ -301,21 +298,21 @@ async def _known(capability: Client) -> None:
             end.unwatch(step)
 
 
-# --- what handles can do ---
+# --- operations of handles ---
 class _Selects:
-    """Every handle that sends or receives."""
+    """Implements `select` for every handle that can send or receive."""
 
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: Any) -> Any:
         if not 0 < len(cases) <= MAX_CASES:
-            raise LocalError(f"a select has 1 to {MAX_CASES} cases, and not {len(cases)}")
+            raise LocalError(f"select needs 1 to {MAX_CASES} cases, not {len(cases)}")
         wanted: list[Case[Any]] = []
         for case in cases:
             sends = case.channel.which == "send"
             capability = case.channel.send if sends else case.channel.receive
-            await _known(capability)
+            await _wait_resolved(capability)
             handle = local(capability)
             if not isinstance(handle, _Handle):
-                raise UnimplementedError("a channel of this select is another host's")
+                raise UnimplementedError("a channel of this select is on another host")
             if ("send" if sends else "receive") not in handle.rights:
                 raise LocalError(f"a case of this select has no right to {'send' if sends else 'receive'}")
             wanted.append(_sending(handle.host, case.value) if sends else Case(handle.host.channel))
@@ -343,7 +340,7 @@ class _Receives(_Selects):
         outcome = await run(Case(self.host.channel))
         if outcome.item is None:
             raise FailedError(CLOSED)
-        tell(outcome.item.channel.accept(outcome.item))
+        resolve_outcomes(outcome.item.channel.accept(outcome.item))
         return {"value": outcome.item.value.value}
 
     async def take(self, *, context: Any) -> Any:
@@ -358,12 +355,12 @@ class _Closes:
     host: _Host
 
     async def close(self, *, context: Any) -> Any:
-        tell(self.host.channel.close())
+        resolve_outcomes(self.host.channel.close())
 
 
 # --- handles ---
 class _Handle:
-    """Holds a channel."""
+    """A counted reference to a channel."""
 
     HANDOFF: ClassVar[bool | None] = True
     rights: ClassVar[frozenset[str]] = frozenset()

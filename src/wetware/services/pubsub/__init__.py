@@ -7,7 +7,7 @@ from typing import Any
 
 
 def __getattr__(name: str) -> Any:
-    """The names that `wetware.services.pubsub` held as a module are in `capabilities`."""
+    """Forward to `capabilities`, which has the names that this package had when it was a module."""
     if name.startswith("__"):
         raise AttributeError(name)
     found = getattr(import_module("wetware.services.pubsub.capabilities"), name, None)

@@ -1,17 +1,16 @@
 """Routers and topics as capabilities: `pubsub.capnp`.
 
-Rules that hold here:
+Invariants:
 
-1. A topic is joined for as long as its capability is held, or a subscription of it lasts. The end of a handle
-   affects no other handle (test_handles_are_independent).
-2. A failed publish does not affect the next one (test_one_bad_publish).
-3. A subscriber that is slow, hangs or fails delays no publisher and no other subscriber, and is told how many
-   messages it has missed (`core/subscriber_queue.py`; test_a_hanging_subscriber_hurts_nobody).
-4. The topics and subscriptions of an account are bounded, over all its routers together
-   (test_an_account_is_bounded).
-5. A revoked account publishes nothing more, and its subscriptions end (test_a_revoked_account).
+1. A topic stays joined while its capability is held or it has a subscription. Releasing one handle does not
+   affect others.
+2. A failed publish does not affect the next one.
+3. A subscriber that is slow, hangs or fails delays no publisher and no other subscriber. It is told how many
+   messages it missed (`core/subscriber_queue.py`).
+4. An account's topics and subscriptions are limited across all its routers.
+5. A revoked account cannot publish, and its subscriptions end.
 
-The named tests are in `tests/services/test_pubsub.py`.
+Tested in `tests/services/test_pubsub.py`.
 """
 
 from __future__ import annotations
@@ -43,25 +42,25 @@ __all__ = ["PUBSUB", "PubSub", "RouterServer", "TopicServer"]
 PUBSUB: Final = "pubsub"
 """The name of the router in a session, and in a policy's grants."""
 
-_OF_NODE: Final = {"topics": 16_384, "subscriptions": 16_384, "waiting bytes": 256 << 20}
-_OF_ACCOUNT: Final = {"topics": 1024, "subscriptions": 1024, "waiting bytes": 32 << 20}
+_NODE_LIMITS: Final = {"topics": 16_384, "subscriptions": 16_384, "waiting bytes": 256 << 20}
+_ACCOUNT_LIMITS: Final = {"topics": 1024, "subscriptions": 1024, "waiting bytes": 32 << 20}
 MAX_BUFFER: Final = 65_535
-WINDOW: Final = 64 << 10
-"""The most bytes under way to a consumer: messages that were sent cannot be dropped any more."""
-SPREAD_PATIENCE: Final = 1.0
-"""Seconds that a new reader waits for the other nodes to know of it."""
+CONSUMER_WINDOW_BYTES: Final = 64 << 10
+"""The maximum bytes in flight to a consumer. It is small because sent messages can no longer be dropped."""
+ANNOUNCE_WAIT_SECONDS: Final = 1.0
+"""How long a new subscription waits for the other nodes to learn of it."""
 
 
 class PubSub:
-    """The topics of one node, with the accounts that use them.
+    """The topics of one node, and the accounts that use them.
 
     Args:
-        me: the peer id of this node.
+        me: this node's peer id.
 
     Attributes:
         topics: the state of the topics.
-        spread: waits until the other nodes know the topics that this node wants; set by `Relays`.
-        send: called when messages wait to be sent to other nodes; set by `Relays`.
+        spread: waits until the other nodes know this node's subscriptions. Set by `Relays`.
+        send: called when messages are ready to be sent to other nodes. Set by `Relays`.
         quotas: the quotas of accounts.
     """
 
@@ -70,17 +69,17 @@ class PubSub:
         self.spread: Callable[[], Awaitable[None]] | None = None
         self.send: Callable[[], None] | None = None
         self.changed: Callable[[], None] | None = None
-        self.quotas: AccountQuotas[PeerId] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
+        self.quotas: AccountQuotas[PeerId] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
 
     def router(self, account: PeerId) -> RouterServer:
-        """A router for an account."""
+        """Return a router for an account."""
         holder = _Holder(account, self.quotas.of(account))
         self._holders.add(holder)
         return RouterServer(self, holder)
 
     def revoke(self, account: PeerId, why: str) -> None:
-        """Refuse all calls of an account's routers and topics, and end its subscriptions."""
+        """Reject all calls on an account's routers and topics, and end its subscriptions."""
         for holder in list(self._holders):
             if holder.account == account:
                 holder.revoke(why)
@@ -90,20 +89,20 @@ class PubSub:
             self.changed()
 
     async def told(self) -> None:
-        """Wait, for a second at most, until the other nodes know the topics that this node wants."""
+        """Wait up to a second until the other nodes know this node's subscriptions."""
         if self.spread is not None:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(SPREAD_PATIENCE):
+                async with asyncio.timeout(ANNOUNCE_WAIT_SECONDS):
                     await self.spread()
 
     def publish(self, hold: Hold, messages: Sequence[bytes]) -> None:
-        """Publish messages to the subscribers here, and to the nodes that want the topic."""
+        """Publish messages to the local subscribers, and to the nodes that subscribe to the topic."""
         if self.topics.publish(hold.topic, messages) and self.send is not None:
             self.send()
 
     @contextlib.contextmanager
     def subscription(self, name: str, capacity: int, holder: _Holder) -> Iterator[Subscription]:
-        """A mailbox that gets the messages published while the block runs. Raises `LimitError`."""
+        """Subscribe to a topic for the duration of the block. Raises `LimitError`."""
         holder.check()
         hold = self.topics.join(name, holder.quota, "subscriptions")
         some = asyncio.Event()
@@ -119,13 +118,13 @@ class PubSub:
 
 
 class _Holder:
-    """The holder of a router, and of the topics and subscriptions that came from it.
+    """The holder of a router, and of the topics and subscriptions derived from it.
 
     Attributes:
-        account: the account of the holder.
-        quota: the quota of the account.
+        account: the holder's account.
+        quota: the account's quota.
         waiting: the events that wake the holder's subscriptions.
-        revoked: the reason for which the account was revoked; empty while it was not.
+        revoked: why the account's access was revoked; empty if it was not.
     """
 
     __slots__ = ("__weakref__", "account", "quota", "revoked", "waiting")
@@ -137,12 +136,12 @@ class _Holder:
         self.revoked = ""
 
     def check(self) -> None:
-        """Raise `FailedError` for an account that was revoked."""
+        """Raise `FailedError` if the account was revoked."""
         if self.revoked:
             raise FailedError(self.revoked)
 
     def revoke(self, why: str) -> None:
-        """Refuse all further calls, and end the subscriptions."""
+        """Reject all further calls, and end the subscriptions."""
         self.revoked = why
         for some in self.waiting:
             some.set()
@@ -151,23 +150,23 @@ class _Holder:
 class Subscription:
     """A mailbox, with the event that wakes its reader."""
 
-    __slots__ = ("_holder", "_some", "mailbox")
+    __slots__ = ("_holder", "_not_empty", "mailbox")
 
     def __init__(self, mailbox: Mailbox, some: asyncio.Event, holder: _Holder) -> None:
         self.mailbox = mailbox
-        self._some = some
+        self._not_empty = some
         self._holder = holder
 
     async def some(self) -> None:
-        """Wait until the mailbox has messages. Raises `FailedError` for an account that was revoked."""
+        """Wait until the mailbox is not empty. Raises `FailedError` if the account was revoked."""
         if self.mailbox.is_empty and not self._holder.revoked:
-            self._some.clear()
-            await self._some.wait()
+            self._not_empty.clear()
+            await self._not_empty.wait()
         self._holder.check()
 
 
 class RouterServer(Router_Server):
-    """The access to all topics, for one account."""
+    """One account's access to all topics."""
 
     __slots__ = ("_holder", "_pubsub")
 
@@ -182,11 +181,11 @@ class RouterServer(Router_Server):
 
 
 class TopicServer(Topic_Server):
-    """A handle of a topic."""
+    """A handle for a topic."""
 
     __slots__ = ("_hold", "_holder", "_name", "_pubsub")
 
-    SERIAL_STREAMS = False  # else one refused message would fail all that follow it
+    SERIAL_STREAMS = False  # otherwise one rejected message would fail all later ones
 
     def __init__(self, pubsub: PubSub, holder: _Holder, hold: Hold) -> None:
         self._pubsub = pubsub
@@ -195,21 +194,21 @@ class TopicServer(Topic_Server):
         self._name = hold.topic.name
 
     def released(self) -> None:
-        """Let go of the topic: this handle has no holder any more."""
+        """Leave the topic when this handle is released."""
         self._hold.let_go()
 
-    # --- for programs of this process ---
+    # --- for callers in this process ---
     def publish_here(self, messages: Sequence[bytes]) -> None:
-        """Publish without a call. Raises `LimitError`, and `FailedError` for a revoked account."""
+        """Publish without RPC. Raises `LimitError`, or `FailedError` if the account was revoked."""
         self._holder.check()
         self._pubsub.publish(self._hold, messages)
 
     def subscription(self, buffer: int) -> contextlib.AbstractContextManager[Subscription]:
-        """A mailbox for `buffer` messages. Raises `LimitError`, and `FailedError` for a revoked account."""
+        """Subscribe with a buffer of `buffer` messages. Raises like `publish_here`."""
         return self._pubsub.subscription(self._name, buffer, self._holder)
 
     async def told(self) -> None:
-        """Wait, for a second at most, until the other nodes know that this node wants the topic."""
+        """Wait up to a second until the other nodes know that this node subscribes to the topic."""
         await self._pubsub.told()
 
     # --- pubsub.capnp ---
@@ -226,18 +225,19 @@ class TopicServer(Topic_Server):
         self.publish_here(cut(sizes, bytes(contents), BATCH_MESSAGES))
 
     async def subscribe(self, *, consumer: Topic_Consumer, buf: int, context: Any) -> Any:
-        set_window(consumer, WINDOW)
-        tells = True
+        set_window(consumer, CONSUMER_WINDOW_BYTES)
+        reports_losses = True
         with self.subscription(buf) as subscription:
             while True:
                 await subscription.some()
                 lost, messages = subscription.mailbox.take(1)
-                if lost and tells:
-                    tells = await _tell_lost(consumer, lost)
+                if lost and reports_losses:
+                    reports_losses = await _report_lost(consumer, lost)
                 for message in messages:
                     await consumer.consume(msg=message.content)
                 if subscription.mailbox.is_empty:
-                    await drained(consumer)  # else a failed delivery would show only at the next message
+                    # otherwise a failed delivery would surface only with the next message
+                    await drained(consumer)
 
     async def follow(self, *, reader: Topic_Reader, buffer: int, context: Any) -> Any:
         with self.subscription(buffer) as subscription:
@@ -257,7 +257,7 @@ class TopicServer(Topic_Server):
 
 
 async def _take_row(reader: Topic_Reader, messages: Sequence[Message], lost: int) -> bool:
-    """Give a reader messages of one node as a row; False if the reader does not know rows."""
+    """Send one node's messages to a reader as a packed row. Return False if it does not support rows."""
     sizes, contents = joined([message.content for message in messages])
     try:
         await reader.take_row(node=messages[0].node.binary, sizes=sizes, contents=contents, lost=lost)
@@ -266,8 +266,8 @@ async def _take_row(reader: Topic_Reader, messages: Sequence[Message], lost: int
     return True
 
 
-async def _tell_lost(consumer: Topic_Consumer, lost: int) -> bool:
-    """Tell a consumer how many messages are missing; False if the consumer does not know that call."""
+async def _report_lost(consumer: Topic_Consumer, lost: int) -> bool:
+    """Tell a consumer how many messages it missed. Return False if it does not support that call."""
     try:
         await consumer.lost(count=lost)
     except UnimplementedError:

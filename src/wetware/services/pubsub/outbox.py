@@ -1,14 +1,13 @@
-"""The queue of batches that wait for one other node, and their wire form.
+"""The queue of outgoing batches for one other node, and their wire form.
 
-Rules that hold here:
+Invariants:
 
-1. A batch is written once, however many nodes it goes to (test_a_batch_is_written_once): as fields for
-   those that take them, and signed for those of earlier versions.
-2. At most `UNDER_WAY` batches are sent to a node and not answered. The queue of a slow node is bounded: new
-   batches push out its oldest ones. That node learns from the messages' numbers how many it misses
-   (test_a_slow_node_hurts_nobody).
+1. A batch is serialized once per format, however many nodes it goes to: as a packed row for current nodes,
+   and signed for earlier versions.
+2. At most `MAX_IN_FLIGHT` batches per node are unacknowledged. The queue for a slow node is bounded, and new
+   batches evict its oldest ones. That node detects the loss from the sequence numbers.
 
-The named tests are in `tests/services/test_relay.py`.
+Tested in `tests/services/test_relay.py`.
 """
 
 from __future__ import annotations
@@ -33,23 +32,23 @@ if TYPE_CHECKING:
 
 __all__ = ["Delivery", "Outbox"]
 
-UNDER_WAY: Final = 8
-"""The most batches that are sent to a node and not answered yet."""
-BUSY: Final = 6
-"""The number of batches under way from which on a node counts as busy, and the next batch can wait."""
-WAITING_BATCHES: Final = 1024
-WAITING_BYTES: Final = 8 << 20
+MAX_IN_FLIGHT: Final = 8
+"""The maximum number of unacknowledged batches per node."""
+BUSY_IN_FLIGHT: Final = 6
+"""With this many batches in flight, a node counts as busy, and the next batch may be delayed."""
+MAX_QUEUED_BATCHES: Final = 1024
+MAX_QUEUED_BYTES: Final = 8 << 20
 
 _DELIVER: Final = 0
 _DELIVER_ROW: Final = 1
 
 
 class Delivery:
-    """A batch on its way to other nodes.
+    """A batch to be sent to other nodes.
 
     Attributes:
         topic: the name of the batch's topic.
-        size: the approximate number of bytes that the batch takes.
+        size: the approximate size of the batch in bytes.
     """
 
     __slots__ = ("_batch", "_key", "_row", "_signed", "size", "topic")
@@ -63,7 +62,7 @@ class Delivery:
         self._signed: Content | None = None
 
     def row(self) -> Content:
-        """The parameters of `deliverRow`."""
+        """Return the parameters for `deliverRow`."""
         if self._row is None:
             batch = self._batch
             sizes, contents = joined(batch.messages)
@@ -74,7 +73,7 @@ class Delivery:
         return self._row
 
     def signed(self) -> Content:
-        """The parameters of `deliver`."""
+        """Return the parameters for `deliver`."""
         if self._signed is None:
             payload, signature = encode_batch(self._key, self._batch)
             self._signed = Relay_Receiver_DeliverParams.new(batch=payload, signature=signature)._m  # noqa: SLF001
@@ -82,26 +81,26 @@ class Delivery:
 
 
 class OutboxOwner(Protocol):
-    """The object that fills outboxes, and is told of their nodes."""
+    """The object that fills outboxes, and is notified of their events."""
 
     def answered(self) -> None:
-        """Note that a node has taken a batch."""
+        """Handle a node's acknowledgement of a batch."""
 
     def lost(self, outbox: Outbox) -> None:
-        """Note that a node takes no more batches."""
+        """Handle a node that no longer accepts batches."""
 
     def position(self, name: str) -> Delivery | None:
-        """An empty batch with the number of this node's next message in a topic; None without the topic."""
+        """Return an empty batch with this node's next sequence number, or None if the topic is unknown."""
 
 
 class Outbox:
-    """The batches that wait for one other node.
+    """The outgoing batches for one other node.
 
     Attributes:
-        peer: the peer id of the node.
+        peer: the node's peer id.
     """
 
-    __slots__ = ("_behind", "_bytes", "_owner", "_receiver", "_rows", "_under_way", "_waiting", "peer")
+    __slots__ = ("_behind", "_bytes", "_in_flight", "_owner", "_receiver", "_rows", "_waiting", "peer")
 
     def __init__(self, owner: OutboxOwner, peer: PeerId) -> None:
         self.peer = peer
@@ -110,28 +109,28 @@ class Outbox:
         self._rows = False
         self._waiting: deque[Delivery] = deque()
         self._bytes = 0
-        self._behind: set[str] = set()  # topics of batches that were pushed out, perhaps the latest ones
-        self._under_way: set[Answer] = set()
+        self._behind: set[str] = set()  # topics whose batches were dropped, possibly the latest ones
+        self._in_flight: set[Answer] = set()
 
     @property
     def is_busy(self) -> bool:
-        """Whether the node has enough batches under way, so that the next one can wait."""
-        return len(self._under_way) >= BUSY
+        """Whether the node has so many batches in flight that the next one can be delayed."""
+        return len(self._in_flight) >= BUSY_IN_FLIGHT
 
     def direct(self, receiver: Relay_Receiver, *, rows: bool) -> None:
-        """Send to this receiver from now on; `rows` says whether it knows `deliverRow`."""
+        """Send to this receiver from now on. `rows` says whether it supports `deliverRow`."""
         hook = hook_of(receiver)
         if hook is not self._receiver:
             self._receiver = hook
             self._rows = rows
-            self._under_way.clear()
+            self._in_flight.clear()
             self._pump()
 
     def put(self, delivery: Delivery) -> None:
-        """Add a batch to the queue, and push out the oldest ones where there is no room."""
+        """Queue a batch, dropping the oldest ones if the queue is full."""
         self._waiting.append(delivery)
         self._bytes += delivery.size
-        while len(self._waiting) > WAITING_BATCHES or self._bytes > WAITING_BYTES + MAX_BATCH:
+        while len(self._waiting) > MAX_QUEUED_BATCHES or self._bytes > MAX_QUEUED_BYTES + MAX_BATCH:
             dropped = self._waiting.popleft()
             self._bytes -= dropped.size
             self._behind.add(dropped.topic)
@@ -141,34 +140,34 @@ class Outbox:
         receiver = self._receiver
         while (
             receiver is not None
-            and receiver is self._receiver  # an answer that fails at once may have closed the outbox
+            and receiver is self._receiver  # a call that fails immediately may have closed the outbox
             and self._waiting
-            and len(self._under_way) < UNDER_WAY
+            and len(self._in_flight) < MAX_IN_FLIGHT
         ):
             delivery = self._waiting.popleft()
             self._bytes -= delivery.size
             method, content = (_DELIVER_ROW, delivery.row()) if self._rows else (_DELIVER, delivery.signed())
             answer = receiver.send(Relay_Receiver._id, method, content, NO_PIPELINING | AT_ONCE)  # noqa: SLF001
-            self._under_way.add(answer)
+            self._in_flight.add(answer)
             answer.listen(self._answered)
 
     def _answered(self, answer: Answer) -> None:
-        if answer not in self._under_way:
+        if answer not in self._in_flight:
             return  # the batch was sent to an earlier receiver
-        self._under_way.remove(answer)
+        self._in_flight.remove(answer)
         if answer.failure is not None:
-            # the connection is lost, or the node takes no more; a living node announces its wants again
+            # The connection is lost, or the node refuses. If it is alive, it will announce its topics again.
             self._owner.lost(self)
             return
         self._pump()
-        if self._behind and not self._under_way:
+        if self._behind and not self._in_flight:
             self._catch_up()
         self._owner.answered()
 
     def _catch_up(self) -> None:
-        """Send the latest numbers of topics whose last batches were pushed out.
+        """Send the latest sequence numbers of the topics whose last batches were dropped.
 
-        Otherwise the node would learn of a gap only with the next message, which may never come.
+        Otherwise the node would notice the gap only with the next message, which may never come.
         """
         behind, self._behind = self._behind, set()
         for name in behind:
@@ -177,9 +176,9 @@ class Outbox:
                 self.put(position)
 
     def close(self) -> None:
-        """Send no more batches, and cancel those under way."""
+        """Stop sending, and cancel the batches in flight."""
         self._receiver = None
-        under_way = list(self._under_way)
-        self._under_way.clear()
-        for answer in under_way:
+        in_flight = list(self._in_flight)
+        self._in_flight.clear()
+        for answer in in_flight:
             answer.cancel()

@@ -1,12 +1,10 @@
-"""Rows: several messages as a list of their sizes, and their contents one behind the other.
+"""Packs several messages into a *row*: a list of their sizes, and their concatenated contents.
 
-A list of short messages, written one by one, costs several times what it takes to make and to read them; a
-row is joined and cut by the interpreter's own loops.
+Serializing short messages one by one costs several times as much as producing and consuming them. A row is
+joined and split by the interpreter's native loops.
 
-Rules that hold here:
-
-1. A row whose sizes do not add up to its contents, or with too many messages, is refused whole
-   (`tests/services/test_packed_messages.py`).
+A row with too many messages, or whose sizes do not add up to its contents, is rejected as a whole. Tested in
+`tests/services/test_packed_messages.py`.
 """
 
 from __future__ import annotations
@@ -23,16 +21,16 @@ __all__ = ["RowError", "cut", "joined"]
 
 
 class RowError(RemoteError):
-    """The sizes of some messages do not fit their contents."""
+    """The sizes in a row do not match its contents."""
 
 
 def joined(messages: Sequence[bytes]) -> tuple[list[int], bytes]:
-    """The sizes of messages, and their contents."""
+    """Return the sizes of the messages, and their concatenated contents."""
     return list(map(len, messages)), b"".join(messages)
 
 
 def cut(sizes: Iterable[int], contents: bytes, most: int) -> tuple[bytes, ...]:
-    """The messages of a row.
+    """Split a row into its messages.
 
     Raises:
         RowError: the sizes do not add up to the contents, or there are more than `most` messages.
@@ -41,6 +39,6 @@ def cut(sizes: Iterable[int], contents: bytes, most: int) -> tuple[bytes, ...]:
     if ends[-1] != len(contents) or len(ends) > most + 1:
         raise RowError(
             f"{len(ends) - 1} messages of {ends[-1]} bytes were announced (at most {most}), "
-            f"and {len(contents)} bytes have come"
+            f"but {len(contents)} bytes were received"
         )
     return tuple([contents[start:end] for start, end in pairwise(ends)])

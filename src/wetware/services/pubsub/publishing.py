@@ -1,14 +1,14 @@
-"""The way of published messages from a program to its node.
+"""Sends a program's published messages to its node.
 
-Rules that hold here:
+Invariants:
 
-1. Messages that are published in one turn of the loop go to the node in one call, in the order in which
-   they were published, whatever topics they belong to (test_the_order_of_topics).
-2. The messages of a turn are sent at the turn's end at the latest, without a timer.
-3. Where the node is in this process, there is no call: errors are raised where a message is published. A
-   program that publishes without end still lets others run, after each `WINDOW` bytes.
+1. Messages published in one event loop iteration (a *turn*) are sent to the node together, in publishing
+   order, whatever their topics.
+2. They are sent by the end of that turn, without a timer.
+3. If the node is in this process, there is no RPC, and errors are raised directly. A program that publishes
+   in a tight loop still yields after every `YIELD_AFTER_BYTES`.
 
-The named tests are in `tests/services/test_publishing.py`.
+Tested in `tests/services/test_publishing.py`.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ if TYPE_CHECKING:
 
 __all__ = ["Publisher", "server_here"]
 
-WINDOW: Final = 64 << 10
-"""Bytes that a program publishes to a node in its own process before others have their turn."""
-_OVERHEAD: Final = 128
-"""Bytes that a message counts for `WINDOW` besides its content."""
+YIELD_AFTER_BYTES: Final = 64 << 10
+"""The bytes that a program can publish to an in-process node before it yields to the event loop."""
+_OVERHEAD_BYTES: Final = 128
+"""The bytes charged per message in addition to its content."""
 
 
 def server_here(capability: TopicClient) -> TopicServer | None:
-    """The server of a topic, if it is in this process and served by this loop; else None."""
+    """Return a topic's server if it is in this process and on this event loop, else None."""
     hook = hook_of(capability)
     end = hook.resolved() if hook is not None else None
     if isinstance(end, LocalCap) and end.host is Runner.current() and isinstance(end.server, TopicServer):
@@ -49,7 +49,7 @@ def server_here(capability: TopicClient) -> TopicServer | None:
 
 
 class _Turn:
-    """The messages that the programs of a loop have published in this turn, as rows of one topic each."""
+    """The messages published on one event loop in this turn, as rows of one topic each."""
 
     __slots__ = ("__weakref__", "_agenda", "_rows", "_size")
 
@@ -76,7 +76,7 @@ class _Turn:
         for hook, messages in rows:
             topic, at = TopicClient(hook), 0
             while at < len(messages):
-                end = _end_of_piece(messages, at)
+                end = _end_of_batch(messages, at)
                 sizes, contents = joined(messages[at:end])
                 topic.publish_row(sizes=sizes, contents=contents)
                 at = end
@@ -92,7 +92,7 @@ class Publisher:
         capability: the topic.
     """
 
-    __slots__ = ("_agenda", "_capability", "_here", "_room", "_since", "_turn")
+    __slots__ = ("_agenda", "_bytes_since_yield", "_capability", "_here", "_room", "_turn")
 
     def __init__(self, capability: TopicClient) -> None:
         runner = Runner.current()
@@ -100,38 +100,38 @@ class Publisher:
         self._capability = capability
         self._here = server_here(capability)
         self._room = room_for(capability)
-        self._since = 0
+        self._bytes_since_yield = 0
         turn = _turns.get(runner)
         if turn is None:
             turn = _turns[runner] = _Turn(runner)
         self._turn = turn
 
     async def publish(self, messages: Sequence[bytes]) -> None:
-        """As `Topic.publish`."""
+        """Implement `Topic.publish`."""
         check_sizes(messages)
         hook = self._capability._hook  # noqa: SLF001 - None once the capability was released
         if self._here is not None and hook is not None and not self._agenda.due:
-            # with calls waiting in the agenda, this message would overtake those published before it
+            # If calls were queued in the agenda, this message would overtake earlier ones.
             self._here.publish_here(messages)
-            self._since += sum(map(len, messages)) + _OVERHEAD * len(messages)
-            if self._since >= WINDOW:
-                self._since = 0
+            self._bytes_since_yield += sum(map(len, messages)) + _OVERHEAD_BYTES * len(messages)
+            if self._bytes_since_yield >= YIELD_AFTER_BYTES:
+                self._bytes_since_yield = 0
                 await asyncio.sleep(0)
             return
         if hook is None:
-            room_for(self._capability)  # raises the error that a call of a released capability gives
+            room_for(self._capability)  # raises the usual error for a released capability
             return
         self._turn.put(hook, messages)
         await self._room
 
     async def drain(self) -> None:
-        """As `Topic.drain`."""
+        """Implement `Topic.drain`."""
         self._turn.send()
         await drained(self._capability)
 
 
-def _end_of_piece(messages: Sequence[bytes], at: int) -> int:
-    """The end of the messages, from `at` on, that fit into one call."""
+def _end_of_batch(messages: Sequence[bytes], at: int) -> int:
+    """Return the end index of the messages from `at` that fit in one call."""
     end, size = at, 0
     while end < len(messages) and end - at < BATCH_MESSAGES:
         size += len(messages[end])

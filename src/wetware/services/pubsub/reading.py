@@ -1,9 +1,7 @@
-"""The readers of a subscription: from a mailbox of this process, or in batches that a node sends.
+"""The readers of a subscription: from an in-process mailbox, or from batches that a node sends.
 
-Rules that hold here:
-
-1. A node sends the next batch when the last one was read, so that surplus messages are dropped, and counted,
-   at the node.
+A node sends the next batch only after the last one has been read. This backpressure means that excess
+messages are dropped, and counted, on the node.
 """
 
 from __future__ import annotations
@@ -27,12 +25,12 @@ __all__ = ["MailboxReader", "Received", "RemoteReader"]
 
 @dataclass(frozen=True, slots=True)
 class Received:
-    """A published message, as a subscriber gets it.
+    """A published message, as a subscriber receives it.
 
     Attributes:
         content: the bytes of the message.
         node: the peer id of the node that published it.
-        lost: the number of messages that are missing before this one.
+        lost: the number of messages that were lost just before this one.
     """
 
     content: bytes
@@ -47,19 +45,19 @@ class MailboxReader:
 
     def __init__(self, subscription: Subscription) -> None:
         self._subscription = subscription
-        self._gap = 0  # messages missing before the next one, as far as the mailbox has told of them
+        self._gap = 0  # messages known to be lost before the next one
 
     @property
     def lost(self) -> int:
-        """The number of missing messages, in all."""
+        """The total number of lost messages."""
         return self._subscription.mailbox.dropped
 
     async def next(self) -> Received:
-        """The next message."""
+        """Wait for the next message and return it."""
         return (await self._some(1))[0]
 
     async def batch(self) -> list[Received]:
-        """All messages that have come, at least one."""
+        """Wait for at least one message, and return a batch of those available."""
         return await self._some(BATCH_MESSAGES)
 
     async def _some(self, count: int) -> list[Received]:
@@ -76,15 +74,15 @@ class MailboxReader:
 
 
 class RemoteReader(Topic_Reader_Server):
-    """The reader of a subscription at another node: takes a batch, and the next once that one was read."""
+    """The reader of a subscription on another node. It accepts each batch once the last has been read."""
 
     def __init__(self) -> None:
         self.begun: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.lost = 0
-        self._here: deque[Received] = deque()
+        self._buffered: deque[Received] = deque()
         self._gap = 0
         self._some = asyncio.Event()
-        self._room = asyncio.Event()
+        self._drained = asyncio.Event()
         self._error: BaseException | None = None
 
     async def take(self, *, messages: Any, lost: int, context: Any) -> Any:
@@ -101,27 +99,27 @@ class RemoteReader(Topic_Reader_Server):
         self.lost += lost
         self._gap += lost
         for node, content in messages:
-            self._here.append(Received(content, node, self._gap))
+            self._buffered.append(Received(content, node, self._gap))
             self._gap = 0
-        if self._here:
+        if self._buffered:
             self._some.set()
-            self._room.clear()
-            await self._room.wait()
+            self._drained.clear()
+            await self._drained.wait()
 
     async def next(self) -> Received:
-        while not self._here:
+        while not self._buffered:
             await self._wait()
-        message = self._here.popleft()
-        if not self._here:
-            self._room.set()
+        message = self._buffered.popleft()
+        if not self._buffered:
+            self._drained.set()
         return message
 
     async def batch(self) -> list[Received]:
-        while not self._here:
+        while not self._buffered:
             await self._wait()
-        messages = list(self._here)
-        self._here.clear()
-        self._room.set()
+        messages = list(self._buffered)
+        self._buffered.clear()
+        self._drained.set()
         return messages
 
     async def _wait(self) -> None:
@@ -131,7 +129,7 @@ class RemoteReader(Topic_Reader_Server):
         await self._some.wait()
 
     def ended(self, call: asyncio.Future[Any]) -> None:
-        """Make further reads raise the error with which the node's call `follow` has ended."""
+        """Make further reads raise the error with which the `follow` call ended."""
         error = None if call.cancelled() else call.exception()
         self._error = error or ClosedError("this subscription has ended")
         self._some.set()
@@ -139,7 +137,7 @@ class RemoteReader(Topic_Reader_Server):
             self.begun.set_exception(self._error)
 
     def close(self) -> None:
-        """Let the node's last call end: the subscriber reads no more."""
-        self._room.set()
+        """Unblock the node's pending call, because the subscriber has stopped reading."""
+        self._drained.set()
         if self.begun.done() and not self.begun.cancelled():
             self.begun.exception()

@@ -1,13 +1,12 @@
-"""The receiver of the batches that one other node publishes.
+"""Receives the batches that one other node publishes.
 
-Rules that hold here:
+Invariants:
 
-1. A batch reaches the subscribers before its publisher is answered. Small batches are answered three at a
-   time, or after `ANSWER_WITHIN` seconds: an answer costs both nodes as much as a message
-   (test_small_batches_are_answered_by_threes).
-2. An invalid batch is refused and counted, and affects no other batch.
+1. A batch is delivered to the subscribers before it is acknowledged. Small batches are acknowledged three at
+   a time, or after `ACK_DELAY_SECONDS`, because an acknowledgement costs both nodes as much as a message.
+2. An invalid batch is rejected and counted, and affects no other batch.
 
-The named test is in `tests/services/test_publishing.py`.
+Tested in `tests/services/test_publishing.py`.
 """
 
 from __future__ import annotations
@@ -30,21 +29,21 @@ if TYPE_CHECKING:
 
 __all__ = ["Receiver"]
 
-SMALL: Final = 16
-"""The most messages of a small batch, whose answer may wait for the next batch."""
-TOGETHER: Final = 3
-"""Small batches that are answered together: so few that the publisher does not wait (`outbox.BUSY`)."""
-ANSWER_WITHIN: Final = 0.1
+SMALL_BATCH_MESSAGES: Final = 16
+"""A batch with at most this many messages may have its acknowledgement delayed."""
+BATCHES_PER_ACK: Final = 3
+"""How many small batches are acknowledged together. It must stay below `outbox.BUSY_IN_FLIGHT`."""
+ACK_DELAY_SECONDS: Final = 0.1
 
-_NOTHING: Final = MessageBuilder()
-"""Empty results; never written to."""
+_EMPTY_RESULTS: Final = MessageBuilder()
+"""Shared empty results, which are never modified."""
 
 
 class Receiver(Relay_Receiver_Server):
-    """The receiver for one other node, as a capability.
+    """The capability through which one other node delivers its batches.
 
     Args:
-        received: called with each batch of the node; with None for a refused one.
+        received: called with each batch from the node, or with None for a rejected one.
         peer: the node.
     """
 
@@ -76,13 +75,13 @@ class Receiver(Relay_Receiver_Server):
             raise
         self._received(self._peer, found)
         self._unanswered.append(context)
-        if len(self._unanswered) >= TOGETHER or len(found.messages) > SMALL:
+        if len(self._unanswered) >= BATCHES_PER_ACK or len(found.messages) > SMALL_BATCH_MESSAGES:
             if not self._answers_soon:
                 self._answers_soon = True
                 self._loop.call_soon(self._answer)
         elif not self._timed:
             self._timed = True
-            self._loop.call_later(ANSWER_WITHIN, self._time_out)
+            self._loop.call_later(ACK_DELAY_SECONDS, self._time_out)
         return LATER
 
     def _time_out(self) -> None:
@@ -93,4 +92,4 @@ class Receiver(Relay_Receiver_Server):
         self._answers_soon = False
         unanswered, self._unanswered = self._unanswered, []
         for context in unanswered:
-            context.finish(_NOTHING, None)
+            context.finish(_EMPTY_RESULTS, None)

@@ -1,18 +1,19 @@
-"""The relay of published messages between nodes: it announces this node's topics, and sends its messages.
+"""Relays published messages between nodes: announces this node's subscriptions, and sends its messages.
 
-Rules that hold here:
+Invariants:
 
-1. Each node tells the others which topics it wants, at once when that changes and again every `RENEW`
-   seconds. A node that has never wanted a topic tells no node, and makes no connection for it.
-2. The first message of a turn leaves at once, all others of the turn together in the next one; and where all
-   receivers are busy, the messages of some milliseconds leave together (`outbox`).
-3. A node accepts a batch only from the node that published it; no node passes batches on. A receiver is given
-   to one node, over a connection on which that node has proved its key. A signed batch has to be signed by
-   that node, too (test_a_batch_of_another_node).
-4. Only members of the cluster are heard (test_outsiders_are_not_heard).
-5. A node that is gone is forgotten at once: when its connection is lost, or the membership says so.
+1. Each node announces the topics that it wants to all others, on every change and every
+   `RENEW_INTERVAL_SECONDS`. A node that has never had a subscriber announces nothing, and opens no connection
+   for it.
+2. The first message of an event loop iteration is sent immediately, and the rest together in the next one. If
+   all receivers are busy, messages are batched for a few milliseconds (`outbox`).
+3. A node accepts a batch only from the node that published it; batches are never forwarded. Each receiver is
+   given to one node, over a connection that authenticates it. A signed batch must also be signed by that
+   node.
+4. Announcements are accepted only from members of the cluster.
+5. A node is forgotten as soon as its connection is lost or the membership removes it.
 
-The named tests are in `tests/services/test_relay.py`.
+Tested in `tests/services/test_relay.py`.
 """
 
 from __future__ import annotations
@@ -41,23 +42,23 @@ __all__ = ["RELAY", "RelayPeers", "RelayServer", "Relays"]
 
 RELAY: Final = "relay"
 """The name of the relay in a session, and in a policy's grants."""
-RENEW: Final = 10.0
-"""Seconds between two announcements of the wanted topics; three fit into `WANT_TTL`."""
-RETRY: Final = 0.25
-SLOWEST_RETRY: Final = 10.0
-TELL_PATIENCE: Final = 15.0
-GATHER: Final = 0.005
-"""Seconds for which messages are gathered while all receivers are busy."""
+RENEW_INTERVAL_SECONDS: Final = 10.0
+"""How often the wanted topics are announced again. Three intervals fit in `WANT_TTL`."""
+MIN_RETRY_SECONDS: Final = 0.25
+MAX_RETRY_SECONDS: Final = 10.0
+ANNOUNCE_TIMEOUT_SECONDS: Final = 15.0
+BATCH_DELAY_SECONDS: Final = 0.005
+"""How long messages are batched while all receivers are busy."""
 
 
 class RelayPeers(Protocol):
-    """The methods of the cluster that a relay calls."""
+    """The cluster operations that a relay needs."""
 
     def others(self) -> Sequence[PeerId]:
-        """The other nodes."""
+        """Return the peer ids of the other nodes."""
 
     async def relay(self, peer: PeerId) -> Relay:
-        """Another node's relay. Raises a `WetwareError` where the node cannot be reached, or has none."""
+        """Return another node's relay. Raises a `WetwareError` if it is unreachable or has none."""
 
 
 class Relays:
@@ -79,87 +80,87 @@ class Relays:
         self._key = key
         self._cluster_peers = cluster_peers
         self._loop = asyncio.get_running_loop()
-        self._tellers: dict[PeerId, _Teller] = {}
+        self._announcers: dict[PeerId, _Announcer] = {}
         self._outboxes: dict[PeerId, Outbox] = {}
         self._flush: asyncio.Handle | None = None
-        self._gathers = False  # whether the next flush waits `GATHER` seconds for more messages
+        self._gathers = False  # whether the next flush is being delayed to batch more messages
         self._upkeep: asyncio.Task[None] | None = None
         self._closed = False
 
     def start(self) -> None:
-        """Connect the relay with the node's topics, and tell the other nodes what this node wants."""
+        """Attach the relay to the node's topics, and announce them to the other nodes."""
         self._pubsub.changed = self._changed
         self._pubsub.send = self._send
         self._pubsub.spread = self._spread
-        self._upkeep = self._loop.create_task(self._keep(), name="relay upkeep")
+        self._upkeep = self._loop.create_task(self._expire_wants(), name="relay upkeep")
         self._changed()
 
     async def close(self) -> None:
-        """End all tasks."""
+        """Detach the relay and cancel all its tasks."""
         self._closed = True
         self._pubsub.changed = self._pubsub.send = self._pubsub.spread = None
         if self._flush is not None:
             self._flush.cancel()
         for outbox in self._outboxes.values():
             outbox.close()
-        tasks = [teller.task for teller in self._tellers.values()]
+        tasks = [announcer.task for announcer in self._announcers.values()]
         tasks += [self._upkeep] if self._upkeep is not None else []
         for task in tasks:
             task.cancel()
         if tasks:
             await asyncio.wait(tasks)
 
-    # --- what this node wants ---
+    # --- announcing subscriptions ---
     def _changed(self) -> None:
         if self._closed:
             return
         if self._topics.wanted:
-            self._meet()
-        for teller in self._tellers.values():
-            teller.news()
+            self._start_announcers()
+        for announcer in self._announcers.values():
+            announcer.news()
 
-    def _meet(self) -> None:
+    def _start_announcers(self) -> None:
         for peer in self._cluster_peers.others():
-            if peer not in self._tellers:
-                self._tellers[peer] = _Teller(self, peer)
+            if peer not in self._announcers:
+                self._announcers[peer] = _Announcer(self, peer)
 
     async def _spread(self) -> None:
-        """Wait until the other nodes know the topics that this node wants now."""
-        self._meet()
-        await asyncio.gather(*(teller.told.wait() for teller in list(self._tellers.values())))
+        """Wait until the other nodes know the topics that this node currently wants."""
+        self._start_announcers()
+        await asyncio.gather(*(announcer.told.wait() for announcer in list(self._announcers.values())))
 
     def joined(self, peer: PeerId) -> None:
-        """Tell a node that has joined the cluster what this node wants."""
-        if self._topics.wanted and peer not in self._tellers and not self._closed:
-            self._tellers[peer] = _Teller(self, peer)
+        """Start announcing this node's topics to a node that has joined the cluster."""
+        if self._topics.wanted and peer not in self._announcers and not self._closed:
+            self._announcers[peer] = _Announcer(self, peer)
 
     def gone(self, peer: PeerId) -> None:
         """Forget a node that has left the cluster."""
-        teller = self._tellers.pop(peer, None)
-        if teller is not None:
-            teller.task.cancel()
+        announcer = self._announcers.pop(peer, None)
+        if announcer is not None:
+            announcer.task.cancel()
         self._topics.unheard(peer)
         self._forget(peer)
 
     def connection_lost(self, peer: PeerId) -> None:
-        """Tell a node anew what this node wants: its connection was lost, but it may live."""
-        teller = self._tellers.get(peer)
-        if teller is not None:
-            teller.news()
+        """Announce the topics again to a node whose connection was lost, since it may still be alive."""
+        announcer = self._announcers.get(peer)
+        if announcer is not None:
+            announcer.news()
 
-    async def _keep(self) -> None:
+    async def _expire_wants(self) -> None:
         while True:
-            await asyncio.sleep(RENEW / 4)
+            await asyncio.sleep(RENEW_INTERVAL_SECONDS / 4)
             for peer in self._topics.expire(self._loop.time()):
                 self._forget(peer)
 
-    # --- what others want ---
+    # --- other nodes' subscriptions ---
     def heard(self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver, *, rows: bool) -> None:
-        """Note the topics that another node wants, and the receiver for them."""
+        """Record the topics that another node wants, and the receiver to send them to."""
         if peer not in self._cluster_peers.others():
-            raise FailedError("only nodes of this cluster are sent what is published here")
+            raise FailedError("only nodes of this cluster can subscribe through the relay")
         if not receiver:
-            raise BatchError("a relay takes a receiver")
+            raise BatchError("the receiver cannot be null")
         self._topics.wants(peer, names, self._loop.time())
         outbox = self._outboxes.get(peer)
         if not names:
@@ -174,10 +175,10 @@ class Relays:
         if outbox is not None:
             outbox.close()
 
-    # --- what this node publishes ---
+    # --- sending ---
     def _send(self) -> None:
         if self._flush is not None:
-            return  # the flush that is due sends this message, too
+            return  # the scheduled flush will send this message too
         self._flush = self._loop.call_soon(self._flush_now)
         if not self._all_busy():
             self._deliver()
@@ -191,9 +192,9 @@ class Relays:
         if not self._topics.has_pending:
             return
         if not self._gathers and self._all_busy():
-            # no receiver would take the batch at once: a moment later, it holds the next messages, too
+            # No receiver would take the batch now, so wait a moment and include more messages.
             self._gathers = True
-            self._flush = self._loop.call_later(GATHER, self._flush_now)
+            self._flush = self._loop.call_later(BATCH_DELAY_SECONDS, self._flush_now)
             return
         self._gathers = False
         self._deliver()
@@ -207,34 +208,34 @@ class Relays:
                     outbox.put(delivery)
 
     def answered(self) -> None:
-        """Flush gathered messages now: a node has taken a batch, and is free for the next."""
+        """Flush the batched messages now, because a node has acknowledged a batch and has capacity."""
         if self._gathers and self._flush is not None:
             self._flush.cancel()
             self._flush = self._loop.call_soon(self._flush_now)
 
     def lost(self, outbox: Outbox) -> None:
-        """Remove the outbox of a node that takes no more batches."""
+        """Remove the outbox of a node that no longer accepts batches."""
         outbox.close()
         if self._outboxes.get(outbox.peer) is outbox:
             del self._outboxes[outbox.peer]
             self._topics.forget(outbox.peer)
 
     def position(self, name: str) -> Delivery | None:
-        """An empty batch with the number of this node's next message in a topic; None without the topic."""
+        """Return an empty batch with this node's next sequence number, or None if the topic is unknown."""
         position = self._topics.position(name)
         return None if position is None else Delivery(self._key, position)
 
-    # --- what comes ---
+    # --- receiving ---
     def received(self, peer: PeerId, batch: Batch | None) -> None:
-        """Deliver a batch from another node to the subscribers here; None counts an invalid batch."""
+        """Deliver another node's batch to the local subscribers. None counts an invalid batch."""
         if batch is None:
             self.refused += 1
         else:
             self._topics.received(peer, batch)
 
 
-class _Teller:
-    """The task that tells one other node which topics this node wants."""
+class _Announcer:
+    """The task that announces this node's wanted topics to one other node."""
 
     __slots__ = ("_news", "_relays", "peer", "task", "told")
 
@@ -246,29 +247,29 @@ class _Teller:
         self.task = relays._loop.create_task(self._run(), name=f"wants of {peer}")  # noqa: SLF001 - a part of it
 
     def news(self) -> None:
-        """Tell the node anew: the wanted topics have changed, or the node may have forgotten them."""
+        """Announce again, because the topics have changed or the node may have forgotten them."""
         self.told.clear()
         self._news.set()
 
     async def _run(self) -> None:
         relays = self._relays
-        backoff = ExponentialBackoff(RETRY, SLOWEST_RETRY)
+        backoff = ExponentialBackoff(MIN_RETRY_SECONDS, MAX_RETRY_SECONDS)
         while True:
             self._news.clear()
             names = list(relays._topics.wanted)  # noqa: SLF001 - a part of it
             try:
-                async with asyncio.timeout(TELL_PATIENCE):
+                async with asyncio.timeout(ANNOUNCE_TIMEOUT_SECONDS):
                     relay = await relays._cluster_peers.relay(self.peer)  # noqa: SLF001
                     await relay.wants(topics=names, receiver=Receiver(relays.received, self.peer), rows=True)
             except (WetwareError, TimeoutError):
-                # the node is dead, and the membership will say so; or it has no relay for this node (yet)
+                # Either the node is dead, which the membership will report, or it has no relay for us yet.
                 await asyncio.sleep(backoff.wait())
                 continue
             backoff.reset()
             if not self._news.is_set():
                 self.told.set()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(RENEW if names else None):
+                async with asyncio.timeout(RENEW_INTERVAL_SECONDS if names else None):
                     await self._news.wait()
 
 
@@ -285,5 +286,5 @@ class RelayServer(Relay_Server):
         self, *, topics: Sequence[str], receiver: Relay_Receiver, rows: bool, context: Any
     ) -> Any:
         if len(topics) > 1 << 16:
-            raise LimitError("these are more topics than any node may want", limit="topics")
+            raise LimitError("too many topics in one announcement", limit="topics")
         self._relays.heard(self._peer, list(topics), receiver, rows=rows)

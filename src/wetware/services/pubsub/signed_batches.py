@@ -1,11 +1,13 @@
-"""The wire form of batches of published messages, with their checks and signatures.
+"""Encodes, signs and validates batches of published messages.
 
-Rules that hold here:
+Invariants:
 
-1. A batch is signed once, however many nodes it goes to, and for this use alone
-   (`tests/services/test_signed_batches.py`).
-2. The size of a received batch is checked before it is parsed, and no part of it is used before the whole is
-   valid: an invalid one raises a `RemoteError`.
+1. A batch is signed once, however many nodes it goes to. The signature is domain-separated, so it is valid
+   for nothing else.
+2. A received batch's size is checked before it is parsed, and none of it is used until all of it is
+   validated. An invalid batch raises a `RemoteError`.
+
+Tested in `tests/services/test_signed_batches.py`.
 """
 
 from __future__ import annotations
@@ -28,18 +30,18 @@ __all__ = ["MAX_BATCH", "BatchError", "checked_batch", "decode_batch", "encode_b
 
 DOMAIN: Final = "ww.pubsub.batch"
 MAX_BATCH: Final = max(BATCH_BYTES, MAX_MESSAGE) + BATCH_MESSAGES * 4 + 1024
-"""The most bytes of an encoded batch: its messages, the size of each, and the topic's name."""
+"""The maximum size of an encoded batch: its messages, their sizes, and the topic's name."""
 _LIMITS: Final = Limits(
     traversal_words=MAX_BATCH // 8 + 16, nesting=4, segments=1, message_bytes=MAX_BATCH + 16
 )
 
 
 class BatchError(RemoteError):
-    """The received bytes are no valid batch."""
+    """The received bytes are not a valid batch."""
 
 
 def encode_batch(key: NodeKey, batch: Batch) -> tuple[bytes, bytes]:
-    """The bytes of a batch, and their signature."""
+    """Return the encoded batch and its signature."""
     sizes, contents = joined(batch.messages)
     message = Relay_Batch.new(
         topic=batch.topic, stream=batch.stream, first=batch.first, sizes=sizes, contents=contents
@@ -49,10 +51,10 @@ def encode_batch(key: NodeKey, batch: Batch) -> tuple[bytes, bytes]:
 
 
 def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
-    """Parse a batch, and check that `peer` has signed it.
+    """Parse a batch, and verify that `peer` signed it.
 
     Raises:
-        BatchError: the bytes are no batch.
+        BatchError: the bytes are not a valid batch.
         SignatureError: the signature is not that node's.
     """
     if len(payload) > MAX_BATCH:
@@ -64,18 +66,18 @@ def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
     except BatchError:
         raise
     except WetwareError as error:
-        raise BatchError(f"this is no batch: {error}") from None
+        raise BatchError(f"invalid batch: {error}") from None
 
 
 def checked_batch(name: str, stream: int, first: int, sizes: Iterable[int], contents: bytes) -> Batch:
-    """Make a batch of its fields. Raises `BatchError` for invalid ones."""
+    """Build a batch from its fields. Raises `BatchError` if they are invalid."""
     if len(contents) > MAX_BATCH:
         raise BatchError(f"a batch of {len(contents)} bytes is too large: {MAX_BATCH} are allowed")
     try:
         messages = cut(sizes, contents, BATCH_MESSAGES)
         check_name(name)
     except WetwareError as error:
-        raise BatchError(f"this is no batch: {error}") from None
+        raise BatchError(f"invalid batch: {error}") from None
     if first + len(messages) >= 1 << 64:
-        raise BatchError("a batch has numbers that cannot be")
+        raise BatchError("invalid batch: its sequence numbers overflow")
     return Batch(name, stream, first, messages)

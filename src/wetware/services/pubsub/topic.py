@@ -1,4 +1,4 @@
-"""The client of pub/sub, for programs of the host: topics behind the router of a session, or of this node.
+"""The pub/sub client for host programs: topics on the router of a session or of this node.
 
     topic = await join(router, "news")
     await topic.publish(b"hello")
@@ -6,15 +6,15 @@
         async for message in messages:
             print(message.node, message.content, message.lost)
 
-Rules that hold here:
+Invariants:
 
-1. An invalid message raises where it is published, and affects no other message (test_one_bad_publish).
-2. When a subscription's block begins, the other nodes know of the subscription, except those that did not
-   answer within a second.
-3. A slow reader loses the oldest messages, and learns how many are missing before each message; other readers
-   lose none.
+1. An invalid message raises in the `publish` call, and affects no other message.
+2. When a subscription's block is entered, the other nodes know of the subscription, except any that did not
+   respond within a second.
+3. A slow reader loses its oldest messages, and each message says how many were lost before it. Other readers
+   are unaffected.
 
-The named tests are in `tests/services/test_pubsub.py`.
+Tested in `tests/services/test_pubsub.py`.
 """
 
 from __future__ import annotations
@@ -40,25 +40,25 @@ __all__ = ["Received", "Subscription", "Topic", "join", "router_of"]
 
 
 def router_of(session: Session) -> Router:
-    """The router of a session. Raises `LocalError` where none was granted."""
+    """Return the router of a session. Raises `LocalError` if none was granted."""
     for extra in session.extra:
         if extra.name == "pubsub":
             return Router(hook_of(extra.client))
-    raise LocalError("this session holds no router: the node's policy has to grant 'pubsub'")
+    raise LocalError("this session has no pub/sub router: the node's policy must grant 'pubsub'")
 
 
 async def join(router: Router | Client, name: str) -> Topic:
-    """Join a topic. Raises `LimitError` where there are too many topics."""
+    """Join a topic. Raises `LimitError` if there are too many topics."""
     check_name(name)
     return Topic(name, (await Router(hook_of(router)).join(name=name)).topic)
 
 
 class Topic:
-    """A topic, to publish to and to subscribe to.
+    """A topic that can be published and subscribed to.
 
     Attributes:
         name: the name of the topic.
-        capability: the topic's capability, to be handed on: its holders may publish and subscribe.
+        capability: the underlying capability. Anyone that it is passed to can publish and subscribe.
     """
 
     def __init__(self, name: str, capability: TopicClient) -> None:
@@ -67,17 +67,17 @@ class Topic:
         self._publisher = Publisher(capability)
 
     async def publish(self, *messages: bytes) -> None:
-        """Publish messages; waits while too much is under way to the node.
+        """Publish messages. Applies backpressure: waits while too much data is in flight to the node.
 
         Raises:
-            LimitError: a message is too large; no message was published.
+            LimitError: a message is too large. None of the messages was published.
             BrokenError: the node is lost.
         """
         if messages:
             await self._publisher.publish(messages)
 
     async def drain(self) -> None:
-        """Wait until the node has taken all published messages."""
+        """Wait until the node has accepted all published messages."""
         await self._publisher.drain()
 
     @contextlib.asynccontextmanager
@@ -85,7 +85,7 @@ class Topic:
         """Receive the messages that are published while the block runs.
 
         Args:
-            buffer: the number of messages that wait at the node for a slow reader, up to 65,535.
+            buffer: how many messages the node buffers for a slow reader, up to 65,535.
 
         Raises:
             LimitError: there are too many subscriptions.
@@ -118,7 +118,7 @@ class Subscription:
 
     @property
     def lost(self) -> int:
-        """The number of missing messages, in all."""
+        """The total number of lost messages."""
         return self._reader.lost
 
     def __aiter__(self) -> Subscription:
@@ -128,5 +128,5 @@ class Subscription:
         return await self._reader.next()
 
     async def batch(self) -> list[Received]:
-        """All messages that have come, at least one."""
+        """Wait for at least one message, and return a batch of those available."""
         return await self._reader.batch()

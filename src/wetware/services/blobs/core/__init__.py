@@ -1,1 +1,1 @@
-"""The parts of blobs that do no I/O."""
+"""The parts of the blob store that do no I/O."""

@@ -1,6 +1,6 @@
 """Decides which accounts can read and list a blob, from the holds on it. No I/O.
 
-Rules that hold here:
+Invariants:
 
 1. An account can read every blob that it holds. It gets a hold only by sending the content, or by being able
    to read the blob already: knowing a CID is not enough.
@@ -43,7 +43,7 @@ UNCLAIMED: Final = Hold("", "named", private=True)
 
 
 class Access(NamedTuple):
-    """The accounts that can read a blob."""
+    """Which accounts can read a blob."""
 
     holders: frozenset[str] = frozenset()
     private: bool = False
@@ -83,7 +83,7 @@ class Viewer(NamedTuple):
         return access.unclaimed or (self.shared and not access.private)
 
     def can_fetch(self, access: Access) -> bool:
-        """Return True if this account can have the blob copied between nodes, which it may not read."""
+        """Return True if this account can have nodes replicate the blob, even if it cannot read it."""
         return self.can_read(access) or (self.shared and access.session)
 
     def can_list(self, holds: Sequence[Hold]) -> bool:

@@ -1,11 +1,11 @@
 """The CIDs of blobs: CIDv1 with the BLAKE3 hash of the manifest.
 
-Rules that hold here:
+Invariants:
 
-1. Each blob has one CID: `01`, the codec `0x300b10` of the range for private use, `1e 20`, and 32 bytes of
-   digest. No other form is accepted.
+1. Each blob has exactly one CID: `01`, the private-use codec `0x300b10`, `1e 20`, and a 32-byte digest. No
+   other form is accepted.
 2. The text form is base58btc with the multibase prefix `z`, as for programs.
-3. A program's CID has the hash of the program itself, and another codec: the two kinds cannot be confused.
+3. A program's CID hashes the program itself and has a different codec, so the two kinds cannot be confused.
 
 Sources: the CID, multibase, multicodec and multihash specifications (github.com/multiformats).
 """
@@ -21,21 +21,21 @@ __all__ = ["DIGEST_SIZE", "BlobCid", "digest_of"]
 
 DIGEST_SIZE: Final = 32
 _PREFIX: Final = bytes((0x01, 0x90, 0x96, 0xC0, 0x01, 0x1E, DIGEST_SIZE))
-_LONGEST_TEXT: Final = 64
+_MAX_TEXT_LENGTH: Final = 64
 
 
 def digest_of(content: bytes | bytearray | memoryview) -> bytes:
-    """The BLAKE3 hash of a piece or a manifest. Other threads can run while a large one is hashed."""
-    from blake3 import blake3  # guests name blobs, and have no such module
+    """Return the BLAKE3 hash of a piece or a manifest. Releases the GIL for large inputs."""
+    from blake3 import blake3  # guests use CIDs, but do not have this module
 
     return blake3(content).digest(length=DIGEST_SIZE)
 
 
 class BlobCid:
-    """The CID of a blob: immutable, hashable, equal for equal blobs.
+    """The CID of a blob. It is immutable and hashable, and equal blobs have equal CIDs.
 
     Attributes:
-        binary: the 39 bytes that go over the wire.
+        binary: the 39-byte wire form.
     """
 
     __slots__ = ("binary",)
@@ -43,40 +43,40 @@ class BlobCid:
     binary: bytes
 
     def __init__(self, binary: bytes) -> None:
-        """Check and wrap the binary form. Raises `LocalError` for bytes that are no CID of a blob."""
+        """Wrap the binary form. Raises `LocalError` if it is not a blob CID."""
         binary = bytes(binary)
         if len(binary) != len(_PREFIX) + DIGEST_SIZE or not binary.startswith(_PREFIX):
-            raise LocalError("this is no CID of a blob: copy it again, as `ww blob put` has printed it")
+            raise LocalError("invalid blob CID: copy it exactly as `ww blob put` printed it")
         self.binary = binary
 
     @classmethod
     def of(cls, manifest: bytes) -> BlobCid:
-        """The CID of the blob with this manifest."""
+        """Return the CID of the blob with this encoded manifest."""
         return cls(_PREFIX + digest_of(manifest))
 
     @classmethod
     def parse(cls, text: str) -> BlobCid:
-        """Parse the text form. Raises `LocalError` for text that is no CID of a blob."""
-        if not text.startswith("z") or len(text) > _LONGEST_TEXT:
-            raise LocalError(f"{text[:12]!r}… is no CID of a blob: those begin with {str(_EXAMPLE)[:6]}")
+        """Parse the text form. Raises `LocalError` if it is not a blob CID."""
+        if not text.startswith("z") or len(text) > _MAX_TEXT_LENGTH:
+            raise LocalError(f"invalid blob CID {text[:12]!r}…: blob CIDs start with {str(_EXAMPLE)[:6]}")
         return cls(b58decode(text[1:]))
 
     @classmethod
     def from_hex(cls, digest: str) -> BlobCid:
-        """The CID with a digest in hexadecimal. Raises `LocalError` for text that is no digest."""
+        """Return the CID with this hexadecimal digest. Raises `LocalError` if it is invalid."""
         try:
             return cls(_PREFIX + bytes.fromhex(digest))
         except ValueError:
-            raise LocalError(f"{digest[:12]!r} is no digest") from None
+            raise LocalError(f"invalid blob digest {digest[:12]!r}") from None
 
     @property
     def digest(self) -> bytes:
-        """The 32 bytes of BLAKE3."""
+        """The 32-byte BLAKE3 digest."""
         return self.binary[len(_PREFIX) :]
 
     @property
     def hex(self) -> str:
-        """The digest in hexadecimal, for names of files."""
+        """The digest in hexadecimal, for use in file names."""
         return self.digest.hex()
 
     def __str__(self) -> str:

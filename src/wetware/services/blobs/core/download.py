@@ -1,22 +1,21 @@
-"""The choice of the pieces that each holder of a blob is asked for. No I/O.
+"""Schedules which pieces of a blob to request from which holder. This module does no I/O.
 
     download = Download(sizes, here, start)
-    download.offer(holder, None)            # the holder has all pieces; or bits that say which ones
-    ask = download.next(holder, now)        # the next question to the holder; None: no question now
-    download.arrived(ask)                   # the pieces have come
-    download.failed(ask, why)               # the pieces did not come; or lied(ask, why): the bytes were wrong
+    download.offer(holder, None)      # the holder has all pieces; or pass a bitmap
+    ask = download.next(holder, now)  # the next request for the holder, or None
+    download.arrived(ask)             # the pieces have arrived
+    download.failed(ask, why)         # they did not; or lied(ask, why) if they were corrupt
 
-Rules that hold here:
+Invariants:
 
-1. A piece is asked of one holder at a time. Only when no other pieces are left to ask for, and a holder has
-   not sent a piece within `SLOW` seconds, is another holder asked for it, too (test_one_that_dawdles).
-2. A holder that sends wrong bytes is asked no more. The pieces that it sent before were verified, and stay
-   (test_a_liar_costs_its_pieces). A holder that fails is given up after `TRIES` failures in a row.
-3. Each transfer begins at a random piece: nodes that fetch the same blob at once soon have pieces for each
-   other (test_they_begin_at_different_places).
-4. Small pieces are asked for together, up to `AT_ONCE` bytes.
+1. A piece is requested from one holder at a time. It is also requested from a second one only if nothing else
+   is left to request, and the first has not sent it within `HEDGE_DELAY_SECONDS`.
+2. A holder that sends corrupt data is dropped. The pieces that it sent earlier were verified, and are kept. A
+   holder is also dropped after `MAX_CONSECUTIVE_FAILURES` failures in a row.
+3. Each transfer starts at a random piece, so that nodes fetching the same blob soon have pieces to exchange.
+4. Small pieces are requested together, up to `AT_ONCE`.
 
-The named tests are in `tests/services/test_blob_download.py`.
+Tested in `tests/services/test_blob_download.py`.
 """
 
 from __future__ import annotations
@@ -31,18 +30,18 @@ if TYPE_CHECKING:
 
 __all__ = ["AT_ONCE", "Ask", "Download"]
 
-MOST: Final = 1024
-"""The most pieces that are asked for together."""
-TRIES: Final = 3
-SLOW: Final = 2.0
-"""Seconds after which another holder may be asked for a piece that is under way."""
+MAX_PIECES_PER_REQUEST: Final = 1024
+"""The maximum number of pieces in one request."""
+MAX_CONSECUTIVE_FAILURES: Final = 3
+HEDGE_DELAY_SECONDS: Final = 2.0
+"""After this long, a piece that is in flight may also be requested from another holder."""
 
 _WANTED, _ASKED, _HERE = 0, 2, 1
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Ask:
-    """A question to a holder, for consecutive pieces; `at` is the time of the question."""
+    """A request to a holder for consecutive pieces, sent at time `at`."""
 
     holder: Hashable
     first: int
@@ -69,12 +68,12 @@ class Download:
     """The state of one blob's download.
 
     Args:
-        sizes: the bytes of each piece.
-        here: a byte for each piece: 1 where the piece is here already.
-        start: the number of the piece to begin with.
+        sizes: the size of each piece in bytes.
+        here: one byte per piece: 1 if the piece is already present.
+        start: the index of the piece to start with.
 
     Attributes:
-        received: the number of bytes that have come.
+        received: the number of bytes received.
         left: the number of pieces that are still missing.
     """
 
@@ -87,11 +86,11 @@ class Download:
         self.received = 0
         self.left = self._states.count(_WANTED)
 
-    # --- who has it ---
+    # --- holders ---
     def offer(self, holder: Hashable, pieces: bytes | None) -> None:
-        """Add a holder, or its new pieces: a bit for each piece that it has, or None for all.
+        """Add a holder or update its pieces, given as a bitmap, or as None if it has all of them.
 
-        A holder that was given up is not asked again.
+        A holder that was dropped stays dropped.
         """
         known = self._holders.get(holder)
         if known is None:
@@ -100,14 +99,14 @@ class Download:
             known.pieces = pieces
 
     def partial(self) -> list[Hashable]:
-        """The holders that have a part of the blob, and may have more pieces by now."""
+        """Return the holders that have only part of the blob, and may have gained pieces since."""
         return [
             name for name, holder in self._holders.items() if holder.pieces is not None and not holder.why
         ]
 
     @property
     def hopeless(self) -> bool:
-        """Whether pieces are missing, and no holder can be asked for them now."""
+        """Whether pieces are missing, and no holder can currently supply them."""
         return (
             bool(self.left)
             and not self._asks
@@ -115,29 +114,29 @@ class Download:
         )
 
     def story(self) -> dict[Hashable, str]:
-        """The holders that were given up, with the reasons."""
+        """Return the dropped holders, each with the reason."""
         return {name: holder.why for name, holder in self._holders.items() if holder.why}
 
-    # --- asking ---
+    # --- requests ---
     def next(self, name: Hashable, now: float, *, look: bool = False) -> Ask | None:
-        """The next question to a holder; None where there is none for it now.
+        """Return the next request for a holder, or None if there is none for now.
 
         Args:
             name: the holder.
-            now: the time in seconds, of any clock that only moves forward.
-            look: whether to look only, without noting that the question was asked.
+            now: the time in seconds, from any monotonic clock.
+            look: whether to only peek, without recording the request as sent.
         """
         holder = self._holders[name]
         if holder.why:
             return None
         first = self._find(holder)
         if first < 0:
-            return None if look else self._again(name, holder, now)
+            return None if look else self._hedge(name, holder, now)
         last = first + 1
         size = self._sizes[first]
         while (
             last < len(self._states)
-            and last - first < MOST
+            and last - first < MAX_PIECES_PER_REQUEST
             and self._states[last] == _WANTED
             and size + self._sizes[last] <= AT_ONCE
             and holder.has(last)
@@ -151,21 +150,21 @@ class Download:
         return ask
 
     def _find(self, holder: _Holder) -> int:
-        """The next wanted piece that a holder has; -1 for none."""
+        """Return the next missing piece that a holder has, or -1."""
         if holder.pieces is None:
             at = self._states.find(_WANTED, self._start)
             return at if at >= 0 else self._states.find(_WANTED, 0, self._start)
-        # a bit for each piece, since there may be many, and this is asked often
+        # Use integer bitmaps: there may be many pieces, and this is called often.
         wanted = int(self._states[::-1].translate(_AS_BITS) or b"0", 2)
         both = wanted & int.from_bytes(holder.pieces, "little")
         behind = both >> self._start << self._start
-        return _lowest(behind or both)
+        return _lowest_bit(behind or both)
 
-    def _again(self, name: Hashable, holder: _Holder, now: float) -> Ask | None:
-        """A question for pieces that another holder was asked for, and has not sent in time (rule 1)."""
+    def _hedge(self, name: Hashable, holder: _Holder, now: float) -> Ask | None:
+        """Return a duplicate of a request that another holder has been slow to answer (invariant 1)."""
         for slow in self._asks:
-            if now - slow.at < SLOW:
-                return None  # the questions behind this one are younger
+            if now - slow.at < HEDGE_DELAY_SECONDS:
+                return None  # the remaining requests are newer
             numbers = range(slow.first, slow.first + slow.count)
             others = [ask for ask in self._asks if ask.first == slow.first]
             if slow.holder != name and len(others) == 1 and all(map(holder.has, numbers)):
@@ -174,13 +173,13 @@ class Download:
                 return ask
         return None
 
-    # --- answers ---
+    # --- responses ---
     def is_needed(self, ask: Ask) -> bool:
-        """Whether a piece of a question has not come from another holder meanwhile."""
+        """Return whether any piece of a request is still missing; another holder may have sent them."""
         return self._states.find(_ASKED, ask.first, ask.first + ask.count) >= 0
 
     def arrived(self, ask: Ask) -> None:
-        """Note that the pieces of a question have come, and were verified."""
+        """Record that the requested pieces have arrived and were verified."""
         del self._asks[ask]
         self._holders[ask.holder].failures = 0
         for number in range(ask.first, ask.first + ask.count):
@@ -190,31 +189,31 @@ class Download:
                 self.left -= 1
 
     def failed(self, ask: Ask, why: str) -> None:
-        """Note that the pieces of a question did not come."""
-        self._back(ask)
+        """Record that a request failed."""
+        self._requeue(ask)
         holder = self._holders[ask.holder]
         holder.failures += 1
-        if holder.failures >= TRIES:
+        if holder.failures >= MAX_CONSECUTIVE_FAILURES:
             holder.why = why
 
     def lied(self, ask: Ask, why: str) -> None:
-        """Note that a holder has sent wrong bytes, and ask it no more."""
-        self._back(ask)
+        """Record that a holder sent corrupt data, and drop the holder."""
+        self._requeue(ask)
         self._holders[ask.holder].why = why
 
-    def _back(self, ask: Ask) -> None:
+    def _requeue(self, ask: Ask) -> None:
         del self._asks[ask]
-        under_way = {
+        in_flight = {
             number for other in self._asks for number in range(other.first, other.first + other.count)
         }
         for number in range(ask.first, ask.first + ask.count):
-            if self._states[number] == _ASKED and number not in under_way:
+            if self._states[number] == _ASKED and number not in in_flight:
                 self._states[number] = _WANTED
 
 
 _AS_BITS: Final = bytes(ord("1" if state == _WANTED else "0") for state in range(256))
 
 
-def _lowest(bits: int) -> int:
-    """The number of the lowest bit that is set; -1 for none."""
+def _lowest_bit(bits: int) -> int:
+    """Return the index of the lowest set bit, or -1 if there is none."""
     return (bits & -bits).bit_length() - 1

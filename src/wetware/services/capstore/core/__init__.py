@@ -1,1 +1,1 @@
-"""The core of the capability store, without I/O."""
+"""The state machine of the capability store. It does no I/O."""

@@ -1,17 +1,15 @@
-"""The entries of a capability store: names, versions, and the changes since a revision.
+"""The entries of a capability store: names, versions, and a change log. This module does no I/O.
 
-Rules that hold here:
+Invariants:
 
-1. Each change has a revision, one more than the last; an entry's version is the revision at which it was set
-   (test_versions_count_up).
-2. Entries and the bytes of their names are counted for the account that set them. Where it has no room left,
-   its oldest lost entries make some (test_lost_entries_make_room).
-3. `changes` gives the last state of each entry, oldest first. Of the deletions the newest `REMEMBERED` are
-   remembered; a caller that asks for older ones has to list everything
-   (test_a_watcher_knows_what_the_table_holds).
-4. A lost entry keeps its name and its version, and nothing of its capability.
+1. Each change increments the revision. An entry's version is the revision at which it was set.
+2. Entries and the bytes of their names count toward the quota of the account that set them. If the quota is
+   full, the account's oldest lost entries are deleted first.
+3. `changes` returns the latest state of each changed entry, oldest first. Only the newest `MAX_TOMBSTONES`
+   deletions are retained; a caller that is further behind must list everything again.
+4. A lost entry keeps its name and version, but no reference to its capability.
 
-No I/O. The named tests are in `tests/services/test_capstore_table.py`.
+Tested in `tests/services/test_capstore_table.py`.
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ from wetware.errors import BrokenError, LocalError, RemoteError
 if TYPE_CHECKING:
     from wetware.base.quota import Quota
 
-__all__ = ["ENTRIES", "MAX_NAME", "NAMES", "PAGE", "REMEMBERED", "Change", "LostEntryError", "Table"]
+__all__ = ["ENTRIES", "MAX_NAME", "MAX_TOMBSTONES", "NAMES", "PAGE_SIZE", "Change", "LostEntryError", "Table"]
 __all__ += ["UnknownEntryError"]
 
 C = TypeVar("C")
@@ -33,15 +31,15 @@ State = Literal["live", "lost", "deleted"]
 
 ENTRIES: Final = "stored capabilities"
 NAMES: Final = "bytes of their names"
-"""The unit of the quota for names."""
+"""The name of the quota for the bytes of names."""
 MAX_NAME: Final = 255
-PAGE: Final = 1000
-"""Entries that are told at once."""
-REMEMBERED: Final = 1024
+PAGE_SIZE: Final = 1000
+"""The maximum number of entries in one response."""
+MAX_TOMBSTONES: Final = 1024
 
 
 class UnknownEntryError(RemoteError):
-    """The store has no entry of this name."""
+    """The store has no entry with this name."""
 
 
 class LostEntryError(BrokenError):
@@ -57,9 +55,9 @@ class Change(NamedTuple):
 
 
 class _Entry(Generic[C]):
-    """An entry; its capability is None once it is lost.
+    """An entry. Its capability is None once it is lost.
 
-    `revision` is that of the last change: the setting of the entry, or its loss.
+    `revision` is that of its last change: when it was set, or when it was lost.
     """
 
     __slots__ = ("capability", "quota", "revision", "size", "version")
@@ -84,15 +82,15 @@ class Table(Generic[C]):
         self._names: list[str] = []  # sorted
         self._deleted: dict[str, int] = {}  # name -> revision, oldest first
         self._forgotten = 0
-        """The revision of the last deletion that is not remembered."""
+        """The revision of the newest deletion that is no longer retained."""
         self._log: list[tuple[int, str]] = []
-        """Changes, oldest first. One that a later change of the same name has replaced is out of date."""
+        """The changes, oldest first. A later change to the same name makes an item obsolete."""
 
     def __len__(self) -> int:
         return len(self._entries)
 
     def held(self, after: str, limit: int) -> tuple[list[tuple[str, C]], str]:
-        """The next capabilities by name, and the last name; an empty one where no more entries follow."""
+        """Return a page of live capabilities, and the cursor for the next page ("" after the last one)."""
         names = self._names[(start := bisect_right(self._names, after)) : start + limit]
         capabilities = [(name, self._entries[name].capability) for name in names]
         living = [(name, held) for name, held in capabilities if held is not None]
@@ -100,7 +98,7 @@ class Table(Generic[C]):
 
     # --- reading ---
     def get(self, name: str) -> tuple[C, int]:
-        """An entry's capability and version.
+        """Return an entry's capability and version.
 
         Raises:
             UnknownEntryError: there is no such entry.
@@ -110,16 +108,16 @@ class Table(Generic[C]):
         if entry is None:
             raise UnknownEntryError(f"capability with id {name!r} not found")
         if entry.capability is None:
-            raise LostEntryError(f"the provider of the capability {name!r} is gone: it has to be set anew")
+            raise LostEntryError(f"the provider of the capability {name!r} is gone: it must be set again")
         return entry.capability, entry.version
 
     def version(self, name: str) -> int:
-        """The version of an entry; 0 where there is none, or it is lost."""
+        """Return an entry's version, or 0 if it is missing or lost."""
         entry = self._entries.get(name)
         return 0 if entry is None or entry.capability is None else entry.version
 
-    def page(self, prefix: str, after: str = "", limit: int = PAGE) -> tuple[list[Change], bool]:
-        """Entries by name, and whether more follow."""
+    def page(self, prefix: str, after: str = "", limit: int = PAGE_SIZE) -> tuple[list[Change], bool]:
+        """Return a page of entries sorted by name, and whether more follow."""
         names = self._names
         start = bisect_left(names, prefix) if after < prefix else bisect_right(names, after)
         found: list[Change] = []
@@ -132,16 +130,16 @@ class Table(Generic[C]):
         return found, False
 
     def changes(self, prefix: str, since: int) -> tuple[list[Change], int] | None:
-        """The changes after a revision, and the revision up to which they go.
+        """Return the changes after revision `since`, and the revision that they reach.
 
-        None where deletions of that time are forgotten: the caller has to list everything anew.
+        Returns None if deletions from that time were discarded. The caller must then list everything again.
         """
         if not self._forgotten <= since <= self.revision:
             return None
         found: list[Change] = []
         for revision, name in islice(self._log, bisect_right(self._log, since, key=_revision), None):
             if name.startswith(prefix) and self._changed_at(name) == revision:
-                if len(found) == PAGE:
+                if len(found) == PAGE_SIZE:
                     return found, self._changed_at(found[-1].name)
                 found.append(self._state(name))
         return found, self.revision
@@ -158,11 +156,11 @@ class Table(Generic[C]):
 
     # --- writing ---
     def set(self, name: str, capability: C, quota: Quota) -> int:
-        """Keep a capability for an account; the version of the entry.
+        """Store a capability, charged to `quota`, and return the entry's version.
 
         Raises:
             LocalError: the name is empty or too long.
-            LimitError: the account, or the node, has no room for the entry.
+            LimitError: the quota of the account or the node is full.
         """
         size = self.check(name, quota)
         old = self._entries.get(name)
@@ -177,10 +175,10 @@ class Table(Generic[C]):
         return revision
 
     def check(self, name: str, quota: Quota) -> int:
-        """See that an entry could be set; returns the bytes of its name. Raises as `set`."""
+        """Check that an entry could be set, and return the size of its name. Raises like `set`."""
         size = len(name.encode(errors="surrogatepass"))
         if not 0 < size <= MAX_NAME:
-            raise LocalError(f"the name of a capability has 1 to {MAX_NAME} bytes, and not {size}")
+            raise LocalError(f"a capability name must be 1 to {MAX_NAME} bytes long, not {size}")
         old = self._entries.get(name)
         if old is not None:
             _count(old, -1)
@@ -208,7 +206,7 @@ class Table(Generic[C]):
             quota.add(kind, -amount)
 
     def delete(self, name: str, version: int = 0) -> bool:
-        """Delete an entry, if it has this version or 0 is given; False where there was none."""
+        """Delete an entry if it has this version (any, for 0). Return whether it was deleted."""
         entry = self._entries.get(name)
         if entry is None or version not in (0, entry.version):
             return False
@@ -216,13 +214,13 @@ class Table(Generic[C]):
         del self._names[bisect_left(self._names, name)]
         _count(entry, -1)
         self._deleted[name] = self._next(name)
-        if len(self._deleted) > REMEMBERED:
+        if len(self._deleted) > MAX_TOMBSTONES:
             oldest = next(iter(self._deleted))
             self._forgotten = self._deleted.pop(oldest)
         return True
 
     def lose(self, name: str, capability: C) -> bool:
-        """Mark an entry as lost, if it still holds this capability, whose provider is gone."""
+        """Mark an entry as lost if it still holds `capability`. Return whether it did."""
         entry = self._entries.get(name)
         if entry is None or entry.capability is None or entry.capability is not capability:
             return False
@@ -241,8 +239,8 @@ class Table(Generic[C]):
         self.revision += 1
         log = self._log
         log.append((self.revision, name))
-        if len(log) > 2 * (len(self._entries) + len(self._deleted)) + REMEMBERED:
-            # the last change has to stay: its entry has no revision yet, so that it looks replaced
+        if len(log) > 2 * (len(self._entries) + len(self._deleted)) + MAX_TOMBSTONES:
+            # Always keep the last change: its entry does not have the new revision yet, so it looks obsolete.
             self._log = [item for item in log[:-1] if self._changed_at(item[1]) == item[0]] + log[-1:]
         return self.revision
 

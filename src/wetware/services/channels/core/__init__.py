@@ -1,1 +1,1 @@
-"""The core of channels, without I/O."""
+"""The state machine of channels. It does no I/O."""

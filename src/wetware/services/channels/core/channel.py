@@ -1,19 +1,19 @@
-"""A channel with the semantics of Go's: which sender's value goes to which receiver.
+"""The state machine of a Go-style channel, which matches senders with receivers. It does no I/O.
 
-Rules that hold here:
+Invariants:
 
-1. An operation (a send, a receive, or a select of several) ends once, with one of its cases; the others then
-   have no effect, in no channel (test_exactly_one_case_happens).
-2. Values are received in the order in which they were sent, each once. A send ends when its value is in the
-   buffer or, where that is full, when a receiver has it (`test_channel_model.py`).
-3. A receiver may take a value on approval: the value keeps its place, and a sender that waits for it is
-   `reserved`, until it is accepted or returned (test_a_returned_value_keeps_its_place).
-4. After a close nothing is sent, and values in the buffer are still received. Receivers are told of the close
-   once no value can come back (test_the_end_is_told_after_the_last_value).
-5. A channel without senders ends like a closed one, with another word; one without receivers fails its
-   senders.
+1. An operation (a send, a receive, or a select of several) completes once, with one of its cases. Its other
+   cases then have no effect on any channel.
+2. Values are received once each, in the order in which they were sent. A send completes when its value is in
+   the buffer or, if that is full, when a receiver has it (`test_channel_model.py`).
+3. A receiver may take a value *provisionally*. Until it accepts or returns the value, the value keeps its
+   position, and a sender that waits for it is `reserved`.
+4. After a close, nothing can be sent, but buffered values can still be received. Receivers see the close once
+   no provisional value can come back.
+5. A channel without senders ends like a closed one, but with the outcome `abandoned`. A channel without
+   receivers fails its senders.
 
-No I/O. The named tests are in `tests/services/test_channel_core.py`.
+Tested in `tests/services/test_channel_core.py`.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ How = Literal["sent", "received", "closed", "abandoned"]
 
 BYTES: Final = "bytes in channels"
 CALLS: Final = "waiting channel operations"
-"""The unit of the quota."""
+"""The name of the quota for blocked operations."""
 
 
 class Case(Generic[V]):
@@ -47,8 +47,8 @@ class Case(Generic[V]):
         channel: the channel of the case.
         value: the value to send; None for a receive.
         size: the size of the value in bytes.
-        operation: the operation, once it has begun.
-        item: the value's place in the channel.
+        operation: the operation, once it has started.
+        item: the value's slot in the channel.
     """
 
     __slots__ = ("channel", "item", "operation", "size", "value")
@@ -65,11 +65,11 @@ class Operation:
     """A send, a receive or a select.
 
     Attributes:
-        cases: the cases, of which one is to happen.
-        approves: whether a received value is on approval: to be accepted or given back.
-        reserved: whether a receiver has a value of this operation on approval.
-        done: whether the operation has ended.
-        answer: the future or other object that the caller waits with.
+        cases: the cases, exactly one of which will take effect.
+        approves: whether a value is received provisionally, to be accepted or returned later.
+        reserved: whether a receiver has provisionally taken a value of this operation.
+        done: whether the operation has completed.
+        answer: the future, or other object, that the caller waits on.
     """
 
     __slots__ = ("answer", "approves", "cases", "done", "reserved")
@@ -83,7 +83,7 @@ class Operation:
 
     @property
     def waits(self) -> bool:
-        """Whether one of the cases may happen now."""
+        """Whether one of the cases can currently be chosen."""
         return not self.done and not self.reserved
 
 
@@ -94,9 +94,9 @@ class Item(Generic[V]):
         channel: the channel.
         value: the value itself.
         size: the size of the value in bytes.
-        number: the number of the value, which counts up within the channel.
-        sender: the case that sends the value; None once it is in the buffer, which ends the case.
-        taken: whether a receiver has the value on approval.
+        number: the value's sequence number within the channel.
+        sender: the case that sends the value; None once it is in the buffer, which completes the case.
+        taken: whether a receiver has provisionally taken the value.
     """
 
     __slots__ = ("channel", "number", "sender", "size", "taken", "value")
@@ -111,13 +111,13 @@ class Item(Generic[V]):
 
 
 class Outcome(NamedTuple):
-    """The end of an operation.
+    """The completion of an operation.
 
     Attributes:
         operation: the operation.
-        case: the case that has happened.
-        how: `sent`; `received` the value of `item`; `closed`; `abandoned`: there is nobody left at the other
-            end.
+        case: the case that took effect.
+        how: `sent`, `received` (the value is in `item`), `closed`, or `abandoned` if the other end has no
+            holder left.
     """
 
     operation: Operation
@@ -136,47 +136,47 @@ class Channel(Generic[V]):
 
     def __init__(self, capacity: int, quota: Quota) -> None:
         self._end: End | None = None
-        self._deaf = False
+        self._no_receivers = False
         self._capacity = capacity
         self._quota = quota
         self._numbers = count()
         self._items: OrderedDict[int, Item[V]] = OrderedDict()
         self._blocked: OrderedDict[int, Item[V]] = OrderedDict()
-        """The items that are not in the buffer, since it is full."""
+        """The items that do not fit in the buffer."""
         self._receivers: OrderedDict[Case[V], None] = OrderedDict()
 
     def __len__(self) -> int:
-        """The number of values in the buffer."""
+        """Return the number of buffered values."""
         return len(self._items) - len(self._blocked)
 
-    # --- the ends ---
+    # --- closing ---
     def close(self) -> list[Outcome]:
         """Close the channel for senders.
 
         Raises:
-            LocalError: the channel is closed already.
+            LocalError: the channel is already closed.
         """
         if self._end == "closed":
-            raise LocalError("the channel is closed already")
+            raise LocalError("the channel is already closed")
         self._end = self._end or "closed"
         return _settle(self)
 
     def no_senders(self) -> list[Outcome]:
-        """End the channel, since no handle is left that could send or close."""
+        """End the channel, because no handle is left that could send or close."""
         self._end = self._end or "abandoned"
         return _settle(self)
 
     def no_receivers(self) -> list[Outcome]:
-        """End the channel, since no handle is left that could receive."""
+        """End the channel, because no handle is left that could receive."""
         self._end = self._end or "abandoned"
-        self._deaf = True
+        self._no_receivers = True
         for item in [item for item in self._items.values() if item.sender is None and not item.taken]:
             self._remove(item)
         return _settle(self)
 
-    # --- what operations do here ---
+    # --- operations ---
     def enter(self, case: Case[V]) -> None:
-        """An operation begins to wait. Raises `LimitError` where too much waits."""
+        """Add a case to the waiters. Raises `LimitError` if the quota is full."""
         self._quota.take(CALLS)
         if case.value is None:
             self._receivers[case] = None
@@ -190,7 +190,7 @@ class Channel(Generic[V]):
         self._items[item.number] = self._blocked[item.number] = item
 
     def leave(self, case: Case[V]) -> None:
-        """Withdraw a case; a value that a receiver has on approval stays until the receiver decides."""
+        """Withdraw a case. A provisionally taken value stays until its receiver decides."""
         if case in self._receivers:
             del self._receivers[case]
             self._quota.add(CALLS, -1)
@@ -205,7 +205,7 @@ class Channel(Generic[V]):
                 self._quota.add(CALLS, -1)
 
     def settle(self, done: _Done) -> None:
-        """Carry out every case that is possible now."""
+        """Perform every case that can proceed now."""
         if self._end is not None:
             for item in list(self._blocked.values()):
                 if _is_free(item) and item.sender is not None:
@@ -226,7 +226,7 @@ class Channel(Generic[V]):
                     done.add(case, self._end)
 
     def _fill(self, done: _Done) -> None:
-        """Move the values of blocked senders into the buffer, as far as there is room."""
+        """Move the values of blocked senders into the buffer, while it has space."""
         while self._blocked and len(self) < self._capacity and self._end is None:
             for item in self._blocked.values():
                 if _is_free(item):
@@ -241,7 +241,7 @@ class Channel(Generic[V]):
             done.add(case, "sent")
 
     def _pair(self) -> tuple[Case[V], Item[V]] | None:
-        """The first receiver and the first value for it.
+        """Return the first waiting receiver and the first value for it, or None.
 
         A select never receives a value that it sends itself.
         """
@@ -256,22 +256,22 @@ class Channel(Generic[V]):
         return None
 
     def _free(self, besides: Operation | None = None) -> Item[V] | None:
-        """The first value that can be received, without those that the operation `besides` sends."""
+        """Return the first value that can be received, skipping those that the operation `besides` sends."""
         for item in self._items.values():
             sender = item.sender
             if _is_free(item) and (sender is None or sender.operation is not besides):
                 return item
         return None
 
-    # --- approval ---
+    # --- provisional receives ---
     def keep(self, item: Item[V], done: _Done) -> None:
-        """A receiver has a value for good."""
+        """Remove a received value for good, and complete its send."""
         self._remove(item)
         if item.sender is not None and not item.sender.operation.done:
             done.add(item.sender, "sent")
 
     def accept(self, item: Item[V]) -> list[Outcome]:
-        """Accept a value on approval: it leaves the channel."""
+        """Accept a provisionally taken value, which removes it from the channel."""
         if not item.taken or item.number not in self._items:
             return []
         done = _Done()
@@ -280,12 +280,13 @@ class Channel(Generic[V]):
         return done.settled()
 
     def give_back(self, item: Item[V]) -> list[Outcome]:
-        """Give back a value on approval: it is in its place again."""
+        """Return a provisionally taken value to its position."""
         if not item.taken or item.number not in self._items:
             return []
         item.taken = False
         operation = None if item.sender is None else item.sender.operation
-        if self._deaf if operation is None else operation.done:  # no receiver, or no send any more
+        # no receiver is left, or the send was withdrawn
+        if self._no_receivers if operation is None else operation.done:
             self._remove(item)
         if operation is None or operation.done:
             return _settle(self)
@@ -294,7 +295,7 @@ class Channel(Generic[V]):
 
 
 class _Done:
-    """The outcomes of one step, and the channels in which they may make further cases possible."""
+    """The outcomes of one step, and the channels in which they may unblock further cases."""
 
     __slots__ = ("channels", "outcomes")
 
@@ -303,7 +304,7 @@ class _Done:
         self.channels: list[Channel[Any]] = list(channels)
 
     def add(self, case: Case[Any], how: How, item: Item[Any] | None = None) -> None:
-        """End an operation with this case."""
+        """Complete an operation with this case."""
         operation = case.operation
         operation.done, operation.reserved = True, False
         for each in operation.cases:
@@ -313,7 +314,7 @@ class _Done:
         self.outcomes.append(Outcome(operation, case, how, item))
 
     def settled(self) -> list[Outcome]:
-        """All outcomes, once no further case is possible."""
+        """Run until no further case can proceed, and return all outcomes."""
         while self.channels:
             self.channels.pop(0).settle(self)
         return self.outcomes
@@ -328,10 +329,10 @@ def _settle(*channels: Channel[Any]) -> list[Outcome]:
 
 
 def start(operation: Operation) -> list[Outcome]:
-    """Begin an operation; of several possible cases, the first one happens.
+    """Start an operation. If several cases can proceed, the first one does.
 
     Raises:
-        LimitError: too many values or operations wait; nothing was begun.
+        LimitError: too many values or operations are waiting. The operation was not started.
     """
     outcomes: list[Outcome] = []
     for case in operation.cases:
@@ -349,7 +350,7 @@ def start(operation: Operation) -> list[Outcome]:
 
 
 def withdraw(operation: Operation) -> list[Outcome]:
-    """Withdraw an operation; a receiver that has its value on approval may keep the value."""
+    """Withdraw an operation. A receiver that has provisionally taken its value may still keep it."""
     if operation.done:
         return []
     operation.done, operation.reserved = True, False

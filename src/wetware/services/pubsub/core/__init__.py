@@ -1,1 +1,1 @@
-"""The state of topics and mailboxes, without I/O."""
+"""The state machines of topics and mailboxes. They do no I/O."""

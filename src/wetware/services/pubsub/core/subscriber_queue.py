@@ -1,15 +1,14 @@
-"""A subscriber's mailbox: a bounded queue of messages for a reader that may be slow.
+"""A subscriber's mailbox: a bounded queue for a reader that may be slow. This module does no I/O.
 
-Rules that hold here:
+Invariants:
 
-1. A mailbox is bounded, in messages and in bytes, and so are all mailboxes of one account, and of the node
-   (test_a_mailbox_is_bounded, test_an_account_is_bounded).
-2. A message that does not fit pushes out the oldest ones of the same mailbox, never of another one. The
-   number of missing messages stands before the first message behind the gap
-   (test_the_gap_stands_where_it_is).
-3. `put` never waits and never fails: a slow subscriber delays no publisher.
+1. A mailbox is bounded in messages and in bytes. The total bytes of an account's mailboxes, and of the
+   node's, are bounded too.
+2. A message that does not fit evicts the oldest ones of the same mailbox, never of another. The number of
+   dropped messages is recorded on the first message after the gap.
+3. `put` never blocks and never fails, so a slow subscriber delays no publisher.
 
-No I/O. The named tests are in `tests/services/test_subscriber_queue.py`.
+Tested in `tests/services/test_subscriber_queue.py`.
 """
 
 from __future__ import annotations
@@ -27,9 +26,9 @@ if TYPE_CHECKING:
 __all__ = ["MAILBOX_BYTES", "Mailbox", "Message", "Quota"]
 
 MAILBOX_BYTES: Final = 4 << 20
-_OVERHEAD: Final = 64
-"""Bytes that a waiting message counts besides its content, so that empty messages are bounded, too."""
-_MOST_LOST: Final = 1 << 60
+_OVERHEAD_BYTES: Final = 64
+"""The bytes charged per message in addition to its content, so that empty messages are bounded too."""
+_MAX_GAP: Final = 1 << 60
 
 
 class Message(NamedTuple):
@@ -45,19 +44,19 @@ class Message(NamedTuple):
 
 
 class Mailbox:
-    """The messages that wait for one subscriber.
+    """The queued messages of one subscriber.
 
     Args:
-        capacity: the most messages that may wait.
-        quota: counts the bytes ("waiting bytes") for all mailboxes of the account.
-        wake: called when an empty mailbox gets a message, or a gap.
-        most: the most bytes that may wait.
+        capacity: the maximum number of queued messages.
+        quota: counts the bytes ("waiting bytes") of all the account's mailboxes.
+        wake: called when an empty mailbox gets a message or a gap.
+        most: the maximum number of queued bytes.
 
     Attributes:
-        dropped: the number of messages that were pushed out, or lost on their way, in all.
+        dropped: the total number of messages that were evicted or lost in transit.
     """
 
-    __slots__ = ("_bytes", "_capacity", "_gap", "_most", "_quota", "_waiting", "_wake", "dropped")
+    __slots__ = ("_bytes", "_capacity", "_gap", "_max_bytes", "_quota", "_waiting", "_wake", "dropped")
 
     def __init__(
         self, capacity: int, quota: Quota, wake: Callable[[], None], most: int = MAILBOX_BYTES
@@ -65,9 +64,9 @@ class Mailbox:
         self._capacity = max(capacity, 1)
         self._quota = quota
         self._wake = wake
-        self._most = most
-        self._waiting: deque[tuple[int, Message]] = deque()  # with the number of messages missing before each
-        self._gap = 0  # the number of messages missing behind the last one
+        self._max_bytes = most
+        self._waiting: deque[tuple[int, Message]] = deque()  # each with the size of the gap before it
+        self._gap = 0  # the size of the gap after the last message
         self._bytes = 0
         self.dropped = 0
 
@@ -82,29 +81,29 @@ class Mailbox:
     def put(self, message: Message) -> None:
         """Add a message."""
         was_empty = self.is_empty
-        size = len(message.content) + _OVERHEAD
+        size = len(message.content) + _OVERHEAD_BYTES
         while self._waiting and (
             len(self._waiting) >= self._capacity
-            or self._bytes + size > self._most
+            or self._bytes + size > self._max_bytes
             or not self._quota.fits("waiting bytes", size)
         ):
-            self._push_out()
-        if size > self._most or not self._quota.fits("waiting bytes", size):
+            self._drop_oldest()
+        if size > self._max_bytes or not self._quota.fits("waiting bytes", size):
             self._gap += 1
             self.dropped += 1
         else:
             self._waiting.append((self._gap, message))
             self._gap = 0
-            self._hold(size)
+            self._charge(size)
         if was_empty:
             self._wake()
 
     def put_all(self, messages: Sequence[Message], size: int) -> None:
-        """Add messages, in their order; `size` is the number of bytes of all contents."""
-        size += _OVERHEAD * len(messages)
+        """Add messages in order. `size` is the total size of their contents."""
+        size += _OVERHEAD_BYTES * len(messages)
         fits = (
             len(self._waiting) + len(messages) <= self._capacity
-            and self._bytes + size <= self._most
+            and self._bytes + size <= self._max_bytes
             and self._quota.fits("waiting bytes", size)
         )
         if not fits:
@@ -115,21 +114,21 @@ class Mailbox:
             self._waiting.append((self._gap, messages[0]))
             self._waiting.extend(zip(repeat(0), messages[1:], strict=False))
             self._gap = 0
-            self._hold(size)
+            self._charge(size)
             if was_empty:
                 self._wake()
 
     def miss(self, count: int) -> None:
-        """Note that `count` messages were lost on their way here."""
+        """Record that `count` messages were lost in transit."""
         was_empty = self.is_empty
-        self._gap = min(self._gap + count, _MOST_LOST)  # another node sends `count`: it may be any number
+        self._gap = min(self._gap + count, _MAX_GAP)  # `count` comes from another node, so cap it
         self.dropped += count
         if was_empty:
             self._wake()
 
-    def _push_out(self) -> None:
+    def _drop_oldest(self) -> None:
         gap, message = self._waiting.popleft()
-        self._hold(-len(message.content) - _OVERHEAD)
+        self._charge(-len(message.content) - _OVERHEAD_BYTES)
         self.dropped += 1
         gap += 1
         if self._waiting:
@@ -139,11 +138,11 @@ class Mailbox:
             self._gap += gap
 
     def take(self, count: int, most: int = MAILBOX_BYTES) -> tuple[int, list[Message]]:
-        """Take the next messages up to the next gap, after the number of messages missing before them.
+        """Take messages up to the next gap. Return the number of messages lost before them, and the messages.
 
         Args:
-            count: the most messages.
-            most: the most bytes; one message is taken even if it is larger.
+            count: the maximum number of messages.
+            most: the maximum total bytes. One message is taken even if it is larger.
         """
         waiting = self._waiting
         if not waiting:
@@ -159,14 +158,14 @@ class Mailbox:
             waiting.popleft()
             taken.append(message)
             size += len(message.content)
-        self._hold(-size - _OVERHEAD * len(taken))
+        self._charge(-size - _OVERHEAD_BYTES * len(taken))
         return lost, taken
 
     def close(self) -> None:
-        """Drop all messages: the subscriber reads no more."""
+        """Drop all messages, because the subscriber has stopped reading."""
         self._waiting.clear()
-        self._hold(-self._bytes)
+        self._charge(-self._bytes)
 
-    def _hold(self, size: int) -> None:
+    def _charge(self, size: int) -> None:
         self._bytes += size
         self._quota.add("waiting bytes", size)

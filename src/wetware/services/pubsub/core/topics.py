@@ -1,22 +1,20 @@
-"""The topics of a node, with their subscribers here and the other nodes that want them.
+"""A node's topics, with their local subscribers and the other nodes that subscribe to them.
 
     publish ──► mailboxes of this node's subscribers
             └─► batch, numbered ──► each node that wants the topic ──► mailboxes there
 
-Rules that hold here:
+Invariants:
 
-1. A topic exists while it has holds, and ends with the last one; letting go of a hold affects no other
-   (test_holds_are_counted). Letting go of the same hold twice has no effect.
-2. A message goes from its publisher's node to each node that wants it, once, and no further: messages of
-   other nodes are never passed on. So there are no loops and no duplicates.
-3. The messages of a publishing node are numbered within each topic. Numbers that are missing are lost, and
-   counted for each subscriber; numbers that were seen are ignored (test_gaps_and_duplicates).
-4. A node's list of wanted topics holds for `WANT_TTL` seconds (test_wants_expire), and replaces its earlier
-   list.
-5. A subscriber gets the messages that are published from its subscription on.
-6. Everything that accounts and other nodes can make grow is bounded: topics, names, batches, wanted topics.
+1. A topic is reference-counted by its holds. Releasing a hold is idempotent, and affects no other hold.
+2. A message is sent once from its publisher's node to each node that wants it, and is never forwarded. So
+   there are no loops and no duplicates.
+3. Each node gives its messages sequence numbers per topic. Missing numbers are counted as lost for each
+   subscriber, and repeated numbers are ignored.
+4. A node's list of wanted topics replaces its earlier list, and expires after `WANT_TTL` seconds.
+5. A subscriber gets only the messages that are published after it subscribes.
+6. Everything that accounts and other nodes can grow is bounded: topics, names, batches and wanted topics.
 
-No I/O, no clock, no randomness: all three are passed in. The named tests are in
+This module does no I/O, and the caller supplies the time and the random numbers. Tested in
 `tests/services/test_topics.py`.
 """
 
@@ -49,11 +47,11 @@ __all__ = [
 ]
 
 MAX_MESSAGE: Final = 1 << 20
-"""Bytes of a message."""
+"""The maximum size of a message in bytes."""
 MAX_NAME: Final = 255
-"""Bytes of a topic's name."""
+"""The maximum size of a topic's name in bytes."""
 MAX_TOPICS: Final = 4096
-"""The most topics of a node, and the most that another node may want of it."""
+"""The maximum number of topics on a node, and of topics that another node may want from it."""
 BATCH_MESSAGES: Final = 512
 BATCH_BYTES: Final = 256 << 10
 WANT_TTL: Final = 30.0
@@ -62,13 +60,13 @@ WANT_TTL: Final = 30.0
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Consecutive messages of one node in one topic.
+    """Consecutive messages from one node in one topic.
 
     Attributes:
         topic: the topic's name.
-        stream: a random number that the publishing node drew when it joined the topic.
-        first: the number of the first message.
-        messages: the messages; empty for a batch that only tells of a gap.
+        stream: a random number that the publishing node chose when it joined the topic.
+        first: the sequence number of the first message.
+        messages: the messages; empty if the batch only reveals a gap.
     """
 
     topic: str
@@ -78,13 +76,13 @@ class Batch:
 
 
 class Topic:
-    """The state of a topic at this node.
+    """The state of a topic on this node.
 
     Attributes:
         name: the name of the topic.
-        stream: a random number, drawn when this node joined the topic.
-        number: the number of the next message that this node publishes.
-        holds: the number of holds.
+        stream: a random number, chosen when this node joined the topic.
+        number: the sequence number of the next message that this node publishes.
+        holds: the reference count.
         mailboxes: the mailboxes of this node's subscribers.
     """
 
@@ -95,13 +93,13 @@ class Topic:
         self.stream = stream
         self.number = 0
         self.holds = 0
-        self.mailboxes: dict[Mailbox, None] = {}  # in the order in which they came
+        self.mailboxes: dict[Mailbox, None] = {}  # in subscription order
         self.pending: list[bytes] = []
-        self.seen: dict[PeerId, tuple[int, int]] = {}  # stream and next number of each publishing node
+        self.seen: dict[PeerId, tuple[int, int]] = {}  # publishing node -> (stream, next sequence number)
 
 
 class Hold:
-    """A hold of a topic, which keeps the topic in existence.
+    """A reference to a topic, which keeps it alive.
 
     Attributes:
         topic: the topic.
@@ -116,7 +114,7 @@ class Hold:
         self.topic = topic
 
     def let_go(self) -> None:
-        """End the hold. A second call has no effect."""
+        """Release the hold. Idempotent."""
         topics, self._topics = self._topics, None
         if topics is not None:
             self._quota.add(self._kind, -1)
@@ -127,13 +125,13 @@ class Topics:
     """The topics of one node.
 
     Args:
-        me: the peer id of this node.
-        draw: returns a random number of 64 bits.
-        changed: called when the topics that this node wants of others have changed.
+        me: this node's peer id.
+        draw: returns a random 64-bit number.
+        changed: called when the set of topics that this node wants has changed.
 
     Attributes:
-        wanted: the topics that this node's subscribers want, by name.
-        ignored: the number of messages that came unasked, or twice.
+        wanted: the topics that have local subscribers, by name.
+        ignored: the number of unsolicited or duplicate messages received.
     """
 
     def __init__(self, me: PeerId, draw: Callable[[], int], changed: Callable[[], None]) -> None:
@@ -145,19 +143,19 @@ class Topics:
         self._topics: dict[str, Topic] = {}
         self._pending: dict[Topic, None] = {}
         self._interest: dict[str, dict[PeerId, None]] = {}  # topic -> the nodes that want it
-        self._wants: dict[PeerId, tuple[float, frozenset[str]]] = {}  # when each list expires, and the list
+        self._wants: dict[PeerId, tuple[float, frozenset[str]]] = {}  # node -> (expiry time, wanted topics)
 
     def __len__(self) -> int:
         return len(self._topics)
 
-    # --- here ---
+    # --- local use ---
     def join(self, name: str, quota: Quota, kind: str = "topics") -> Hold:
-        """Hold a topic.
+        """Join a topic, creating it if necessary, and return a hold on it.
 
         Args:
             name: the name of the topic.
-            quota: the quota of the holder.
-            kind: the kind that the hold counts as in the quota: "topics" or "subscriptions".
+            quota: the holder's quota.
+            kind: which limit of the quota the hold counts toward: "topics" or "subscriptions".
 
         Raises:
             LocalError: the name is invalid.
@@ -170,7 +168,7 @@ class Topics:
             if len(self._topics) >= MAX_TOPICS:
                 quota.add(kind, -1)
                 raise LimitError(
-                    f"this node has {MAX_TOPICS} topics, and takes no more",
+                    f"this node has too many topics (maximum {MAX_TOPICS})",
                     limit="topics",
                     used=len(self._topics),
                     allowed=MAX_TOPICS,
@@ -182,11 +180,11 @@ class Topics:
     def _released(self, topic: Topic) -> None:
         topic.holds -= 1
         if not topic.holds and topic.name in self._topics:
-            # unsent messages still go out with the next flush: `_pending` refers to the topic
+            # Unsent messages still go out with the next flush, since `_pending` refers to the topic.
             del self._topics[topic.name]
 
     def subscribe(self, topic: Topic, mailbox: Mailbox) -> None:
-        """Put messages that are published from now on into a mailbox. The caller has to hold the topic."""
+        """Deliver future messages to a mailbox. The caller must hold the topic."""
         topic.mailboxes[mailbox] = None
         if topic.name not in self.wanted:
             self.wanted[topic.name] = topic
@@ -203,10 +201,10 @@ class Topics:
             self._changed()
 
     def publish(self, topic: Topic, messages: Sequence[bytes]) -> bool:
-        """Publish messages of this node; returns whether there are messages to flush.
+        """Publish local messages. Return whether there are messages to flush.
 
         Raises:
-            LimitError: a message is too large; no message was published.
+            LimitError: a message is too large. None of the messages was published.
         """
         check_sizes(messages)
         _deliver(topic, self.me, messages)
@@ -222,7 +220,7 @@ class Topics:
         return bool(self._pending)
 
     def flush(self) -> list[tuple[Batch, list[PeerId]]]:
-        """The batches to send, each with its receiving nodes, in the order of publishing."""
+        """Return the batches to send, each with its receiving nodes, in publishing order."""
         out = []
         for topic in self._pending:
             peers = list(self._interest.get(topic.name, ()))
@@ -234,7 +232,7 @@ class Topics:
         return out
 
     def position(self, name: str) -> Batch | None:
-        """An empty batch with the number of this node's next message in a topic; None without the topic."""
+        """Return an empty batch with this node's next sequence number, or None if the topic is unknown."""
         topic = self._topics.get(name)
         if topic is None:
             return None
@@ -242,10 +240,10 @@ class Topics:
 
     # --- other nodes ---
     def wants(self, peer: PeerId, names: Iterable[str], now: float) -> None:
-        """Replace the list of topics that another node wants of this node.
+        """Replace the list of topics that another node wants from this node.
 
         Raises:
-            LimitError: the list is too long; the earlier one stays.
+            LimitError: the list is too long. The earlier one stays in effect.
             LocalError: a name is invalid.
         """
         wanted = frozenset(names)
@@ -263,18 +261,18 @@ class Topics:
             self._wants[peer] = now + WANT_TTL, wanted
 
     def forget(self, peer: PeerId) -> None:
-        """Remove the list of a node that is gone."""
+        """Remove the wanted topics of a node that is gone."""
         self._replace(peer, frozenset())
 
     def expire(self, now: float) -> list[PeerId]:
-        """Remove the lists that were not renewed in time; returns their nodes."""
+        """Remove the lists that were not renewed in time, and return their nodes."""
         late = [peer for peer, (until, _) in self._wants.items() if until <= now]
         for peer in late:
             self.forget(peer)
         return late
 
     def interested(self, name: str) -> list[PeerId]:
-        """The other nodes that want a topic."""
+        """Return the other nodes that want a topic."""
         return list(self._interest.get(name, ()))
 
     def _replace(self, peer: PeerId, wanted: frozenset[str]) -> None:
@@ -296,7 +294,7 @@ class Topics:
             return
         stream, expected = topic.seen.get(peer, (None, 0))
         if stream != batch.stream:
-            expected = batch.first  # of a new stream, earlier messages are not missed
+            expected = batch.first  # the earlier messages of a new stream do not count as lost
         behind = expected - batch.first
         if behind > 0:
             self.ignored += min(behind, len(messages))
@@ -308,13 +306,13 @@ class Topics:
         topic.seen[peer] = batch.stream, max(expected, batch.first + len(batch.messages))
 
     def unheard(self, peer: PeerId) -> None:
-        """Forget the message numbers of a node that is gone for good."""
+        """Forget the sequence numbers of a node that has left for good."""
         for topic in self.wanted.values():
             topic.seen.pop(peer, None)
 
 
 def _deliver(topic: Topic, node: PeerId, contents: Sequence[bytes]) -> None:
-    """Put messages of a node into the mailboxes of a topic."""
+    """Put one node's messages into all mailboxes of a topic."""
     if topic.mailboxes:
         messages = [Message(node, content) for content in contents]
         size = sum(map(len, contents))
@@ -323,9 +321,9 @@ def _deliver(topic: Topic, node: PeerId, contents: Sequence[bytes]) -> None:
 
 
 def check_name(name: str) -> None:
-    """Raise `LocalError` for an invalid name of a topic."""
+    """Raise `LocalError` if a topic name is invalid."""
     if not 0 < len(name.encode("utf-8", "surrogatepass")) <= MAX_NAME or not name.isprintable():
-        raise LocalError(f"the name of a topic has 1 to {MAX_NAME} bytes, and nothing that cannot be printed")
+        raise LocalError(f"invalid topic name: use 1 to {MAX_NAME} bytes of printable characters")
 
 
 def check_sizes(messages: Iterable[bytes]) -> None:
