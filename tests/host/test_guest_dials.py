@@ -41,7 +41,7 @@ async def test_subtree_executor_cannot_dial_other_nodes(cluster):
     guest = await dialler(cluster, "spawn", executor=True)
     async with asyncio.timeout(CAP):
         assert await guest.monitor() == Exited(0), guest.stderr.read_nowait()
-    assert b"refused: this executor reaches no other node" in guest.stdout.read_nowait()
+    assert b"refused: cannot dial other nodes" in guest.stdout.read_nowait()
     assert not cluster.nodes[1].ps()
 
 

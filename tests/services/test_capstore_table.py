@@ -64,7 +64,7 @@ def test_delete_checks_the_version_and_frees_quota():
 
 @pytest.mark.parametrize("name", ["", "x" * (MAX_NAME + 1), "ü" * 128])
 def test_invalid_name_is_rejected(name):
-    with pytest.raises(LocalError, match="has 1 to 255 bytes"):
+    with pytest.raises(LocalError, match="must be 1 to 255 bytes"):
         Table().set(name, "x", quota())
 
 
@@ -148,8 +148,8 @@ class Watcher:
 @pytest.mark.interpreted  # replaces constants
 @pytest.mark.parametrize("seed", range(30))
 def test_watcher_state_matches_the_table(seed, monkeypatch):
-    monkeypatch.setattr("wetware.services.capstore.core.table.PAGE", 5)
-    monkeypatch.setattr("wetware.services.capstore.core.table.REMEMBERED", 4)
+    monkeypatch.setattr("wetware.services.capstore.core.table.PAGE_SIZE", 5)
+    monkeypatch.setattr("wetware.services.capstore.core.table.MAX_TOMBSTONES", 4)
     rng = random.Random(seed)
     table = Table()
     accounts = [quota(entries=6), quota(entries=20)]

@@ -96,7 +96,7 @@ async def test_every_value_type_round_trips(place):
 
 async def test_value_of_the_wrong_type_is_rejected():
     channel = Channel.make(str, 1)
-    with pytest.raises(LocalError, match="one of str, and not of bytes"):
+    with pytest.raises(LocalError, match="carries str, not bytes"):
         await channel.send(b"x")
 
 
@@ -502,7 +502,7 @@ async def test_revoked_account_loses_its_channels():
 
 
 def test_capacity_is_limited():
-    with pytest.raises(LimitError, match="holds 0 to"):
+    with pytest.raises(LimitError, match="must be 0 to"):
         new_channel(1 << 30)
 
 

@@ -105,5 +105,5 @@ class PeeringServer(Peering_Server):
     def _addressed(self, reference: Any) -> ProcessFacade:
         found = self._guests.remote_nodes.addressed(bytes(reference))
         if found is None:
-            raise FailedError("there is no such process here, or nobody holds it any more")
+            raise FailedError("no such process on this node, or it is no longer held")
         return found
