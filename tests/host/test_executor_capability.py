@@ -466,7 +466,7 @@ async def test_node_options_set_the_compilation_allowance(c_program, monkeypatch
             await node.load(c_program("compute").read_bytes())
     assert asked == [replace(FOREIGN, seconds=299.5, cpu_seconds=599, memory_bytes=3 << 30)]
     for wrong in ({"compile_seconds": 0}, {"compile_seconds": math.inf}, {"compile_memory": 0}):
-        with pytest.raises(LocalError, match="above 0"):
+        with pytest.raises(LocalError, match="positive number"):
             Node(**wrong)
 
 

@@ -183,8 +183,8 @@ async def test_pending_logins_per_connection_are_limited(place):
 
 async def test_invalid_node_options_are_rejected():
     for options, story in (
-        ({"ns": ""}, "a namespace has"),
-        ({"ns": "a\nb"}, "a namespace has"),
+        ({"ns": ""}, "invalid namespace"),
+        ({"ns": "a\nb"}, "invalid namespace"),
         ({"listen": "nowhere"}, "without a cluster key"),
         ({"peers": ["1.2.3.4"]}, "invalid address"),
         ({"runtime": False}, "needs a cluster key"),
