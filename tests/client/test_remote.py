@@ -230,7 +230,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
 
 async def test_limits_above_the_node_maximum_are_refused(there):
     """And not lowered in silence."""
-    with pytest.raises(LimitError, match="can be at most .*, not 1 GiB"):
+    with pytest.raises(LimitError, match=r"can be at most .*, not 1 GiB"):
         await there.spawn(EXIT_7, limits=Limits(memory=1 << 30))
     with pytest.raises(LocalError, match="limit of 0 on children"):  # 0 is the default on the wire
         await there.spawn(EXIT_7, limits=Limits(children=0))
