@@ -5,4 +5,4 @@ from wetware.kv import store_neighbours
 
 @pytest.fixture(autouse=True)
 def _found_the_store_quickly(monkeypatch):
-    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.1)
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.1)

@@ -73,7 +73,7 @@ async def test_tenant_reads_own_blobs_on_any_node_and_shared_blobs_if_granted(tm
 
 
 async def test_items_and_named_blobs_count_until_they_are_removed(tmp_path, monkeypatch):
-    monkeypatch.setattr(named_blobs, "LOOK", 0.05)
+    monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ blobs = "500KiB" }}') as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()
         unpinned = await ada.blobs.put(os.urandom(300_000), pin=False)
@@ -109,7 +109,7 @@ def test_shared_content_counts_once_and_an_account_over_its_limit_keeps_its_blob
 
 
 async def test_pin_from_an_earlier_version_is_assigned_an_owner(tmp_path, monkeypatch):
-    monkeypatch.setattr(named_blobs, "LOOK", 0.05)
+    monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()
         await (await ada.client.jobs("q")).add({"a": ITEM}, delay="30 days")

@@ -1,4 +1,4 @@
-"""Stores over each engine."""
+"""Fixtures that provide a store on each engine."""
 
 import contextlib
 
@@ -11,13 +11,13 @@ from wetware.kv.server import StoreService
 from wetware.raft.log import DurableLog
 
 
-async def nobody(member):
-    """The look-up of a group of one."""
+async def no_other_member(member):
+    """Find no other member: the group has only one."""
 
 
 @pytest.fixture
 async def embedded(tmp_path):
-    engine = EmbeddedEngine(1, nobody, log=DurableLog.open(tmp_path / "log"), founder=True)
+    engine = EmbeddedEngine(1, no_other_member, log=DurableLog.open(tmp_path / "log"), founder=True)
     await engine.start()
     yield engine
     await engine.stop()
@@ -25,13 +25,13 @@ async def embedded(tmp_path):
 
 @pytest.fixture
 async def etcd(tmp_path, request):
-    from wetware.kv.etcd import EtcdEngine, EtcdPlace
+    from wetware.kv.etcd import EtcdAddress, EtcdEngine
 
     async with contextlib.AsyncExitStack() as stack:
         address = request.config.getoption("--etcd", "")  # see `etcd_plugin.py`
         if not address:
             address = f"etcd://127.0.0.1:{await stack.enter_async_context(etcd_server(tmp_path / 'etcd'))}"
-        engine = EtcdEngine(EtcdPlace.parse(address), "tests")
+        engine = EtcdEngine(EtcdAddress.parse(address), "tests")
         yield engine
         await engine.close()
 
@@ -53,7 +53,7 @@ def engine(request):
 def service(engine):
     service = StoreService(lambda: engine)
     if isinstance(engine, EmbeddedEngine):
-        service.at_hand = lambda: engine
+        service.local_engine = lambda: engine
     return service
 
 

@@ -136,7 +136,7 @@ async def test_missing_blob_fails_the_backup_and_keeps_the_previous_file(tmp_pat
 
 @pytest.fixture
 async def nodes(tmp_path, monkeypatch):
-    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
     nodes = Nodes(tmp_path)
     yield nodes
     for name in list(nodes.running):
@@ -162,7 +162,7 @@ async def test_only_operators_get_the_capability(nodes):
 async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes, tmp_path, used):
     names = ("anna", "bert", "cleo")
     stores = await nodes.start(*names)
-    if used:  # replicas of a store with history do not give way as those of a new one do
+    if used:  # a store with history is replaced differently from a new one
         await stores[0].put("used", "")
         await stores[0].delete("used")
         await nodes.voters(*names)

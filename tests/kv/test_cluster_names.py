@@ -1,4 +1,4 @@
-"""Names of the capability store that all nodes of a cluster know."""
+"""Cluster-wide names in the capability store."""
 
 import asyncio
 
@@ -22,15 +22,15 @@ class Stamp(Signer.Server):
         return {"signed": self.name}
 
 
-async def asked(store, name="cluster/stamp"):
+async def signature_from(store, name="cluster/stamp"):
     signer = await store.get(name, Signer)
     return bytes((await signer.sign(challenge=b"")).signed)
 
 
 @pytest.fixture
 async def stores(tmp_path, monkeypatch):
-    """The capability stores of three nodes, by name; `nodes` has the nodes."""
-    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
+    """Return the capability stores of three nodes by name, and the nodes under the key `nodes`."""
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
     nodes = Nodes(tmp_path)
     await nodes.start("anna", "bert", "cleo")
     stores = {name: node.cap_store for name, (node, _) in nodes.running.items()}
@@ -41,7 +41,7 @@ async def stores(tmp_path, monkeypatch):
 
 
 class Provider:
-    """A program that is connected with a node, and sets names there."""
+    """A program that connects to a node and sets names there."""
 
     def __init__(self, node):
         self.vats = Vat(node.guests.cap_store.handle()), Vat()
@@ -53,21 +53,21 @@ class Provider:
             await vat.close()
 
 
-async def told(watch, state):
-    """Wait until a watcher hears of a state."""
+async def wait_for_state(watch, state):
+    """Wait until a watch reports a state, and return that entry."""
     async with asyncio.timeout(30):
         while (entry := await anext(watch)).state != state:
             pass
     return entry
 
 
-async def test_a_name_leads_to_its_node(stores):
+async def test_name_resolves_on_all_nodes_until_it_is_deleted(stores):
     anna, bert, cleo = stores["anna"], stores["bert"], stores["cleo"]
     await anna.set("cluster/stamp", Stamp(b"anna"))
-    assert [await asked(store) for store in (anna, bert, cleo)] == [b"anna"] * 3
+    assert [await signature_from(store) for store in (anna, bert, cleo)] == [b"anna"] * 3
     assert [entry.name for entry in await cleo.list("cluster/")] == ["cluster/stamp"]
     await bert.set("cluster/stamp", Stamp(b"bert"))
-    assert [await asked(store) for store in (anna, bert, cleo)] == [b"bert"] * 3
+    assert [await signature_from(store) for store in (anna, bert, cleo)] == [b"bert"] * 3
     await cleo.delete("cluster/stamp")
     for store in (anna, bert, cleo):
         with pytest.raises(RemoteError, match="not found"):
@@ -95,52 +95,54 @@ async def test_a_deletion_read_before_its_events_is_not_taken_for_a_loss(tmp_pat
         await nodes.stop("anna")
 
 
-async def test_one_of_many_claims_a_name(stores):
+async def test_only_one_concurrent_compare_and_set_wins(stores):
     names = ("anna", "bert", "cleo")
     for turn in range(3):
         claims = [stores[name].compare_and_set("cluster/leader", Stamp(name.encode())) for name in names]
         won = [name for name, version in zip(names, await asyncio.gather(*claims), strict=True) if version]
         assert len(won) == 1, turn
-        assert [await asked(stores[name], "cluster/leader") for name in names] == [won[0].encode()] * 3
+        assert [await signature_from(stores[name], "cluster/leader") for name in names] == [
+            won[0].encode()
+        ] * 3
         [entry] = await stores["cleo"].list("cluster/leader")
         assert await stores["cleo"].delete("cluster/leader", entry.version)
 
 
-async def test_a_provider_is_told_as_lost(stores):
+async def test_name_is_reported_lost_when_its_provider_or_node_ends(stores):
     nodes, cleo = stores["nodes"], stores["cleo"]
     provider = Provider(nodes.running["anna"][0])
     await provider.store.set("cluster/stamp", Stamp(b"first"))
     watch = cleo.watch("cluster/")
-    assert (await told(watch, "live")).name == "cluster/stamp"
+    assert (await wait_for_state(watch, "live")).name == "cluster/stamp"
     await provider.end()
-    await told(watch, "lost")
+    await wait_for_state(watch, "lost")
     with pytest.raises(BrokenError):
         await cleo.get("cluster/stamp")
-    second = Provider(nodes.running["bert"][0])  # which comes back under the same name, elsewhere
+    second = Provider(nodes.running["bert"][0])  # the same name, on another node
     await second.store.set("cluster/stamp", Stamp(b"second"))
-    await told(watch, "live")
-    assert await asked(cleo) == b"second"
+    await wait_for_state(watch, "live")
+    assert await signature_from(cleo) == b"second"
     await nodes.voters("anna", "bert", "cleo")
     await nodes.stop("bert")
-    await told(watch, "lost")
+    await wait_for_state(watch, "lost")
     await second.end()
 
 
-async def test_a_name_comes_back_after_a_cut(stores):
-    """Its lease has ended, as after a cut, and its provider lives."""
+async def test_name_is_set_again_after_its_lease_expires(stores):
+    """End the lease as a partition would, while the provider stays alive."""
     anna, cleo = stores["anna"], stores["cleo"]
     await anna.set("cluster/stamp", Stamp(b"anna"))
     watch = cleo.watch("cluster/")
-    before = await told(watch, "live")
+    before = await wait_for_state(watch, "live")
     store = stores["nodes"].running["cleo"][0].guests.store
     [record], _ = await store.get([cluster_names.RECORDS + "cluster/stamp"])
     await store.end([record.lease])
     # The state "lost" may never be seen: etcd batches events, and a watch reports only the last state.
-    assert (await told(watch, "live")).version > before.version
-    assert await asked(cleo) == b"anna"
+    assert (await wait_for_state(watch, "live")).version > before.version
+    assert await signature_from(cleo) == b"anna"
 
 
-async def test_without_a_store_there_are_no_such_names(tmp_path):
+async def test_cluster_names_fail_without_a_store(tmp_path):
     nodes = Nodes(tmp_path)
     [_] = await nodes.start("anna", data=False)
     try:

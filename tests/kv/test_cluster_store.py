@@ -1,4 +1,4 @@
-"""The store of a cluster: founded once, kept by several nodes, and reached from all of them."""
+"""The cluster's store: created once, replicated on several nodes, and reachable from all."""
 
 import asyncio
 import contextlib
@@ -19,9 +19,9 @@ from wetware.raft.core import Role
 
 
 @pytest.fixture(autouse=True)
-def acquainted(monkeypatch):
-    """Nodes of a test know each other before the store is asked for anything."""
-    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
+def discovery_settled(monkeypatch):
+    """Shorten discovery: a test's nodes know each other before their first request."""
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
 
 
 @pytest.fixture
@@ -32,26 +32,26 @@ async def nodes(tmp_path):
         await nodes.stop(name)
 
 
-async def test_a_node_alone_keeps_what_it_is_given(tmp_path):
+async def test_standalone_node_persists_its_data(tmp_path):
     async with Node(data=tmp_path) as node:
         version = await node.store.put("a", "1")
     async with Node(data=tmp_path) as node:
         assert (await node.store.get("a")).version == version
 
 
-async def test_a_node_without_a_directory_says_so():
+async def test_standalone_node_without_a_data_directory_explains_the_error():
     async with Node() as node:
         with pytest.raises(WetwareError, match=r"Node\(data=DIR\)"):
             await node.store.get("a")
 
 
-async def test_a_cluster_without_a_directory_says_so(nodes):
+async def test_cluster_without_a_data_directory_explains_the_error(nodes):
     stores = await nodes.start("anna", "bert", data=False)
     with pytest.raises(BrokenError, match="--data"):
         await stores[0].put("a", "1")
 
 
-async def test_three_nodes_keep_one_store(nodes):
+async def test_all_nodes_share_one_store(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     [guest] = await nodes.start("dora", data=False)
     versions = await asyncio.gather(*(store.put(f"a/{n}", "x") for n, store in enumerate((*stores, guest))))
@@ -59,12 +59,12 @@ async def test_three_nodes_keep_one_store(nodes):
     await nodes.voters("anna", "bert", "cleo")
     for store in (*stores, guest):
         assert [item.version async for item in store.items("a/")] == versions
-    records = Store(nodes.running["dora"][0].guests.store.service.own("work/"))  # of wetware's own
+    records = Store(nodes.running["dora"][0].guests.store.service.own("work/"))  # internal records
     await records.put("a", "1")
     assert (await records.get("a")).value == b"1"
 
 
-async def test_two_nodes_are_a_voter_and_a_follower(nodes):
+async def test_two_nodes_are_a_voter_and_a_learner(nodes):
     one, two = await nodes.start("anna", "bert")
     await one.put("a", "1")
     await nodes.until(lambda: nodes.status("anna") and nodes.status("bert"))
@@ -77,7 +77,7 @@ async def test_two_nodes_are_a_voter_and_a_follower(nodes):
     assert (await two.get("a")).value == b"1"
 
 
-async def test_a_majority_goes_on_and_who_comes_back_catches_up(nodes):
+async def test_quorum_keeps_serving_and_a_restarted_node_catches_up(nodes):
     stores = dict(zip("abc", await nodes.start("anna", "bert", "cleo"), strict=True))
     await stores["a"].put("n", "0")
     await nodes.voters("anna", "bert", "cleo")
@@ -92,8 +92,8 @@ async def test_a_majority_goes_on_and_who_comes_back_catches_up(nodes):
         await nodes.voters("anna", "bert", "cleo")
 
 
-async def test_a_lost_majority_is_told(nodes, monkeypatch):
-    monkeypatch.setattr(cluster_store, "SHORT_PATIENCE", 0.1)
+async def test_lost_quorum_is_reported_until_a_voter_returns(nodes, monkeypatch):
+    monkeypatch.setattr(cluster_store, "QUORUM_WAIT_SECONDS", 0.1)
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
@@ -106,7 +106,7 @@ async def test_a_lost_majority_is_told(nodes, monkeypatch):
     assert (await stores[2].get("a")).value == b"1"
 
 
-async def test_what_is_left_goes_on_and_the_old_majority_gives_way(nodes):
+async def test_recovered_store_replaces_the_returning_old_majority(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
@@ -119,7 +119,7 @@ async def test_what_is_left_goes_on_and_the_old_majority_gives_way(nodes):
     assert await stores[2].put("b", "2") > VERSION_GAP  # above the tokens that the lost nodes have issued
     with pytest.raises(CompactedError):
         await stores[2].changes("", 2)
-    await nodes.start("anna", "bert")  # which are a majority of the old store
+    await nodes.start("anna", "bert")  # a majority of the old store
     await nodes.until(lambda: all(map(nodes.status, nodes.running)))
     await nodes.voters("anna", "bert", "cleo")
     assert not set(old) & set(nodes.status("cleo").voters)
@@ -128,7 +128,7 @@ async def test_what_is_left_goes_on_and_the_old_majority_gives_way(nodes):
 
 
 @pytest.mark.skipif(not HAS_ETCD, reason="needs `etcd` and the package aetcd")
-async def test_a_cluster_keeps_its_store_in_etcd(nodes, tmp_path):
+async def test_cluster_on_etcd_rejects_a_node_without_the_store_option(nodes, tmp_path):
     async with etcd_server(tmp_path / "etcd") as port:
         address = f"etcd://127.0.0.1:{port}"
         one, two = await nodes.start("anna", "bert", etcd=address)
@@ -141,9 +141,9 @@ async def test_a_cluster_keeps_its_store_in_etcd(nodes, tmp_path):
             await nodes.stop(name)
 
 
-async def test_an_empty_store_gives_way(nodes):
+async def test_empty_store_yields_to_one_with_data(nodes):
     [first] = await nodes.start("anna", ns="one")
-    assert await first.get("a") is None  # which has founded a store
+    assert await first.get("a") is None  # the read creates a store
     await nodes.stop("anna")
     [second] = await nodes.start("bert")
     await second.put("a", "of bert")
@@ -153,22 +153,22 @@ async def test_an_empty_store_gives_way(nodes):
     assert (await first.get("a")).value == b"of bert"
 
 
-async def test_a_store_that_waits_for_its_majority_is_not_empty(nodes):
+async def test_replica_waiting_for_a_quorum_is_not_reported_empty(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
     for name in list(nodes.running):
         await nodes.stop(name)
     await nodes.start("anna")
-    assert not nodes.running["anna"][0].guests.store.copy.empty  # else it could give way to another store
+    assert not nodes.running["anna"][0].guests.store.copy.empty  # otherwise it could yield to another store
 
 
-async def put_on(store):
-    while True:  # a node that has just used its store looks at the others half a second later
+async def write_until_error(store):
+    while True:  # the node caches its route for half a second
         await store.put("b", "both")
 
 
-async def test_two_stores_with_content_stay_apart(nodes):
+async def test_two_stores_with_data_reject_writes_and_do_not_merge(nodes):
     for name in ("anna", "bert"):
         [store] = await nodes.start(name, ns=name)
         await store.put("a", name)
@@ -176,15 +176,15 @@ async def test_two_stores_with_content_stay_apart(nodes):
     stores = await nodes.start("anna", "bert")
     for store in stores:
         with pytest.raises(WetwareError, match="two stores"):
-            await put_on(store)
+            await write_until_error(store)
         assert not any("recover" in problem for problem in (await store.capability.status()).problems)
     await nodes.stop("bert")
     assert (await stores[0].get("a")).value == b"anna"
 
 
 @pytest.mark.slow
-async def test_a_snapshot_changes_no_leader(nodes):
-    """While a hundred programs run on its node, and others write."""
+async def test_snapshot_under_load_causes_no_election(nodes):
+    """A hundred programs run on the leader's node while it takes the snapshot."""
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
@@ -201,7 +201,7 @@ async def test_a_snapshot_changes_no_leader(nodes):
         program.kill()
 
 
-async def test_a_lease_lasts_while_its_home_does(nodes):
+async def test_lease_survives_a_change_of_leader(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
@@ -209,14 +209,14 @@ async def test_a_lease_lasts_while_its_home_does(nodes):
     home, other = (name for name in nodes.running if name != leader)
     async with nodes.running[home][0].store.lease(1000) as lease:
         version = await nodes.running[home][0].store.put("held", "x", lease=lease)
-        await nodes.stop(leader)  # another leader begins to look after the lease
+        await nodes.stop(leader)  # the new leader takes over the lease
         await nodes.until(lambda: nodes.status(other).leader in {nodes.status(n).id for n in nodes.running})
         await asyncio.sleep(1.5)
         assert (await nodes.running[other][0].store.get("held")).version == version
 
 
-async def test_leases_of_a_lost_node(tmp_path):
-    """A client's lease at a node that is killed ends at once, and not after its seconds."""
+async def test_leases_of_a_killed_node_end_immediately(tmp_path):
+    """The lease does not last for its `seconds`, because the node is known to be dead."""
     async with contextlib.AsyncExitStack() as stack:
         started = []
         for number in range(3):
@@ -226,7 +226,7 @@ async def test_leases_of_a_lost_node(tmp_path):
         clients = [
             await stack.enter_async_context(connect([node.address], runtime=runtime)) for node in started
         ]
-        while len(await clients[0].nodes()) < 3:  # noqa: ASYNC110 - nobody tells a client
+        while len(await clients[0].nodes()) < 3:  # noqa: ASYNC110 - there is no event for it
             await asyncio.sleep(0.05)
         stores = [store_of(client.session) for client in clients]
         await stores[0].put("a", "1")
@@ -241,10 +241,10 @@ async def test_leases_of_a_lost_node(tmp_path):
 
 
 async def _all_vote(node, client):
-    """Wait until three nodes say that they have a copy; voters follow within a second."""
+    """Wait until three nodes report a replica. They become voters within a second of that."""
     while True:
-        said = [entry for record in await client.nodes() for entry in record.heartbeat.meta]
-        if sum(entry.startswith("ww.store=") and entry.endswith("full") for entry in said) == 3:
+        metadata = [entry for record in await client.nodes() for entry in record.heartbeat.meta]
+        if sum(entry.startswith("ww.store=") and entry.endswith("full") for entry in metadata) == 3:
             await asyncio.sleep(3)
             return
         await asyncio.sleep(0.05)

@@ -1,4 +1,4 @@
-"""What holds for a store, whichever engine keeps it."""
+"""Behavior that both engines share."""
 
 import asyncio
 
@@ -14,10 +14,10 @@ async def first(events, count):
         found.append(event)
         if len(found) == count:
             return found
-    raise AssertionError("a watch has no end")
+    raise AssertionError("a watch never ends")
 
 
-async def test_items_and_their_versions(store):
+async def test_put_get_and_delete_track_versions(store):
     assert await store.get("a") is None
     one = await store.put("a", "1")
     two = await store.put("a", b"\xff")
@@ -28,7 +28,7 @@ async def test_items_and_their_versions(store):
     assert await store.get("a") is None
 
 
-async def test_a_transaction_writes_all_or_nothing(store):
+async def test_transaction_is_atomic(store):
     assert await store.commit(expect={"a": 0, "b": 0}, put={"a": "1", "b": "1"})
     version = (await store.get("a")).version
     refused = await store.commit(expect={"a": version, "b": 0, "c": 0}, put={"c": "1"}, delete=["a"])
@@ -40,7 +40,7 @@ async def test_a_transaction_writes_all_or_nothing(store):
     assert (await store.get("c")).version == done.revision
 
 
-async def test_of_many_who_count_none_is_lost(store):
+async def test_concurrent_compare_and_swap_loses_no_increment(store):
     async def add():
         for _ in range(5):
             while True:
@@ -53,7 +53,7 @@ async def test_of_many_who_count_none_is_lost(store):
     assert (await store.get("count")).value == b"25"
 
 
-async def test_items_by_prefix_in_the_order_of_their_keys(store):
+async def test_items_are_filtered_by_prefix_and_sorted(store):
     keys = [f"jobs/{number:04}" for number in range(1200)]
     for start in range(0, 1200, 100):
         await store.commit(put=dict.fromkeys(keys[start : start + 100], "x"))
@@ -63,14 +63,14 @@ async def test_items_by_prefix_in_the_order_of_their_keys(store):
     assert [item async for item in store.items("none")] == []
 
 
-async def test_large_values_come_in_several_pages(store):
+async def test_large_values_are_paged(store):
     value = b"x" * 1_000_000
     for number in range(70):
         await store.put(f"large/{number:02}", value)
     assert [len(item.value) async for item in store.items("large/")] == [1_000_000] * 70
 
 
-async def test_a_watch_tells_each_change_in_order(store):
+async def test_watch_yields_each_change_in_order(store):
     begin = await store.put("a/0", "before")
     watching = asyncio.create_task(first(store.watch("a/", since=begin), 5))
     one = await store.put("a/1", "1")
@@ -78,26 +78,26 @@ async def test_a_watch_tells_each_change_in_order(store):
     two = await store.put("a/1", "2")
     both = (await store.commit(put={"a/2": "3"}, delete=["a/1"])).revision
     last = await store.put("a/1", "4")
-    told = await watching
-    assert told[:2] == [Event("a/1", b"1", one), Event("a/1", b"2", two)]
-    assert set(told[2:4]) == {Event("a/2", b"3", both), Event("a/1", None, both)}
-    assert told[4] == Event("a/1", b"4", last)
-    assert await first(store.watch("a/", since=two), 3) == told[2:]
+    events_seen = await watching
+    assert events_seen[:2] == [Event("a/1", b"1", one), Event("a/1", b"2", two)]
+    assert set(events_seen[2:4]) == {Event("a/2", b"3", both), Event("a/1", None, both)}
+    assert events_seen[4] == Event("a/1", b"4", last)
+    assert await first(store.watch("a/", since=two), 3) == events_seen[2:]
 
 
-async def test_a_watch_begins_with_what_comes(store):
+async def test_watch_starts_at_the_current_revision_by_default(store):
     await store.put("a", "before")
     events = store.watch("a")
-    coming = asyncio.create_task(anext(events))
+    next_event = asyncio.create_task(anext(events))
     await asyncio.sleep(0.2)
     version = await store.put("a", "after")
-    assert await coming == Event("a", b"after", version)
+    assert await next_event == Event("a", b"after", version)
     await events.aclose()
 
 
-async def test_a_watch_from_before_what_is_kept(store, engine, monkeypatch):
+async def test_watch_from_a_compacted_revision_raises(store, engine, monkeypatch):
     if hasattr(engine, "keyspace"):
-        monkeypatch.setattr("wetware.kv.core.keyspace.EVENTS", 4)
+        monkeypatch.setattr("wetware.kv.core.keyspace.MAX_EVENTS", 4)
     versions = [await store.put("a", str(number)) for number in range(12)]
     if not hasattr(engine, "keyspace"):
         member = engine.keys.connection.current
@@ -107,7 +107,7 @@ async def test_a_watch_from_before_what_is_kept(store, engine, monkeypatch):
         await anext(store.watch("a", since=versions[0]))
 
 
-async def test_a_lease_takes_its_keys_along(store):
+async def test_ending_a_lease_deletes_its_keys(store):
     async with store.lease(5) as one, store.lease(5) as two:
         assert 0 < one.number < two.number
         assert await store.commit(expect={"leader": 0}, put={"leader": "one"}, lease=one)
@@ -119,7 +119,7 @@ async def test_a_lease_takes_its_keys_along(store):
         await store.put("leader", "one", lease=one)
 
 
-async def test_a_key_that_is_written_again_leaves_its_lease(store):
+async def test_overwriting_a_key_detaches_it_from_its_lease(store):
     async with store.lease(5) as lease:
         await store.put("a", "1", lease=lease)
         await store.put("b", "1", lease=lease)
@@ -128,7 +128,7 @@ async def test_a_key_that_is_written_again_leaves_its_lease(store):
     assert (await store.get("a")).value == b"2"
 
 
-async def test_what_no_engine_takes(store):
+async def test_invalid_keys_values_and_leases_are_rejected(store):
     with pytest.raises(LocalError, match="1 to 1024 bytes"):
         await store.put("", "x")
     with pytest.raises(LimitError, match="blobs"):

@@ -1,4 +1,4 @@
-"""An etcd that asks for certificates, a name and a password."""
+"""An etcd that requires client certificates and a login; idle connections; compaction."""
 
 import asyncio
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and
 
 @pytest.fixture
 async def guarded(tmp_path):
-    """The port of an etcd with TLS, and the end of its address: the files of a client."""
+    """Start an etcd with TLS. Yield its port, and the query string with the client's files."""
     certificate, key = tmp_path / "cert.pem", tmp_path / "key.pem"
     for path, content in zip((certificate, key), make_certificate(), strict=True):
         path.write_bytes(content)
@@ -28,13 +28,13 @@ async def guarded(tmp_path):
 
 
 def engine_at(address):
-    from wetware.kv.etcd import EtcdEngine, EtcdPlace
+    from wetware.kv.etcd import EtcdAddress, EtcdEngine
 
-    return EtcdEngine(EtcdPlace.parse(address), "tests")
+    return EtcdEngine(EtcdAddress.parse(address), "tests")
 
 
-async def let_in(engine, name, password):
-    """Have etcd ask for a login, and let one user write below `wetware/tests/`."""
+async def enable_login(engine, name, password):
+    """Enable authentication, and allow one user to write below `wetware/tests/`."""
     await engine.get([])
     rpc = engine.keys.rpc
     auth = rpc.AuthStub(engine.keys.connection.current.channel)
@@ -49,10 +49,10 @@ async def let_in(engine, name, password):
     await auth.AuthEnable(rpc.AuthEnableRequest())
 
 
-async def test_certificates_and_a_login(guarded):
+async def test_client_certificate_and_login_give_access(guarded):
     port, files = guarded
     root = engine_at(f"etcd://127.0.0.1:{port}{files}")
-    await let_in(root, "ada", "p@ss:word")
+    await enable_login(root, "ada", "p@ss:word")
     try:
         with pytest.raises(WetwareError, match="permission denied"):
             await root.get(["a"])
@@ -63,11 +63,11 @@ async def test_certificates_and_a_login(guarded):
     try:
         service = StoreService(lambda: engine)
         store = Store(service.handle())
-        first = asyncio.ensure_future(watching.events("a", 1))  # its first call is no question, but a watch
+        first = asyncio.ensure_future(watching.events("a", 1))  # its first call is a watch, not a read
         async with store.lease(1) as lease:
             version = await store.put("a", "1", lease=lease)
             assert await asyncio.wait_for(first, 10) == ([("a", b"1", version)], version)
-            await asyncio.sleep(1.5)  # the lease is kept
+            await asyncio.sleep(1.5)  # long enough to need a renewal
             assert (await store.get("a")).version == version
         gone, _ = await asyncio.wait_for(watching.events("a", version), 10)
         assert gone[0][:2] == ("a", None)
@@ -76,10 +76,10 @@ async def test_certificates_and_a_login(guarded):
         await watching.close()
 
 
-async def test_what_is_wrong_is_told(guarded, tmp_path):
+async def test_wrong_password_and_tls_settings_are_reported(guarded, tmp_path):
     port, files = guarded
     wrong = engine_at(f"etcd://ada:wrong@127.0.0.1:{port}{files}")
-    with pytest.raises(LocalError, match="does not let 'ada' in"):
+    with pytest.raises(LocalError, match="rejected the login of 'ada'"):
         await wrong.get(["a"])
     await wrong.close()
     with pytest.raises(LocalError, match=r"nowhere\.pem"):

@@ -3,11 +3,11 @@
 import pytest
 
 from wetware.errors import LocalError
-from wetware.kv.etcd import EtcdPlace
+from wetware.kv.etcd import EtcdAddress
 
 
 def test_hosts_get_the_default_port_and_passwords_may_have_brackets():
-    place = EtcdPlace.parse("etcd://ada:p[w%3F@[::1],etcd-1,10.0.0.1:7/?ca=a@b.pem")
+    place = EtcdAddress.parse("etcd://ada:p[w%3F@[::1],etcd-1,10.0.0.1:7/?ca=a@b.pem")
     assert place[:3] == (("[::1]:2379", "etcd-1:2379", "10.0.0.1:7"), ("ada", "p[w?"), ("a@b.pem", "", ""))
 
 
@@ -26,10 +26,10 @@ def test_hosts_get_the_default_port_and_passwords_may_have_brackets():
 )
 def test_invalid_address_is_refused_without_its_password(text):
     with pytest.raises(LocalError, match="invalid etcd address") as raised:
-        EtcdPlace.parse(text)
+        EtcdAddress.parse(text)
     assert "secret" not in str(raised.value)
 
 
 def test_compaction_is_opt_in_and_does_not_turn_on_tls():
-    assert EtcdPlace.parse("etcd://host").retention is None
-    assert EtcdPlace.parse("etcd://host?compact=1h") == (("host:2379",), None, None, 3600)
+    assert EtcdAddress.parse("etcd://host").retention is None
+    assert EtcdAddress.parse("etcd://host?compact=1h") == (("host:2379",), None, None, 3600)

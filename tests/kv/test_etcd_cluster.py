@@ -14,7 +14,7 @@ from etcd_server import HAS_ETCD, etcd_cluster
 
 from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv.core.transaction import Lease, Transaction
-from wetware.kv.etcd import EtcdEngine, EtcdPlace
+from wetware.kv.etcd import EtcdAddress, EtcdEngine
 
 pytestmark = [
     pytest.mark.slow,
@@ -29,7 +29,7 @@ SUITES = [
 
 
 def engine_at(address):
-    return contextlib.aclosing(_Engine(EtcdPlace.parse(address), "tests"))
+    return contextlib.aclosing(_Engine(EtcdAddress.parse(address), "tests"))
 
 
 class _Engine(EtcdEngine):

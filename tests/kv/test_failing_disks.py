@@ -1,4 +1,4 @@
-"""Stores on disks that fill up and take their time: a simulated file layer below the real log."""
+"""Stores on full and slow disks, simulated below the real log."""
 
 import random
 import time
@@ -16,7 +16,7 @@ from wetware.raft.testing.disk import SimulatedDisk
 
 @pytest.fixture
 async def place(tmp_path, monkeypatch):
-    """A node's store, alone, and its disk."""
+    """Yield the store of a standalone node, and its simulated disk."""
     disk = SimulatedDisk(random.Random(1))
     monkeypatch.setattr(CopyDirectory, "log", lambda _: DurableLog.open(disk))
     cluster_store = ClusterStore(tmp_path, SimpleNamespace())
@@ -24,8 +24,8 @@ async def place(tmp_path, monkeypatch):
     await cluster_store.close()
 
 
-async def test_a_full_disk(place, monkeypatch):
-    monkeypatch.setattr(store_copy, "AGAIN", 0.0)
+async def test_full_disk_fails_writes_until_space_is_freed(place, monkeypatch):
+    monkeypatch.setattr(store_copy, "REOPEN_AFTER_SECONDS", 0.0)
     await place.store.put("first", "x")
     place.disk.capacity = sum(len(place.disk.contents(name)) for name in place.disk.names()) + 200_000
     written = []
@@ -39,13 +39,13 @@ async def test_a_full_disk(place, monkeypatch):
         await fill()
     with pytest.raises((BrokenError, ClosedError), match="no space left"):
         await place.store.put("more", bytes(300_000))
-    place.disk.capacity = None  # somebody has made room
+    place.disk.capacity = None  # the operator has freed space
     await place.store.put("last", "x")
     found = [item.key async for item in place.store.items()]
     assert {"first", "last", *written} <= set(found)
 
 
-async def test_a_slow_disk(place, caplog, monkeypatch):
+async def test_slow_disk_is_logged_once(place, caplog, monkeypatch):
     await place.store.put("first", "x")
     monkeypatch.setattr("wetware.raft.node.writer.SLOW", 0.01)
     place.disk.watch = lambda operation, _: time.sleep(0.05 * (operation == "sync"))

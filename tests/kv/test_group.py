@@ -1,4 +1,4 @@
-"""Who founds a store, who keeps it, and who gives way: decisions of `kv/core/group.py`."""
+"""The membership decisions of `kv/core/group.py`."""
 
 import random
 
@@ -6,15 +6,15 @@ import pytest
 
 from wetware.errors import BrokenError
 from wetware.kv.core.group import (
-    LOST,
-    MANY,
+    LARGE_CLUSTER_NODES,
+    LOST_AFTER_SECONDS,
     MORE_VOTERS,
     VOTERS,
     Change,
     Copy,
     TwoStoresError,
     Where,
-    gives_way,
+    must_yield,
     next_change,
     where,
 )
@@ -26,43 +26,43 @@ def full(store, member=1):
     return Copy(store, member, empty=False)
 
 
-def test_what_a_node_says_is_read_again():
+def test_replica_state_round_trips_through_metadata():
     for copy in (FREE, Copy("ab12", 0xFFFF, empty=True), full("cd", 3)):
         assert Copy.of(["ww.load=1", f"ww.store={copy}"]) == copy
     assert Copy.of(["ww.load=1"]) is None
     assert Copy.of(["ww.store=a newer form"]) is None
 
 
-def test_one_node_founds():
+def test_smallest_peer_id_creates_the_store():
     copies = {"bert": FREE, "cleo": FREE, "dora": FREE}
     assert where("bert", copies) == Where("found")
     assert where("cleo", copies) == Where("ask", ("bert",))
     assert where("a node without a directory", copies) == Where("ask", ("bert",))
 
 
-def test_a_store_is_asked_where_it_is():
+def test_requests_are_routed_to_replicas():
     copies = {"anna": FREE, "bert": full("s1"), "cleo": full("s1", 2)}
     assert where("bert", copies) == Where("here")
     assert where("anna", copies) == Where("at", ("bert", "cleo"))
 
 
-def test_a_cluster_without_directories_says_so():
+def test_cluster_without_data_directories_raises():
     with pytest.raises(BrokenError, match="--data"):
         where("anna", {})
 
 
-def test_what_gives_way():
+def test_empty_and_replaced_stores_yield():
     empty_a, empty_b = Copy("a", 1), Copy("b", 1)
-    assert gives_way(empty_a, full("b"))
-    assert not gives_way(full("b"), empty_a)
-    assert gives_way(empty_b, empty_a)
-    assert not gives_way(empty_a, empty_b)
-    assert not gives_way(full("a"), full("b"))
-    assert gives_way(full("a"), full("b"), replaced=["a"])
-    assert not gives_way(full("a", 1), full("a", 2))
+    assert must_yield(empty_a, full("b"))
+    assert not must_yield(full("b"), empty_a)
+    assert must_yield(empty_b, empty_a)
+    assert not must_yield(empty_a, empty_b)
+    assert not must_yield(full("a"), full("b"))
+    assert must_yield(full("a"), full("b"), replaced=["a"])
+    assert not must_yield(full("a", 1), full("a", 2))
 
 
-def test_two_stores_with_content():
+def test_two_stores_with_data_raise():
     copies = {"anna": full("s1"), "bert": full("s2")}
     for peer in copies:
         with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):
@@ -71,12 +71,12 @@ def test_two_stores_with_content():
 
 
 class Group:
-    """A group that does what it is told at once, and nodes that come, go and come back."""
+    """A Raft group that applies changes instantly, with nodes that join, leave and return."""
 
     def __init__(self, *peers):
         self.copies = {peers[0]: full("s", 1), **dict.fromkeys(peers[1:], FREE)}
         self.voters, self.learners, self.next = [1], [], 2
-        self.away = {}  # peer -> its copy
+        self.away = {}  # peer -> its replica
         self.silent = {}
 
     def peer(self, member):
@@ -84,7 +84,7 @@ class Group:
         return next(peer for peer, copy in everybody.items() if copy.member == member)
 
     def settle(self):
-        """All changes until there is none; how large the smallest group of voters was."""
+        """Apply changes until none is needed. Return the smallest number of voters on the way."""
         smallest = len(self.voters)
         for _ in range(50):
             change = next_change("s", self.voters, self.learners, self.copies, self.silent)
@@ -92,7 +92,7 @@ class Group:
                 return smallest
             self.do(change)
             smallest = min(smallest, len(self.voters))
-        raise AssertionError("the leader finds no end")
+        raise AssertionError("the changes never end")
 
     def do(self, change):
         member = change.member
@@ -115,7 +115,7 @@ class Group:
         self.silent.pop(copy.member, None)
 
 
-def test_the_voters_of_a_group():
+def test_group_grows_to_three_voters():
     group = Group("anna")
     group.settle()
     assert (group.voters, group.learners) == ([1], [])
@@ -130,24 +130,24 @@ def test_the_voters_of_a_group():
     assert (group.voters, group.learners) == ([1, 2, 3], [])
 
 
-def test_five_voters():
+def test_seven_nodes_have_five_voters():
     names = ["anna", "bert", "cleo", "dora", "emil", "fred", "gina"]
     group = Group(*names[:6])
     group.settle()
     assert len(group.voters) == 3
     group.copies["gina"] = FREE
-    assert group.settle() == 3, "no voter leaves for it"
+    assert group.settle() == 3, "no voter is removed on the way"
     assert len(group.voters) == 5
     spare = [
         peer for peer in names if group.copies[peer] == FREE or group.copies[peer].member not in group.voters
     ]
     for peer in spare:
-        group.leave(peer, seconds=LOST)
+        group.leave(peer, seconds=LOST_AFTER_SECONDS)
     group.settle()
     assert len(group.voters) == 5, "five nodes are enough to keep five voters"
-    group.leave("anna", seconds=LOST)
+    group.leave("anna", seconds=LOST_AFTER_SECONDS)
     group.settle()
-    assert len(group.voters) == 4, "the lost one does not count any more"
+    assert len(group.voters) == 4, "the lost voter is removed"
     group.copies["hans"] = FREE
     group.settle()
     assert len(group.voters) == 5
@@ -156,29 +156,29 @@ def test_five_voters():
 def test_a_lost_voter_is_replaced():
     group = Group("anna", "bert", "cleo", "dora")
     group.settle()
-    group.leave("bert", seconds=LOST - 1)
+    group.leave("bert", seconds=LOST_AFTER_SECONDS - 1)
     assert next_change("s", group.voters, [], group.copies, group.silent) is None
-    group.silent[2] = LOST
+    group.silent[2] = LOST_AFTER_SECONDS
     assert next_change("s", group.voters, [], group.copies, group.silent) == Change("learner", "dora", 0)
     assert group.settle() >= VOTERS
     assert group.voters == [1, 3, 4]
 
 
-def test_a_lost_voter_stays_where_nobody_can_take_its_place():
+def test_lost_voter_stays_without_a_replacement():
     group = Group("anna", "bert", "cleo")
     group.settle()
-    group.leave("bert", seconds=2 * LOST)
+    group.leave("bert", seconds=2 * LOST_AFTER_SECONDS)
     group.settle()
     assert group.voters == [1, 2, 3]
 
 
-def test_a_node_that_was_replaced_is_free_again():
+def test_replaced_node_can_replace_another_voter():
     group = Group("anna", "bert", "cleo", "dora")
     group.settle()
-    group.leave("bert", seconds=LOST)
+    group.leave("bert", seconds=LOST_AFTER_SECONDS)
     group.settle()
     group.back("bert")
-    group.leave("cleo", seconds=LOST)
+    group.leave("cleo", seconds=LOST_AFTER_SECONDS)
     group.settle()
     assert sorted(map(group.peer, group.voters)) == ["anna", "bert", "dora"]
 
@@ -190,7 +190,7 @@ def test_voters_are_spread_over_zones():
 
 
 @pytest.mark.parametrize("seed", range(50))
-def test_whatever_comes_and_goes_the_group_settles(seed):
+def test_group_settles_after_random_joins_and_departures(seed):
     rng = random.Random(seed)
     peers = [f"node{number}" for number in range(rng.choice([6, 9]))]
     group = Group(*peers[: rng.randint(1, 4)])
@@ -201,7 +201,7 @@ def test_whatever_comes_and_goes_the_group_settles(seed):
         here = list(group.copies)
         choice = rng.random()
         if choice < 0.4 and len(reachable) > len(group.voters) // 2 + 1:
-            group.leave(rng.choice(here), seconds=rng.choice([0.0, LOST]))
+            group.leave(rng.choice(here), seconds=rng.choice([0.0, LOST_AFTER_SECONDS]))
         elif choice < 0.7 and group.away:
             group.back(rng.choice(list(group.away)))
         elif unknown := [peer for peer in peers if peer not in group.copies and peer not in group.away]:
@@ -210,7 +210,7 @@ def test_whatever_comes_and_goes_the_group_settles(seed):
         group.back(peer)
     group.settle()
     nodes, voters = len(group.copies), len(group.voters)
-    if nodes >= MANY:
+    if nodes >= LARGE_CLUSTER_NODES:
         assert voters == MORE_VOTERS
     elif nodes >= VOTERS:
         assert VOTERS <= voters <= MORE_VOTERS

@@ -1,4 +1,4 @@
-"""The state of a store: its rules one by one, and generated histories beside a naive model."""
+"""The store's state machine: each invariant, and random histories compared with a naive model."""
 
 import random
 
@@ -25,7 +25,7 @@ def put(space, **values):
 
 
 def read(snapshot):
-    """The state of a snapshot, read to its end."""
+    """Decode a whole snapshot."""
     reading = read_snapshot(snapshot)
     try:
         while True:
@@ -46,7 +46,7 @@ def test_a_version_is_the_revision_of_the_last_write():
     assert space.get("a").created == 5
 
 
-def test_a_transaction_compares_first():
+def test_transaction_writes_nothing_if_a_version_differs():
     space = Keyspace()
     put(space, a="1")
     wanted = Transaction({"a": 1, "b": 0}, {"a": b"2", "b": b"2"}, ())
@@ -57,7 +57,7 @@ def test_a_transaction_compares_first():
     assert space.revision == 2
 
 
-def test_what_changes_nothing_has_no_revision():
+def test_transaction_without_changes_keeps_the_revision():
     space = Keyspace()
     put(space, a="1")
     assert space.commit(Transaction(deletes=("none",))) == (True, 1, ())
@@ -81,30 +81,30 @@ def test_the_end_of_a_lease_deletes_its_keys():
         space.commit(Transaction(puts={"a": b""}, lease=first))
 
 
-def test_a_watch_from_before_the_kept_events(monkeypatch):
-    monkeypatch.setattr(keyspace, "EVENTS", 8)
+def test_old_events_are_compacted_by_whole_revisions(monkeypatch):
+    monkeypatch.setattr(keyspace, "MAX_EVENTS", 8)
     space = Keyspace()
     for number in range(1, 30):
         space.commit(Transaction(puts={"a": b"%d" % number, "b": b""}))
-    told, revision = space.events("a", 27)
-    assert (told, revision) == ([Event("a", b"28", 28), Event("a", b"29", 29)], 29)
+    returned, revision = space.events("a", 27)
+    assert (returned, revision) == ([Event("a", b"28", 28), Event("a", b"29", 29)], 29)
     with pytest.raises(CompactedError):
         space.events("a", 20)
-    oldest = next(since for since in range(30) if _is_kept(space, since))
+    oldest = next(since for since in range(30) if _is_retained(space, since))
     events, _ = space.events("", oldest)
     assert [event.version for event in events] == [v for v in range(oldest + 1, 30) for _ in "ab"]
 
 
-def test_events_hold_so_many_bytes(monkeypatch):
-    monkeypatch.setattr(keyspace, "EVENT_BYTES", 100)
+def test_event_history_is_limited_in_bytes(monkeypatch):
+    monkeypatch.setattr(keyspace, "MAX_EVENT_BYTES", 100)
     space = Keyspace()
     for _ in range(50):
         put(space, a="0123456789")
-    assert _is_kept(space, 45)
-    assert not _is_kept(space, 30)
+    assert _is_retained(space, 45)
+    assert not _is_retained(space, 30)
 
 
-def _is_kept(space, since):
+def _is_retained(space, since):
     try:
         space.events("", since)
     except CompactedError:
@@ -113,7 +113,7 @@ def _is_kept(space, since):
 
 
 @pytest.mark.interpreted
-def test_pages_hold_so_many_items_and_bytes(monkeypatch):
+def test_pages_are_limited_in_items_and_bytes(monkeypatch):
     space = Keyspace()
     put(space, **{f"k{number}": "v" * 10 for number in range(10)})
     items, more = space.page("k", "", 4)
@@ -126,8 +126,8 @@ def test_pages_hold_so_many_items_and_bytes(monkeypatch):
     assert [item.key for item in space.page("k9", "a")[0]] == ["k9"]
 
 
-def test_a_full_store_takes_what_makes_it_smaller(monkeypatch):
-    monkeypatch.setattr(keyspace, "BYTES", 20)
+def test_full_store_accepts_writes_that_shrink_it(monkeypatch):
+    monkeypatch.setattr(keyspace, "MAX_STORE_BYTES", 20)
     space = Keyspace()
     put(space, a="0123456789")
     with pytest.raises(LimitError, match="full"):
@@ -147,12 +147,12 @@ def test_a_full_store_takes_what_makes_it_smaller(monkeypatch):
         (Transaction(deletes=tuple(map(str, range(129)))), "128 keys"),
     ],
 )
-def test_transactions_that_no_engine_takes(transaction, problem):
+def test_invalid_transaction_is_rejected(transaction, problem):
     with pytest.raises((LocalError, LimitError), match=problem):
         transaction.check()
 
 
-def test_an_entry_of_a_newer_version_is_not_guessed_at():
+def test_entry_of_a_newer_format_is_rejected():
     entry = commit_entry(Transaction(puts={"a": b""}))
     with pytest.raises(NewerEntryError):
         apply(Keyspace(), bytes([entries.FORMAT + 1]) + entry[1:])
@@ -161,7 +161,7 @@ def test_an_entry_of_a_newer_version_is_not_guessed_at():
 
 
 class Model:
-    """The store as one would write it in a minute: a dictionary, and a list of all that was ever done."""
+    """A naive store: a dictionary, and a list of all events."""
 
     def __init__(self):
         self.items, self.log, self.revision, self.leases = {}, [], 0, set()
@@ -195,9 +195,9 @@ class Model:
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_generated_histories(seed, monkeypatch):
-    """Entries go through their bytes, and now and then the state through a snapshot."""
-    monkeypatch.setattr(keyspace, "EVENTS", 40)
+def test_random_histories_match_the_model(seed, monkeypatch):
+    """Entries are encoded and decoded, and the state sometimes passes through a snapshot."""
+    monkeypatch.setattr(keyspace, "MAX_EVENTS", 40)
     rng = random.Random(seed)
     space, model = Keyspace(), Model()
     keys = ["a", "a/b", "a/c", "b", "é", "日本/x"]
@@ -234,10 +234,10 @@ def test_generated_histories(seed, monkeypatch):
         assert space.size == sum(len(i.key.encode()) + len(i.value) for i in space.items())
         prefix, since = rng.choice(["", "a/", "b"]), rng.randint(max(0, model.revision - 30), model.revision)
         try:
-            told, _ = space.events(prefix, since)
+            returned, _ = space.events(prefix, since)
         except CompactedError:
             continue
-        assert told == [
+        assert returned == [
             event for event in model.log if event.version > since and event.key.startswith(prefix)
         ]
 

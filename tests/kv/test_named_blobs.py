@@ -1,4 +1,4 @@
-"""Blobs that the store names are kept by several nodes, as long as it names them."""
+"""Blobs are replicated on several nodes while a value names them."""
 
 import pytest
 from store_nodes import Nodes
@@ -12,9 +12,9 @@ CONTENT = b"content " * 100
 
 @pytest.fixture
 async def nodes(tmp_path, monkeypatch):
-    monkeypatch.setattr(store_neighbours, "ACQUAINTED", 0.2)
-    monkeypatch.setattr(named_blobs, "LOOK", 0.1)
-    monkeypatch.setattr(named_blobs, "PATIENCE", 0.5)
+    monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.2)
+    monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.1)
+    monkeypatch.setattr(named_blobs, "NODE_LOST_SECONDS", 0.5)
     nodes = Nodes(tmp_path)
     yield nodes
     for name in list(nodes.running):
@@ -22,30 +22,30 @@ async def nodes(tmp_path, monkeypatch):
 
 
 def votes(status):
-    """Whether a node is one of three voters, and knows it."""
+    """Return whether a node knows that it is one of three voters."""
     return status is not None and status.id in status.voters and len(status.voters) == 3
 
 
 def holders(nodes, cid):
-    """The nodes that keep a blob, whatever becomes of it elsewhere."""
+    """Return the names of the nodes that have pinned a blob."""
     stores = {name: nodes.folder / name / "blobs" for name in nodes.running}
     return {name for name, store in stores.items() if (store / "pins" / cid.hex).exists()}
 
 
-async def test_a_named_blob_is_kept_by_several_nodes(nodes, monkeypatch):
+async def test_named_blob_is_replicated_until_its_value_changes(nodes, monkeypatch):
     await nodes.start("anna", "bert", "cleo")
     anna = nodes.running["anna"][0]
     cid = await anna.blobs.put(CONTENT, pin=False)
     await anna.store.put("latest", str(cid), blobs=[cid])
     assert holders(nodes, cid) == {"anna", "bert", "cleo"}
     assert await nodes.running["cleo"][0].blobs.read(cid) == CONTENT
-    monkeypatch.setattr(named_blobs, "UNNAMED", 0.0)
+    monkeypatch.setattr(named_blobs, "UNNAMED_RETENTION_SECONDS", 0.0)
     await anna.store.put("latest", "nothing")
     await nodes.until(lambda: not holders(nodes, cid))
     assert [item.key async for item in anna.store.items()] == ["latest"]
 
 
-async def test_a_lost_copy_is_replaced(nodes):
+async def test_blob_is_replicated_again_when_a_node_is_lost(nodes):
     await nodes.start("anna", "bert", "cleo", "dora")
     store = nodes.running["anna"][0].store
     await store.put("a", "1")
@@ -60,20 +60,20 @@ async def test_a_lost_copy_is_replaced(nodes):
     assert lost not in holders(nodes, cid)
 
 
-async def test_what_an_account_has_pinned_stays_its_own(nodes, monkeypatch):
+async def test_account_pin_outlives_the_value_that_named_the_blob(nodes, monkeypatch):
     await nodes.start("anna")
     anna = nodes.running["anna"][0]
     cid = await anna.blobs.put(CONTENT, name="mine")
     await anna.store.put("latest", str(cid), blobs=[cid])
     other = await anna.blobs.put(b"other", pin=False)
     await anna.store.put("other", str(other), blobs=[other])
-    monkeypatch.setattr(named_blobs, "UNNAMED", 0.0)
+    monkeypatch.setattr(named_blobs, "UNNAMED_RETENTION_SECONDS", 0.0)
     await anna.store.delete("latest", "other")
     await nodes.until(lambda: not holders(nodes, other))
     assert {(blob.name, blob.pinned) for blob in await anna.blobs.list()} == {("mine", True), ("", False)}
 
 
-async def test_a_blob_that_nobody_has_is_refused(nodes):
+async def test_write_that_names_a_missing_blob_fails(nodes):
     [store] = await nodes.start("anna")
     with pytest.raises(BrokenError, match="0 of 1 nodes"):
         await store.put("latest", "x", blobs=[BlobCid.of(b"nowhere")])

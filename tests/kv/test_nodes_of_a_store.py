@@ -1,8 +1,8 @@
-"""Stores that are founded, kept and handed on by nodes that crash, stand still, and lose each other.
+"""The store on nodes that crash, freeze and are partitioned.
 
-The nodes' real code runs in virtual time (`store_world.py`). No acknowledged write is lost, histories are
-linearizable, founded stores do not mix, each lease has a number of its own, watchers miss nothing, lost
-voters are replaced, and named blobs copied again.
+The nodes' real code runs in virtual time (`store_world.py`). The tests check that no acknowledged write is
+lost, histories are linearizable, separate stores never merge, lease numbers are unique, watches miss no
+event, lost voters are replaced, and named blobs are replicated again.
 """
 
 import asyncio
@@ -19,9 +19,9 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 
 
 @pytest.fixture(autouse=True)
-def impatient(monkeypatch):
-    monkeypatch.setattr(group, "LOST", 20.0)
-    monkeypatch.setattr(named_blobs, "PATIENCE", 10.0)
+def short_timeouts(monkeypatch):
+    monkeypatch.setattr(group, "LOST_AFTER_SECONDS", 20.0)
+    monkeypatch.setattr(named_blobs, "NODE_LOST_SECONDS", 10.0)
 
 
 def write(key, value="x"):
@@ -29,7 +29,7 @@ def write(key, value="x"):
 
 
 async def history(world, seconds):
-    """Let clients work while nodes are in trouble for so long; then the cluster comes to rest."""
+    """Run clients while faults are injected for `seconds`, let the cluster settle, and check it."""
     for number in range(3):
         world.run(world.client(number))
     for work in (world.holder(), world.watcher(), world.sender()):
@@ -43,7 +43,7 @@ async def history(world, seconds):
         return next((engine for engine in engines if engine and engine.node.member.leads()), None)
 
     def settled():
-        """The living nodes vote, and have the blobs."""
+        """Three live nodes vote, and have the blobs."""
         if (engine := leader()) is None:
             return False
         copies = [host.store.copy for host in living]
@@ -61,16 +61,16 @@ async def history(world, seconds):
     engine = leader()
     await engine.get(())
     happened, _ = everything(engine.keyspace)
-    for told in world.watched:
-        assert told == happened[: len(told)], "a watcher has missed something"
-        assert told[-1].version > happened[-1].version - 100, "a watcher was left behind"
+    for seen in world.watched:
+        assert seen == happened[: len(seen)], "a watcher has missed something"
+        assert seen[-1].version > happened[-1].version - 100, "a watcher was left behind"
     assert check_register(world.history) is None
     assert len(world.leases) == len(set(world.leases)), "two leases have one number"
     assert all(engine.keyspace.get(key) for key in world.blobs.values())
 
 
 def everything(keyspace):
-    """All events since the store was founded."""
+    """Return all events since the store was created, and the last revision."""
     found, since = [], 0
     while since < keyspace.revision:
         events, since = keyspace.events("", since)
@@ -78,7 +78,7 @@ def everything(keyspace):
     return found, since
 
 
-def test_a_cluster_in_trouble(monkeypatch):
+def test_random_faults_preserve_all_guarantees(monkeypatch):
     world = simulated(monkeypatch, 1, 3, lambda world: history(world, 2))
     assert len(world.history) > 50
     assert world.leases
@@ -87,13 +87,13 @@ def test_a_cluster_in_trouble(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(100, 500, 10))
-def test_many_clusters(monkeypatch, first):
+def test_random_faults_preserve_all_guarantees_with_many_seeds(monkeypatch, first):
     for seed in range(first, first + 10):
         simulated(monkeypatch, seed, 3 + seed % 3, lambda world: history(world, 40))
 
 
-def test_two_stores_never_mix(monkeypatch):
-    """Each side of a cut founds one, and both write; afterwards nobody writes to either."""
+def test_stores_created_on_both_sides_of_a_partition_never_merge(monkeypatch):
+    """Both sides write. After the partition heals, neither store accepts writes."""
 
     async def run(world):
         sides = world.hosts[:2], world.hosts[2:]
@@ -115,8 +115,8 @@ def test_two_stores_never_mix(monkeypatch):
     simulated(monkeypatch, 1, 4, run)
 
 
-def test_a_node_that_is_cut_off_founds_no_second_store(monkeypatch):
-    """It has used the cluster's store, and keeps no copy of it."""
+def test_partitioned_node_creates_no_second_store(monkeypatch):
+    """The node has used the cluster's store, but has no replica."""
 
     async def run(world):
         await world.hosts[0].store.commit(write("k", "first"))
@@ -132,7 +132,7 @@ def test_a_node_that_is_cut_off_founds_no_second_store(monkeypatch):
         await spare.store.commit(write("k", "third"))
         assert (await world.hosts[0].store.get(["k"]))[0][0].value == b"third"
         for host in world.hosts:
-            if host is not spare:  # they are lost for good
+            if host is not spare:  # they are lost permanently
                 await host.crash()
         await asyncio.sleep(5)
         await spare.store.recover()

@@ -1,4 +1,4 @@
-"""Handles of a store: what they permit, and what is left when their holders go."""
+"""Store handles: their permissions, and cleanup when their holders disappear."""
 
 import asyncio
 import gc
@@ -52,7 +52,7 @@ async def test_a_handle_can_only_be_narrowed(store):
         (["store:read:other", "store:jobs/"], ["jobs/1", "other"], ["jobs/1"]),
     ],
 )
-async def test_what_a_policy_grants(service, store, names, reads, writes):
+async def test_grants_limit_reads_and_writes_by_prefix(service, store, names, reads, writes):
     await store.commit(put={"jobs/1": "x", "other": "x"})
     granted = Store(service.granted("ada", Grant(frozenset(names))))
     for key in ("jobs/1", "other"):
@@ -64,18 +64,18 @@ async def test_what_a_policy_grants(service, store, names, reads, writes):
                     await call
 
 
-async def test_who_was_granted_nothing_has_no_handle(service):
+async def test_grant_without_the_store_gives_no_handle(service):
     assert service.granted("ada", Grant(frozenset({"blobs"}))) is None
 
 
-async def test_a_prefix_that_is_only_partly_granted_is_not_listed(service, store):
+async def test_listing_a_partly_granted_prefix_is_rejected(service, store):
     granted = Store(service.granted("ada", Grant(frozenset({"store:read:jobs/"}))))
     assert await keys(granted, "jobs/") == []
     with pytest.raises(RemoteError, match="may not read ''"):
         await keys(granted)
 
 
-async def test_a_transaction_that_reads_what_it_may_not(service, store):
+async def test_transaction_cannot_compare_an_unreadable_key(service, store):
     await store.put("secret", "x")
     granted = Store(service.granted("ada", Grant(frozenset({"store:jobs/"}))))
     with pytest.raises(RemoteError, match="may not read 'secret'"):
@@ -104,7 +104,7 @@ async def test_a_lease_ends_with_its_holder(service, store, way):
     await theirs.close()
 
 
-async def test_a_revoked_account(service, store):
+async def test_revoking_an_account_ends_its_leases_and_handles(service, store):
     revoked = Store(service.handle("ada"))
     other = Store(service.handle("bert"))
     async with revoked.lease(1000) as lease, other.lease(1000) as kept:
@@ -128,18 +128,18 @@ async def test_leases_of_an_account_are_bounded(service, monkeypatch):
         pass
 
 
-async def test_a_write_that_waits_is_told_of_a_lost_majority(monkeypatch):
+async def test_pending_write_fails_when_the_quorum_is_lost(monkeypatch):
     class Lost:
-        def begin(self, _transaction, context, told):
-            return DeferredAnswer(context, None, told)
+        def begin(self, _transaction, context, render):
+            return DeferredAnswer(context, None, render)
 
         async def get(self, keys):
             raise BrokenError("the majority is lost")
 
-    monkeypatch.setattr(server, "_SEE_AFTER", 0)
+    monkeypatch.setattr(server, "_QUORUM_CHECK_SECONDS", 0)
     engine = Lost()
     service = StoreService(lambda: engine)
-    service.at_hand = lambda: engine
+    service.local_engine = lambda: engine
     store = Store(service.handle())
-    with pytest.raises(BrokenError, match="majority is lost; whether"):
+    with pytest.raises(BrokenError, match="majority is lost; the write may"):
         await store.put("a", "1")

@@ -10,7 +10,7 @@ from wetware.kv.server import StoreService
 
 
 async def test_a_watch_resumes_from_the_revision_after_compaction(embedded, monkeypatch):
-    monkeypatch.setattr(keyspace, "EVENTS", 4)
+    monkeypatch.setattr(keyspace, "MAX_EVENTS", 4)
     store = Store(StoreService(lambda: embedded).handle())
     version = await store.put("config", "old")
     for _ in range(10):

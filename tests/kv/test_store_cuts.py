@@ -1,4 +1,4 @@
-"""The store of three hosts whose cables are pulled, one after the other, while a client writes."""
+"""A store on three hosts that are partitioned in turn while a client writes."""
 
 import json
 import subprocess
@@ -28,7 +28,7 @@ async def main(address, prefix):
             try:
                 await store.put(key, "x")
             except WetwareError:
-                continue  # it may have been written, or not: again
+                continue  # the outcome is unknown: retry
             written.append(key)
             waits.append(-last + (last := time.monotonic()))
     print(json.dumps({"written": written, "waits": sorted(waits)[-3:]}))
@@ -50,12 +50,12 @@ def home(fleet, host):
 
 
 def keys(fleet, host):
-    """All keys, as a host's node has them."""
+    """Return all keys, read through a host's node."""
     done = fleet.ww("kv", "ls", "w", "--json", prefix=host.prefix, code=0, **home(fleet, host))
     return [item["key"] for item in json.loads(done.stdout)["items"]]
 
 
-def test_cables_are_pulled_while_a_client_writes(fleet, network):
+def test_partitions_lose_no_acknowledged_write(fleet, network):
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(3)
     nodes = [
@@ -66,7 +66,7 @@ def test_cables_are_pulled_while_a_client_writes(fleet, network):
     ]
     fleet.meet(nodes)
     fleet.ww("kv", "put", "first", "1", prefix=hosts[0].prefix, code=0, **home(fleet, hosts[0]))
-    time.sleep(10)  # all three vote
+    time.sleep(10)  # until all three vote
     written, waits = set(), []
     for number, (host, node) in enumerate(zip(hosts, nodes, strict=True)):
         command = [*host.prefix, sys.executable, "-c", WRITER, node.address, f"w{number}"]
@@ -88,10 +88,10 @@ def test_cables_are_pulled_while_a_client_writes(fleet, network):
         finally:
             code, out, errors = finish(writer)
         assert code == 0, errors
-        told = json.loads(out)
-        assert told["written"]
-        written.update(told["written"])
-        waits += told["waits"]
+        report = json.loads(out)
+        assert report["written"]
+        written.update(report["written"])
+        waits += report["waits"]
     print(f"{len(written)} writes; the longest took {sorted(waits)[-6:]} s")
     for host in hosts:
         assert written <= set(keys(fleet, host))

@@ -1,8 +1,8 @@
-"""The store's state on members that crash, lose messages and disks, and are replaced: the simulation of Raft.
+"""The store's state machine in the Raft simulator, with crashes, lost messages and replaced members.
 
-`simulate` checks that no acknowledged write is lost, that histories are linearizable, and that equal members
-have equal states. What the store promises besides is checked here: a watcher that goes from member to member
-misses nothing, and no two leases have one number.
+`simulate` checks that no acknowledged write is lost, that histories are linearizable, and that members agree.
+These tests also check that a watch that moves between members misses no event, and that lease numbers are
+unique.
 """
 
 import pytest
@@ -23,33 +23,33 @@ from wetware.raft.testing.machine import KeyValues
 
 
 class Watcher:
-    """A client that watches everything, at whichever member it finds, and checks what it is told."""
+    """A client that watches all keys through any member, and checks the events."""
 
     def __init__(self):
         self.since = 0
-        self.events = {}  # revision -> what happened then, as the first member that got there says
+        self.events = {}  # revision -> its events, from the first member that applied it
         self.leases = {}  # number -> the entry that granted it
-        self.met = {"told": 0, "compacted": 0, "behind": 0}
+        self.met = {"delivered": 0, "compacted": 0, "behind": 0}
 
-    def look(self, space):
+    def poll(self, space):
         if space.revision < self.since:
-            self.met["behind"] += 1  # a member that lags behind has nothing to tell yet
+            self.met["behind"] += 1  # a lagging member has no new events
             return
         try:
             events, revision = space.events("", self.since)
         except CompactedError:
             self.met["compacted"] += 1
-            self.since = space.revision  # it reads everything anew
+            self.since = space.revision  # it reads all items again
             return
-        told = [event for event in events if event.version <= revision]
+        delivered = [event for event in events if event.version <= revision]
         expected = [event for at in range(self.since + 1, revision + 1) for event in self.events.get(at, ())]
-        assert told == expected, f"a gap after {self.since}"
-        self.met["told"] += len(told)
+        assert delivered == expected, f"a gap after {self.since}"
+        self.met["delivered"] += len(delivered)
         self.since = revision
 
 
 class StoreMachine(KeyValues):
-    """The commands of the simulation, as transactions of a store; leases are granted and ended in between."""
+    """Runs the simulator's commands as transactions, and grants and ends leases between them."""
 
     def __init__(self, waits=lambda: False, watcher=None):
         super().__init__(waits)
@@ -88,7 +88,7 @@ class StoreMachine(KeyValues):
         for at, what in happened.items():
             assert self.watcher.events.setdefault(at, what) == what, f"members differ at {at}"
         if self.space.revision % 11 == 0:
-            self.watcher.look(self.space)
+            self.watcher.poll(self.space)
         self.values = {
             item.key: item.value.decode() for item in self.space.items() if not item.key.startswith("held/")
         }
@@ -112,7 +112,7 @@ class StoreMachine(KeyValues):
 
 
 def run(seeds, monkeypatch, steps=2000):
-    monkeypatch.setattr(keyspace, "EVENTS", 16)
+    monkeypatch.setattr(keyspace, "MAX_EVENTS", 16)
     total = dict.fromkeys(Watcher().met, 0)
     for seed in seeds:
         watcher = Watcher()
@@ -125,11 +125,11 @@ def run(seeds, monkeypatch, steps=2000):
     return total
 
 
-def test_seeds(monkeypatch):
-    assert all(run(range(12), monkeypatch).values()), "each case is met"
+def test_simulation_covers_delivered_compacted_and_lagging_watches(monkeypatch):
+    assert all(run(range(12), monkeypatch).values()), "each case must occur"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(100, 500, 20))
-def test_many_seeds(monkeypatch, first):
+def test_simulation_passes_with_many_seeds(monkeypatch, first):
     run(range(first, first + 20), monkeypatch, steps=5000)

@@ -1,4 +1,4 @@
-"""The bytes that accounts hold in a store, on both engines."""
+"""Limits on the bytes that accounts store, on both engines."""
 
 import asyncio
 
@@ -9,12 +9,12 @@ from wetware.errors import LimitError, RemoteError
 from wetware.kv import Store
 from wetware.kv.server import StoreService
 
-MOST = 10_000
+LIMIT_BYTES = 10_000
 
 
 @pytest.fixture
 async def services(engine):
-    """Two nodes that serve one store."""
+    """Yield two services for one store, as on two nodes."""
     services = [StoreService(lambda: engine) for _ in range(2)]
     yield services
     for service in services:
@@ -22,23 +22,23 @@ async def services(engine):
 
 
 def granted(service, account, **limits):
-    limits = {name.replace("_", "/"): most for name, most in limits.items()}
-    grant = Grant(frozenset({"store"}), limits=AccountLimits(store=limits or {"": MOST}))
+    limits = {name.replace("_", "/"): limit for name, limit in limits.items()}
+    grant = Grant(frozenset({"store"}), limits=AccountLimits(store=limits or {"": LIMIT_BYTES}))
     return Store(service.granted(account, grant))
 
 
-async def test_a_limit_says_whose_it_is_and_what_helps(services):
+async def test_limit_error_names_the_account_and_the_remedy(services):
     ada, bert = granted(services[0], "ada"), granted(services[0], "bert")
     await ada.put("a", b"x" * 6000)
-    await ada.put("a", b"y" * 8000)  # in place of the old value
+    await ada.put("a", b"y" * 8000)  # replaces the old value
     with pytest.raises(LimitError, match=r"the account ada may hold 10000 bytes .* delete keys .* 'store'"):
         await ada.put("b", b"x" * 4000)
-    await bert.put("b", b"x" * 9000)  # whose limit is his own
+    await bert.put("b", b"x" * 9000)  # each account has its own limit
     await ada.delete("a")
     await ada.put("c", b"x" * 9000)
 
 
-async def test_a_limit_for_a_prefix(services):
+async def test_prefix_limit_applies_only_below_the_prefix(services):
     ada = granted(services[0], "ada", logs_=1000)
     await ada.put("other", b"x" * 5000)
     with pytest.raises(LimitError, match=r"below 'logs/'.*'store:logs/'"):
@@ -46,13 +46,13 @@ async def test_a_limit_for_a_prefix(services):
     assert await ada.get("logs/1") is None
 
 
-async def test_a_limit_holds_at_all_nodes(services):
+async def test_limit_counts_writes_through_all_nodes(services):
     here, there = (granted(service, "ada") for service in services)
     await here.put("a", b"x" * 4000)
     await there.put("b", b"x" * 4000)
     async with asyncio.timeout(60):
         with pytest.raises(LimitError):
-            await _fill(here)  # the other node's write is told a moment later
+            await _fill(here)  # the other node's write arrives a moment later
     later = StoreService(services[0].engine)  # a node that has just started
     with pytest.raises(LimitError):
         await granted(later, "ada").put("c", b"x" * 3000)
@@ -65,14 +65,14 @@ async def _fill(store):
         await store.delete("c")
 
 
-async def test_writes_at_the_same_time_do_not_use_the_same_room(services):
+async def test_concurrent_writes_cannot_exceed_the_limit(services):
     ada = granted(services[0], "ada")
     writes = [ada.put(f"key {number}", b"x" * 3000) for number in range(8)]
     done = await asyncio.gather(*writes, return_exceptions=True)
     assert sum(isinstance(each, int) for each in done) == 3
 
 
-async def test_what_others_write_over_frees_room(services):
+async def test_keys_overwritten_by_another_account_no_longer_count(services):
     ada, bert = granted(services[0], "ada"), Store(services[0].handle())
     for key in ("a", "b", "c"):
         await ada.put(key, b"x" * 3000)
@@ -83,24 +83,24 @@ async def test_what_others_write_over_frees_room(services):
         await ada.put("e", b"x" * 3000)
 
 
-async def test_the_end_of_a_lease_frees_room(services):
+async def test_keys_of_an_ended_lease_no_longer_count(services):
     ada = granted(services[0], "ada")
     async with ada.lease(1) as lease:
         await ada.put("a", b"x" * 9000, lease=lease)
     async with asyncio.timeout(60):
-        while await ada.get("a") is not None:  # noqa: ASYNC110 - a lease ends in its own time
+        while await ada.get("a") is not None:  # noqa: ASYNC110 - a lease ends asynchronously
             await asyncio.sleep(0.01)
     await ada.put("b", b"x" * 9000)
 
 
-async def test_a_limited_account_names_half_as_many_keys(services):
+async def test_limited_account_writes_at_most_64_keys_per_transaction(services):
     ada = granted(services[0], "ada")
     await ada.commit(put=dict.fromkeys(map(str, range(64)), "x"))
     with pytest.raises(LimitError, match="at most 64 keys"):
         await ada.commit(put=dict.fromkeys(map(str, range(65)), "x"))
 
 
-async def test_records_of_wetwares_own(services):
+async def test_internal_records_are_hidden_from_accounts(services):
     store, node = granted(services[0], "ada"), Store(services[0].whole())
     await node.commit(put={"\0a": "x", ".ww/names/cluster/x": "x", "+": "1", "b": "2"})
     assert [item.key async for item in store.items()] == ["+", "b"]

@@ -1,4 +1,4 @@
-"""Transactions out of their messages, beside what the generated classes read."""
+"""The fast transaction decoder, compared with the generated classes."""
 
 import random
 
@@ -27,7 +27,7 @@ def words(builder):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_transactions_are_read_as_by_the_schema(seed):
+def test_decoder_matches_the_generated_classes(seed):
     message = MessageReader([words(generated(random.Random(seed)))]).root(Transaction)
     (expected, puts, deletes, lease), blobs = read_transaction(message, "p/")
     assert expected == {f"p/{each.key}": each.version for each in message.expected}
@@ -42,14 +42,14 @@ def test_an_empty_message_is_an_empty_transaction():
 
 
 @pytest.mark.parametrize("names", ["expected", "puts"])
-def test_a_key_is_named_once(names):
+def test_duplicate_key_is_rejected(names):
     message = MessageReader([words(Transaction.new(**{names: [{"key": "a"}, {"key": "a"}]}))])
     with pytest.raises(LocalError, match="once"):
         read_transaction(message.root(Transaction), "")
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_damage_is_refused_or_read_as_by_the_schema(seed):
+def test_damaged_message_is_rejected_or_matches_the_generated_classes(seed):
     rng = random.Random(seed)
     whole = words(generated(rng))
     for _ in range(50):

@@ -1,4 +1,4 @@
-"""`ww kv`: the store of the cluster."""
+"""`ww kv`: the cluster's key-value store."""
 
 from __future__ import annotations
 
@@ -38,21 +38,20 @@ class _Commands(LazyGroup):
         "rm": ("wetware.cli.kv", "rm", "Delete keys."),
         "ls": ("wetware.cli.kv", "ls", "List keys."),
         "watch": ("wetware.cli.kv", "watch", "Show the changes of keys as they happen."),
-        "recover": ("wetware.cli.kv", "recover", "Go on with one copy when most are lost for good."),
+        "recover": ("wetware.cli.kv", "recover", "Start a new store after the quorum is lost for good."),
         "backup": ("wetware.cli.kv_backup", "backup", "Save the store and its blobs to a file."),
         "restore": ("wetware.cli.kv_backup", "restore", "Start a new store from a backup."),
         "status": ("wetware.cli.kv_members", "status", "Show the members of the store."),
         "remove": ("wetware.cli.kv_members", "remove", "Remove a member from the store."),
-        "txn": ("wetware.cli.kv", "txn", "Write several keys together, if others are unchanged."),
+        "txn": ("wetware.cli.kv", "txn", "Write several keys atomically, with version checks."),
     }
 
 
 @click.group(cls=_Commands, epilog="Example: ww kv put colour blue")
 def kv() -> None:
-    """Keys and values that the cluster keeps, on the nodes that were started with --data.
+    """Use the cluster's key-value store, which is replicated on the nodes started with --data.
 
-    A version is a number that each change of the store increases; the version of a key is that of its last
-    write.
+    Each change increments the store's version. A key has the version of its last write.
     """
 
 
@@ -73,7 +72,7 @@ def _text(key: str) -> str:
 
 
 def _value(content: bytes) -> dict[str, object]:
-    """A value as JSON: `value` for text, `base64` for other bytes."""
+    """Convert a value to JSON fields: `value` for UTF-8 text, otherwise `base64`."""
     try:
         return {"value": content.decode()}
     except UnicodeDecodeError:
@@ -82,7 +81,7 @@ def _value(content: bytes) -> dict[str, object]:
 
 @dataclass(frozen=True, slots=True)
 class Value:
-    """The item of a key, of which the value is printed."""
+    """The result of `ww kv get`."""
 
     item: Item
     stream: Literal["stdout", "stderr"] = "stdout"
@@ -103,17 +102,17 @@ class Value:
 
 @click.command(short_help="Print the value of a key.", epilog="Example: ww kv get colour")
 @click.argument("key", type=_text)
-@click.option("--raw", is_flag=True, help="Write exactly the bytes of the value, and no end of line.")
+@click.option("--raw", is_flag=True, help="Write only the bytes of the value, without a newline.")
 @client_options
 @json_option
 def get(*, key: str, raw: bool, **options: Any) -> Value | Silent:
-    """Print the value of KEY. The exit code is 127 where KEY does not exist."""
+    """Print the value of KEY. Exits with 127 if KEY does not exist."""
 
-    async def ask() -> Item | None:
+    async def request() -> Item | None:
         async with _store(options) as store:
             return await store.get(key)
 
-    item = asyncio.run(ask())
+    item = asyncio.run(request())
     if item is None:
         raise CommandError(f"there is no key {key!r}", exit_code=ExitCode.NOT_FOUND)
     if raw:
@@ -132,17 +131,17 @@ class Done:
 
     @property
     def exit_code(self) -> int:
-        """0 if the keys were written; 1 if a version was not the expected one."""
+        """0 if the keys were written; 1 if a version did not match."""
         return ExitCode.OK if self.committed else ExitCode.FAILED
 
     def blocks(self) -> Sequence[Block]:
-        """Return the version of the written keys; or the present versions of the expected keys."""
+        """Return the version of the written keys, or the current versions of the expected keys."""
         if self.committed:
             return [Text(str(self.committed.revision))]
-        return [_table("not done: these are the expected keys now", self.committed.found)]
+        return [_table("nothing was written; current versions of the expected keys", self.committed.found)]
 
     def to_json(self) -> dict[str, object]:
-        """Return whether the keys were written, the version, and the present versions of expected keys."""
+        """Return whether the keys were written, the version, and the current versions of expected keys."""
         found = [{"key": item.key, "version": item.version} for item in self.committed.found]
         return {"done": self.committed.done, "version": self.committed.revision, "found": found}
 
@@ -163,14 +162,15 @@ def _commit(options: dict[str, Any], **what: Any) -> Done:
     "expected",
     type=click.IntRange(0, _MAX_VERSION),
     metavar="N",
-    help="Only if KEY has this version; 0: if it is new.",
+    help="Write only if KEY has this version; 0 if it must not exist.",
 )
 @client_options
 @json_option
 def put(*, key: str, value: str, expected: int | None, **options: Any) -> Done:
-    """Write VALUE under KEY, and print its version; - as VALUE is what stdin has.
+    """Set KEY to VALUE, and print the new version. With - as VALUE, read it from stdin.
 
-    With --version, the exit code is 1 where KEY has another one, and nothing was written.
+    With --version, exits with 1 and writes nothing if KEY has another version. Put -- before a VALUE that
+    starts with a dash.
     """
     content = sys.stdin.buffer.read() if value == "-" else value.encode(errors="surrogateescape")
     return _commit(options, put={key: content}, expect=None if expected is None else {key: expected})
@@ -187,9 +187,9 @@ class Deleted(Removal):
 @client_options
 @json_option
 def rm(*, keys: tuple[str, ...], **options: Any) -> Deleted:
-    """Delete keys, all together.
+    """Delete keys atomically.
 
-    The exit code is 127 where one of them does not exist; the others are deleted all the same.
+    Exits with 127 if one of them does not exist; the others are still deleted.
     """
 
     async def delete() -> list[bool]:
@@ -226,13 +226,13 @@ class Items:
 
 
 def _table(title: str, items: Sequence[Item]) -> Table:
-    rows = [(item.key, str(item.version), _shown(item.value)) for item in items]
+    rows = [(item.key, str(item.version), _preview(item.value)) for item in items]
     return Table(title, ("key", "version", "value"), rows)
 
 
-def _shown(value: bytes, most: int = 60) -> str:
-    text = value[: 4 * most].decode(errors="replace").partition("\n")[0]
-    return text if len(text) <= most and len(text.encode()) == len(value) else f"{text[:most]} …"
+def _preview(value: bytes, width: int = 60) -> str:
+    text = value[: 4 * width].decode(errors="replace").partition("\n")[0]
+    return text if len(text) <= width and len(text.encode()) == len(value) else f"{text[:width]} …"
 
 
 @click.command(short_help="List keys.", epilog="Example: ww kv ls config/")
@@ -240,41 +240,41 @@ def _shown(value: bytes, most: int = 60) -> str:
 @client_options
 @json_option
 def ls(*, prefix: str, **options: Any) -> Items:
-    """List the keys that begin with PREFIX, or all, with their versions and values."""
+    """List all keys, or those that start with PREFIX, with their versions and values."""
 
-    async def ask() -> list[Item]:
+    async def request() -> list[Item]:
         async with _store(options) as store:
             return [item async for item in store.items(prefix)]
 
-    return Items(asyncio.run(ask()))
+    return Items(asyncio.run(request()))
 
 
 @click.command(short_help="Show the changes of keys as they happen.", epilog="Example: ww kv watch config/")
 @click.argument("prefix", default="", type=_text)
 @click.option(
-    "--since", type=click.IntRange(0, _MAX_VERSION), metavar="VERSION", help="Begin after this version."
+    "--since", type=click.IntRange(0, _MAX_VERSION), metavar="VERSION", help="Start after this version."
 )
-@click.option("--count", type=click.IntRange(1), metavar="N", help="End after so many changes.")
+@click.option("--count", type=click.IntRange(1), metavar="N", help="Exit after N changes.")
 @client_options
 @json_option
 @click.pass_context
 def watch(
     ctx: click.Context, /, *, prefix: str, since: int | None, count: int | None, **options: Any
 ) -> Silent:
-    """Show each change of the keys that begin with PREFIX, until Ctrl-C.
+    """Print each change of the keys that start with PREFIX, until Ctrl-C.
 
-    A line has the version, the key and the beginning of the value; `-` in front of the key is a deletion.
-    --json prints an object a line: `version`, `key`, and `value` (or `base64`), or `deleted`.
+    Each line has the version, the key and the start of the value; `-` before the key marks a deletion. --json
+    prints one object per line: `version`, `key`, and one of `value`, `base64` and `deleted`.
     """
-    as_json = bool(ctx.meta.pop(JSON, False))  # each change is a result: none follows at the end
+    as_json = bool(ctx.meta.pop(JSON, False))  # each change is printed; there is no final result
 
     def line(event: Event) -> str:
         if as_json:
-            told = {"deleted": True} if event.value is None else _value(event.value)
-            return json.dumps({"version": event.version, "key": event.key, **told}, ensure_ascii=False)
+            fields = {"deleted": True} if event.value is None else _value(event.value)
+            return json.dumps({"version": event.version, "key": event.key, **fields}, ensure_ascii=False)
         if event.value is None:
             return f"{event.version}  - {event.key}"
-        return f"{event.version}  {event.key} = {_shown(event.value)}"
+        return f"{event.version}  {event.key} = {_preview(event.value)}"
 
     left = count
 
@@ -290,58 +290,58 @@ def watch(
         async with contextlib.aclosing(store_of(node.session).watch(prefix, since)) as events:
             async for event in events:
                 put(sys.stdout.buffer, visible(line(event)).encode() + b"\n")
-                since = event.version  # where another node goes on
+                since = event.version  # resume here after a failover
                 left = None if left is None else left - 1
                 if left == 0:
                     return
 
-    async def watch_through_any() -> None:
+    async def watch_with_failover() -> None:
         async with connected(reconnect=True, **options) as client:
             await client.repeat(follow)
 
-    asyncio.run(watch_through_any())
+    asyncio.run(watch_with_failover())
     return Silent()
 
 
 @dataclass(frozen=True, slots=True)
 class Recovered:
-    """A new store, which has begun with a copy of the old one."""
+    """The result of `ww kv recover`."""
 
     store: str
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
-        """0: the store has begun."""
+        """0: the new store has started."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the identity of the new store."""
-        return [Text(f"the store goes on as {self.store}")]
+        """Return the id of the new store."""
+        return [Text(f"recovered as the new store {self.store}")]
 
     def to_json(self) -> dict[str, object]:
-        """Return the identity of the new store."""
+        """Return the id of the new store."""
         return {"store": self.store}
 
 
 @click.command(
-    short_help="Go on with one copy when most are lost for good.",
-    epilog="Example: ww kv recover --peer anna:7000",
+    short_help="Start a new store after the quorum is lost for good.",
+    epilog="Example: ww kv recover",
 )
 @client_options
 @json_option
 def recover(**options: Any) -> Recovered:
-    """Begin a new store with the copy of the node that is reached (--peer names one).
+    """Start a new store from the newest reachable replica, after the quorum is lost for good.
 
-    For a store that has lost its majority for good: what was written last may be missing. Nodes of the old
-    store that come back give way to the new one.
+    The last writes may be missing. Nodes of the old store that return set their data aside, and join the new
+    one. The command refuses while the store has a quorum.
     """
 
-    async def ask() -> str:
+    async def request() -> str:
         async with _store(options) as store:
             return (await store.capability.recover()).store
 
-    return Recovered(asyncio.run(ask()))
+    return Recovered(asyncio.run(request()))
 
 
 def _pairs(texts: Sequence[str], what: str) -> dict[str, str]:
@@ -357,18 +357,20 @@ def _pairs(texts: Sequence[str], what: str) -> dict[str, str]:
 
 
 @click.command(
-    short_help="Write several keys together, if others are unchanged.",
+    short_help="Write several keys atomically, with version checks.",
     epilog="Example: ww kv txn --expect lock=0 --put lock=me --put owner=me",
 )
-@click.option("--expect", multiple=True, metavar="KEY=VERSION", help="Only if KEY has this version; 0: none.")
+@click.option(
+    "--expect", multiple=True, metavar="KEY=VERSION", help="Require this version; 0 for a missing key."
+)
 @click.option("--put", multiple=True, metavar="KEY=VALUE", help="Write VALUE under KEY.")
 @click.option("--rm", multiple=True, metavar="KEY", type=_text, help="Delete KEY.")
 @client_options
 @json_option
 def txn(*, expect: tuple[str, ...], put: tuple[str, ...], rm: tuple[str, ...], **options: Any) -> Done:
-    """Write and delete keys, all or none, and print the version. All options are repeatable.
+    """Write and delete keys atomically, and print the new version. All options are repeatable.
 
-    The exit code is 1 where a key does not have its expected version; nothing was written then.
+    Exits with 1 and writes nothing if a key does not have its expected version.
     """
     if not (expect or put or rm):
         raise click.UsageError("the transaction is empty: pass --put, --rm or --expect (stdin is not read)")

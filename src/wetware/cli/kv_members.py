@@ -36,7 +36,7 @@ class Status:
 
     @property
     def exit_code(self) -> int:
-        """0: the status is known, whatever it is."""
+        """0 even if the status lists problems."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -89,11 +89,11 @@ def status(**options: Any) -> Status:
     """Show each replica's role, lag in log entries and size, and data that was set aside."""
     from wetware.kv import store_of
 
-    async def ask() -> Status:
+    async def request() -> Status:
         async with connected(**options) as client:
             return await read_status(store_of(client.session))
 
-    return asyncio.run(ask())
+    return asyncio.run(request())
 
 
 def _member(name: str, nodes: Sequence[dict[str, Any]]) -> int:
@@ -122,7 +122,7 @@ def remove(*, node: str, **options: Any) -> Silent:
     """
     from wetware.kv import store_of
 
-    async def ask() -> None:
+    async def request() -> None:
         async with connected(**options) as client:
             store = store_of(client.session)
             found = await read_status(store)
@@ -130,5 +130,5 @@ def remove(*, node: str, **options: Any) -> Silent:
             member = 0 if found.store == "etcd" else _member(node, found.nodes)
             await store.capability.remove_member(member=member)
 
-    asyncio.run(ask())
+    asyncio.run(request())
     return Silent()

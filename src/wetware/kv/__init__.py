@@ -1,7 +1,7 @@
-"""The store of a cluster: keys and values with versions, transactions, watches and leases.
+"""The cluster's key-value store: versioned keys, transactions, watches and leases.
 
-`Store` is the client, for guests, too; `server` is the node's side; `embedded` and `etcd` are the engines,
-which keep the data.
+`Store` is the client, also for guests. `server` is the node's side. `embedded` and `etcd` are the storage
+engines.
 """
 
 from wetware.kv.client import HeldLease, HeldLock, Store, store_of

@@ -1,12 +1,11 @@
-"""The client of a cluster's store, for programs of the host and for guests.
+"""The client of the cluster's key-value store, for host programs and for guests.
 
     version = await store.put("config/colour", "blue")
     item = await store.get("config/colour")
     async for event in store.watch("config/"): ...
-    async with store.lease() as lease:
-        if await store.commit(expect={"leader": 0}, put={"leader": "me"}, lease=lease): ...
+    async with store.lock("leader") as lock: ...
 
-Keys are text of 1 to 1,024 bytes; values are bytes, or text, which is kept as UTF-8.
+Keys are text of 1 to 1,024 bytes. Values are bytes; text is stored as UTF-8.
 """
 
 from __future__ import annotations
@@ -33,19 +32,19 @@ if TYPE_CHECKING:
 
 __all__ = ["HeldLease", "HeldLock", "Store", "event_of", "item_of", "store_of"]
 
-LEASE: Final = 10.0
-"""Seconds that a lease lasts by default where its holder's node cannot be reached."""
+DEFAULT_LEASE_SECONDS: Final = 10.0
+"""The default time for which a lease lasts while its holder's node is unreachable."""
 
 
 def store_of(session: Session) -> Store:
-    """The store of a session. Raises `LocalError` where none was granted."""
+    """Return the key-value store of a session. Raises `LocalError` if it was not granted."""
     for extra in session.extra:
         if extra.name == "store":
             return Store(extra.client, scope=("", False))
     reject_old_node(session, "store")
     raise LocalError(
-        "this session holds no store: a node's policy has to grant 'store', and whoever spawns a program "
-        "has to hand it on"
+        "this session has no access to the store: the node's policy must grant 'store', and a guest's "
+        "parent must pass it in `capabilities`"
     )
 
 
@@ -95,10 +94,10 @@ async def _wait_while(store: Store, key: str, version: int | None = None) -> Non
 
 
 class Store:
-    """A store, or the part of it that a handle reaches.
+    """A handle for the key-value store, or for the keys below a prefix.
 
     Attributes:
-        capability: the handle of the store, to be handed on.
+        capability: the underlying capability, which can be passed to other programs.
         scope: its prefix in the account's store, and whether it is read-only; None if that is unknown.
     """
 
@@ -110,12 +109,12 @@ class Store:
 
     # --- items
     async def get(self, key: str) -> Item | None:
-        """The item of a key; None where the key does not exist."""
+        """Return the item of a key; None if the key does not exist."""
         found = (await self.capability.get(keys=[key])).items
         return item_of(found[0]) if found else None
 
     async def items(self, prefix: str = "") -> AsyncIterator[Item]:
-        """The items whose keys begin with `prefix`, by key; fetched by the thousand, as they are used."""
+        """Iterate over the items with `prefix`, in key order. They are fetched in pages of 1,000."""
         after, more = "", True
         while more:
             page = await self.capability.list(prefix=prefix, after=after)
@@ -133,11 +132,11 @@ class Store:
         lease: HeldLease | None = None,
         blobs: Collection[BlobCid | str] = (),
     ) -> int:
-        """Write a value; returns its version. Arguments and errors are those of `commit`."""
+        """Write a value, and return its version. Arguments and errors are those of `commit`."""
         return (await self.commit(put={key: value}, lease=lease, blobs=blobs)).revision
 
     async def delete(self, *keys: str) -> None:
-        """Delete keys, together; keys that do not exist are ignored. Raises as `commit`."""
+        """Delete keys atomically, ignoring those that do not exist. Raises like `commit`."""
         await self.commit(delete=keys)
 
     async def commit(
@@ -149,28 +148,29 @@ class Store:
         lease: HeldLease | None = None,
         blobs: Collection[BlobCid | str] = (),
     ) -> Committed:
-        """Write several keys together, if the versions of some are as expected.
+        """Write several keys atomically, if some keys have the expected versions (compare-and-swap).
 
         Args:
-            expect: the version that each of these keys has to have; 0: the key does not exist.
+            expect: the required version of each key; 0 means that the key must not exist.
             put: the keys to write, with their new values.
             delete: the keys to delete.
-            lease: the lease at whose end the written keys are deleted.
-            blobs: the blobs that the written values name. As many nodes as vote have them before this
-                returns, and for as long as one of the values is there.
+            lease: a lease whose end deletes the written keys.
+            blobs: the blobs that the written values name. A majority of the voters has them before this
+                returns, and the voters retain them while one of the values exists.
 
         Returns:
-            The outcome: true if the keys were written; else its `found` has the items of the expected keys.
+            A true outcome if the keys were written. Otherwise its `found` has the current expected items.
 
         Raises:
             LocalError: a key is invalid.
             LimitError: the transaction is too large, or the store is full.
-            RemoteError: the lease has ended, or this handle may only read.
-            OutcomeUnknownError: the answer was lost. The keys may have been written: their versions tell.
+            RemoteError: the lease has ended, or this handle is read-only.
+            BrokenError: the store is unreachable, or the response was lost (`OutcomeUnknownError`). The keys
+                may have been written: check their versions.
         """
         values = {key: v.encode() if isinstance(v, str) else v for key, v in (put or {}).items()}
         Transaction(expect or {}, values, tuple(delete)).check()
-        answer = await self.capability.commit(
+        response = await self.capability.commit(
             transaction={
                 "expected": [{"key": key, "version": version} for key, version in (expect or {}).items()],
                 "puts": [{"key": key, "value": value} for key, value in values.items()],
@@ -179,17 +179,17 @@ class Store:
                 "blobs": [(BlobCid.parse(cid) if isinstance(cid, str) else cid).binary for cid in blobs],
             }
         )
-        return Committed(answer.done, answer.revision, tuple(map(item_of, answer.found)))
+        return Committed(response.done, response.revision, tuple(map(item_of, response.found)))
 
     async def watch(self, prefix: str = "", since: int | None = None) -> AsyncGenerator[Event, None]:
-        """All changes of keys that begin with `prefix`, oldest first.
+        """Yield every change of the keys with `prefix`, oldest first.
 
         Args:
-            prefix: the beginning of the keys.
-            since: the version after which to begin; by default the store's version at the time of the call.
+            prefix: the prefix of the keys to watch.
+            since: the version after which to start; by default the store's current revision.
 
         Raises:
-            CompactedError: changes after that version are not kept any more: read the items anew.
+            CompactedError: changes after that version were compacted. Read the items again.
         """
         if since is None:
             since = await self.revision()
@@ -199,30 +199,30 @@ class Store:
                 yield event
 
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """The changes after a version, as soon as there are some, and the version up to which these are all.
+        """Wait for changes after a version. Return them, and the version up to which they are complete.
 
-        Raises as `watch`.
+        Raises like `watch`.
         """
-        answer = await self.capability.watch(prefix=prefix, since=since)
-        if answer.compacted:
+        response = await self.capability.watch(prefix=prefix, since=since)
+        if response.compacted:
             raise CompactedError(
                 f"the changes after version {since} were compacted: call `store.revision()`, read the items, "
                 "then watch since that revision (`ww kv watch`: omit --since, then run `ww kv ls`)"
             )
-        return [event_of(event) for event in answer.events], answer.revision
+        return [event_of(event) for event in response.events], response.revision
 
     async def revision(self) -> int:
-        """The version of the last change."""
+        """Return the store's revision: the version of its last change."""
         return (await self.capability.get(keys=())).revision
 
     # --- leases
     @contextlib.asynccontextmanager
-    async def lease(self, seconds: float = LEASE) -> AsyncIterator[HeldLease]:
-        """A lease that lasts as long as the block; keys that were written with it are deleted at its end.
+    async def lease(self, seconds: float = DEFAULT_LEASE_SECONDS) -> AsyncIterator[HeldLease]:
+        """Hold a lease during the block. Keys written with it are deleted when it ends.
 
         Args:
-            seconds: the time for which the lease lasts where the holder's node cannot be reached, 1 s to a
-                day. The end of the holder itself ends the lease at once.
+            seconds: how long the lease lasts while the holder's node is unreachable, from 1 s to a day. If
+                the holder itself dies, the lease ends immediately.
         """
         granted = await self.capability.lease(seconds=seconds)
         lease = HeldLease(granted.lease, granted.number)
@@ -233,7 +233,7 @@ class Store:
 
     @contextlib.asynccontextmanager
     async def lock(
-        self, key: str, *, value: bytes | str = b"", seconds: float = LEASE
+        self, key: str, *, value: bytes | str = b"", seconds: float = DEFAULT_LEASE_SECONDS
     ) -> AsyncIterator[HeldLock]:
         """Wait for a cluster-wide lock, and hold it during the block. It is neither reentrant nor fair.
 
@@ -254,18 +254,18 @@ class Store:
                             await LeaseClient(hook_of(lease.capability)).end()
                     return
 
-    # --- handles that can do less
+    # --- restricted handles
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
-        """A handle for the keys that begin with `prefix`, which it names without the prefix."""
+        """Return a handle that reaches only the keys with `prefix`, and omits it from their names."""
         scope = self.scope and (self.scope[0] + prefix, self.scope[1] or read_only)
         return Store(self.capability.narrow(prefix=prefix, read_only=read_only).store, scope=scope)
 
 
 def item_of(found: ItemMessage) -> Item:
-    """The item in a message."""
+    """Convert a Cap'n Proto message to an `Item`."""
     return Item(found.key, bytes(found.value), found.version, found.created, found.lease)
 
 
 def event_of(event: EventMessage) -> Event:
-    """The event in a message."""
+    """Convert a Cap'n Proto message to an `Event`."""
     return Event(event.key, None if event.which == "deleted" else bytes(event.put), event.version)

@@ -1,21 +1,20 @@
-"""Names that the whole cluster knows: entries of every node's capability store that begin with `cluster/`.
+"""Cluster-wide names: the entries with the prefix `cluster/` in every node's capability store.
 
-    key of the store     .ww/names/NAME
-    value                live HOME NUMBER, or deleted
-    lease                that of HOME, the node that keeps the capability
+    key in the store     .ww/names/NAME
+    value                `live HOME NUMBER`, or `deleted`
+    lease                that of HOME, the node that holds the capability
 
-Rules that hold here:
+Invariants:
 
-1. The store of the cluster decides which node a name belongs to. Each node's table follows its events, also
-   for what the node keeps itself: so all see the same entries change in the same order.
-2. A capability stays with its node, and is fetched from there for each `get`: calls go directly to that node
-   (test_a_name_leads_to_its_node).
-3. A record that is deleted was lost: its provider has gone, and the node has deleted it, or the node has, and
-   its lease ended. What somebody deletes gets the value `deleted` first (test_a_provider_is_told_as_lost).
-4. A node that finds its own record gone, while its provider lives, was cut off for longer than its lease: it
-   sets the name anew, unless somebody else has it by now (test_a_name_comes_back_after_a_cut).
+1. The key-value store decides which node owns a name. Each node's table follows the store's events, also for
+   its own capabilities, so all nodes see the same changes in the same order.
+2. A capability stays on its node, and each `get` fetches it from there, so calls go directly to that node.
+3. A record that disappears was lost: either its provider died and the node removed it, or the node died and
+   its lease ended. An explicit deletion writes the value `deleted` first.
+4. If a node finds its record gone while the provider is alive, the node was partitioned for longer than its
+   lease. It sets the name again, unless another provider has taken it.
 
-The named tests are in `tests/kv/test_cluster_names.py`.
+Tests: `tests/kv/test_cluster_names.py`.
 """
 
 from __future__ import annotations
@@ -45,17 +44,16 @@ __all__ = ["ClusterNames"]
 
 RECORDS: Final = ".ww/names/"
 _DELETED: Final = b"deleted"
-_LEASE: Final = 10.0
-"""Seconds for which the names of a node last that cannot be reached."""
-_PAUSE: Final = 1.0
-"""Seconds before the store is asked again after a failure."""
+_LEASE_SECONDS: Final = 10.0
+"""How long the names of an unreachable node last."""
+_RETRY_INTERVAL_SECONDS: Final = 1.0
 _REPLAY_TIMEOUT_SECONDS: Final = 10.0
 
 log: Final = logging.getLogger("wetware.store")
 
 
-class _Kept(NamedTuple):
-    """A capability that this node keeps under a name."""
+class _LocalEntry(NamedTuple):
+    """A capability that this node holds under a cluster-wide name."""
 
     name: str
     capability: Client
@@ -63,28 +61,28 @@ class _Kept(NamedTuple):
 
 
 class _Record(NamedTuple):
-    """The record of a name: its version in the store, and the place of the capability."""
+    """The record of a name: its version in the store, and the location of the capability."""
 
     version: int
     place: Elsewhere
 
 
 class ClusterNames:
-    """This node's part in the names of its cluster; `SharedNames`.
+    """This node's view of the cluster-wide names; implements `SharedNames`.
 
     Args:
-        node: the capability store of this node.
-        store: the store of the cluster.
+        node: this node's capability store.
+        store: the cluster's key-value store.
     """
 
     def __init__(self, node: NodeStore[Any], store: ClusterStore) -> None:
         self._node = node
         self._store = store
         store.named = self._named
-        self._kept: dict[int, _Kept] = {}
+        self._local: dict[int, _LocalEntry] = {}
         self._records: dict[str, _Record] = {}
         self._ahead: dict[str, int] = {}
-        """The versions of names that were read ahead of the events."""
+        """The versions of names that were read before their events arrived."""
         self._followed = 0  # the revision up to which all events were applied
         self._lease = 0
         self._granting = asyncio.Lock()
@@ -103,12 +101,12 @@ class ClusterNames:
         if self._tasks:
             await asyncio.wait(self._tasks)
 
-    # --- what this node keeps
+    # --- capabilities held by this node
     def _named(self, number: int) -> Client:
-        kept = self._kept.get(number)
-        if kept is None:
-            raise RemoteError("this node does not keep that capability any more: get it anew")
-        return kept.capability
+        local = self._local.get(number)
+        if local is None:
+            raise RemoteError("this node no longer holds that capability: look up the name again")
+        return local.capability
 
     async def set(self, name: str, capability: Client, quota: Quota, expected: int | None = None) -> int:
         """See `SharedNames.set`."""
@@ -117,15 +115,15 @@ class ClusterNames:
             return 0
         table.check(name, quota)
         number = secrets.randbits(63)
-        self._kept[number] = _Kept(name, capability, quota)
+        self._local[number] = _LocalEntry(name, capability, quota)
         try:
             versions = None if expected is None else {RECORDS + name: record.version if record else 0}
             committed = await self._write(name, number, versions)
             if not committed:
                 return 0
-            self._take(name, self._value(number), committed.revision)
+            self._apply(name, self._value(number), committed.revision)
         except BaseException:
-            self._kept.pop(number, None)
+            self._local.pop(number, None)
             raise
         self._ahead[name] = committed.revision
         return table.version(name)
@@ -138,14 +136,14 @@ class ClusterNames:
         for attempt in range(2):
             async with self._granting:
                 if not self._lease:
-                    self._lease = await self._store.grant(Lease(_LEASE, self._store.service.home))
+                    self._lease = await self._store.grant(Lease(_LEASE_SECONDS, self._store.service.home))
                 lease = self._lease
             try:
                 return await self._store.commit(Transaction(expected or {}, value, (), lease))
             except RemoteError:
                 if attempt:
                     raise
-                if self._lease == lease:  # it has ended: this node was cut off
+                if self._lease == lease:  # the lease expired while this node was partitioned
                     self._lease = 0
         raise AssertionError("the second attempt has returned or raised")
 
@@ -161,28 +159,28 @@ class ClusterNames:
     async def _delete(self, name: str) -> None:
         key = RECORDS + name
         committed = await self._store.commit(Transaction(puts={key: _DELETED}))
-        self._take(name, _DELETED, committed.revision)
+        self._apply(name, _DELETED, committed.revision)
         self._ahead[name] = committed.revision
         await self._store.commit(Transaction({key: committed.revision}, {}, (key,)))
 
     def changed(self, name: str) -> None:
         """See `SharedNames.changed`."""
         record = self._records.get(name)
-        if record is None or record.place.number not in self._kept or self._node.table.version(name):
+        if record is None or record.place.number not in self._local or self._node.table.version(name):
             return
-        del self._kept[record.place.number]
+        del self._local[record.place.number]
         deleted = not any(entry.name == name for entry in self._node.table.page(name)[0])
         self._run(self._withdraw(name, record, deleted=deleted))
 
     async def _withdraw(self, name: str, record: _Record, *, deleted: bool) -> None:
-        with contextlib.suppress(WetwareError):  # if the store is out of reach, the lease ends
+        with contextlib.suppress(WetwareError):  # if the store is unreachable, the lease expires
             if deleted:
                 await self._delete(name)
             else:
                 key = RECORDS + name
                 await self._store.commit(Transaction({key: record.version}, {}, (key,)))
 
-    # --- what the cluster knows
+    # --- following the store
     async def refresh(self, prefix: str) -> None:
         """See `SharedNames.refresh`."""
         after, more = "", True
@@ -193,12 +191,12 @@ class ClusterNames:
             for item in items:
                 after, name = item.key, item.key.removeprefix(RECORDS)
                 found.add(name)
-                self._take(name, item.value, item.version)
+                self._apply(name, item.value, item.version)
                 self._ahead[name] = item.version
         for name in [name for name in self._records if name.startswith(prefix) and name not in found]:
             await self._replay(name, revision)
             if name in self._records and self._records[name].version <= revision:
-                self._take(name, None, revision)
+                self._apply(name, None, revision)
                 self._ahead[name] = revision
 
     async def _replay(self, name: str, revision: int) -> None:
@@ -217,7 +215,7 @@ class ClusterNames:
                     for key, value, version in events:
                         seen = max(self._ahead.get(name, 0), self._followed)
                         if key == RECORDS + name and version > seen:
-                            self._take(name, value, version)
+                            self._apply(name, value, version)
                             self._ahead[name] = version
 
     async def fetch(self, place: Elsewhere) -> Client:
@@ -236,54 +234,54 @@ class ClusterNames:
                 since = None
                 continue
             except WetwareError as error:
-                log.debug("the names of the cluster cannot be followed: %s", error)
-                await asyncio.sleep(_PAUSE)
+                log.debug("cannot watch the cluster-wide names: %s", error)
+                await asyncio.sleep(_RETRY_INTERVAL_SECONDS)
                 continue
             for key, value, version in events:
                 name = key.removeprefix(RECORDS)
                 if version > self._ahead.get(name, 0):
-                    self._take(name, value, version)
+                    self._apply(name, value, version)
             self._ahead = {name: version for name, version in self._ahead.items() if version > since}
             self._followed = since
 
-    def _take(self, name: str, value: bytes | None, version: int) -> None:
-        """Bring an entry of this node's table in line with its record."""
+    def _apply(self, name: str, value: bytes | None, version: int) -> None:
+        """Update an entry of this node's table to match its record."""
         table, old = self._node.table, self._records.get(name)
         if old is not None and old.version >= version:
             return
         words = (value or b"").decode(errors="replace").split()
         if len(words) >= 3 and words[0] == "live" and words[2].isdigit():
             place = Elsewhere(words[1].removeprefix("-"), int(words[2]))
-            kept = self._kept.get(place.number)
-            if kept is None and place.home == self._store.service.home:
+            local = self._local.get(place.number)
+            if local is None and place.home == self._store.service.home:
                 self._records[name] = _Record(version, place)
-                self._run(self._withdraw(name, self._records[name], deleted=False))  # of an earlier start
+                self._run(self._withdraw(name, self._records[name], deleted=False))  # from an earlier start
                 return
             self._records[name] = _Record(version, place)
             try:
-                if kept is None:
+                if local is None:
                     table.set(name, place, self._node.quotas.node)
                 else:
-                    table.set(name, kept.capability, kept.quota)
+                    table.set(name, local.capability, local.quota)
             except WetwareError as error:
-                log.warning("the name %s of the cluster is not known here: %s", name, error)
+                log.warning("cannot add the cluster-wide name %s on this node: %s", name, error)
         elif value == _DELETED:
             self._records.pop(name, None)
             table.delete(name)
         elif value is None and old is not None:
             del self._records[name]
-            kept = self._kept.get(old.place.number)
-            if kept is not None and not is_lost(kept.capability):
-                self._run(self._set_anew(name, kept))
+            local = self._local.get(old.place.number)
+            if local is not None and not is_lost(local.capability):
+                self._run(self._set_again(name, local))
             if table.version(name):
                 table.lose(name, table.get(name)[0])
         else:
             return
         if old is not None and (name not in self._records or self._records[name].place != old.place):
-            self._kept.pop(old.place.number, None)
+            self._local.pop(old.place.number, None)
         self._node.told(name)
 
-    async def _set_anew(self, name: str, kept: _Kept) -> None:
+    async def _set_again(self, name: str, local: _LocalEntry) -> None:
         with contextlib.suppress(WetwareError):
-            if not await self.set(name, kept.capability, kept.quota, expected=0):
-                log.info("the name %s belongs to another provider now", name)
+            if not await self.set(name, local.capability, local.quota, expected=0):
+                log.info("the name %s now belongs to another provider", name)

@@ -1,11 +1,11 @@
-"""This node's part in the store of its cluster: `store.capnp:Member`, and the way to the nodes with a copy.
+"""This node's access to the cluster's store: it routes each request to a replica, or to etcd.
 
-Rules that hold here:
+Invariants:
 
-1. `kv/core/group.py` decides which node answers a question, and which founds a store. This file
-   gives it the nodes' heartbeats, and goes there. `store_copy.py` has this node's own copy.
-2. A node that was started without a data directory keeps no copy, and uses the store all the same.
-3. Outside a cluster a node with a data directory has the store alone.
+1. `core/group.py` decides from the heartbeats which node serves a request, and which creates the store.
+   `store_copy.py` manages this node's own replica.
+2. A node without a data directory has no replica, but can still use the store.
+3. Outside a cluster, a node with a data directory has a store of its own.
 
 Tests: `tests/kv/test_cluster_store.py`.
 """
@@ -30,7 +30,7 @@ from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD, Copy, where
 from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS
 from wetware.kv.core.transaction import CompactedError
-from wetware.kv.etcd import EtcdEngine, EtcdPlace
+from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
 from wetware.kv.fencing import advance_past
 from wetware.kv.member_server import MemberServer
@@ -38,7 +38,7 @@ from wetware.kv.named_blobs import NamedBlobs
 from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
-from wetware.kv.store_copy import StoreCopy
+from wetware.kv.store_copy import LocalReplica
 from wetware.kv.store_neighbours import StoreNeighbours
 from wetware.schema.store_capnp import Member_Server
 
@@ -61,33 +61,33 @@ __all__ = ["ClusterStore"]
 
 T = TypeVar("T")
 
-PATIENCE: Final = 10.0
-"""Seconds that a question waits for a node that can answer."""
-SHORT_PATIENCE: Final = 2.0
-"""Seconds that a question waits where the store has lost its majority: a node may be starting again."""
-_LOOK: Final = 0.5
-"""Seconds between two looks at the other nodes: where the store is, and whether it has its majority."""
+READ_TIMEOUT_SECONDS: Final = 10.0
+"""How long a read is retried while no replica is reachable."""
+QUORUM_WAIT_SECONDS: Final = 2.0
+"""How long a request waits without a quorum: a voter may be restarting."""
+_POLL_INTERVAL_SECONDS: Final = 0.5
+"""The interval between checks of the route to the store, and of its quorum."""
 
 log: Final = logging.getLogger("wetware.store")
 
 
 class NoMajorityError(BrokenError):
-    """The error of a store without a majority of its nodes: nothing can be written, and nothing read."""
+    """The store has no quorum, so it can serve neither reads nor writes."""
 
 
 class ClusterStore:
-    """The store, as this node reaches it; an `Engine`.
+    """The cluster's store as this node reaches it; an `Engine`.
 
     Args:
-        data: the node's data directory; None: this node keeps no copy.
+        data: the node's data directory; None if this node holds no replica.
         blobs: the node's blobs.
-        etcd: the address of an etcd that keeps the store in place of the nodes.
-        sessions: keeps the saved sessions that other nodes send; None if this node keeps none.
+        etcd: the address of an etcd cluster to use instead of the embedded engine.
+        sessions: stores the saved sessions that other nodes send; None if this node stores none.
 
     Attributes:
-        service: gives handles of the store to accounts.
-        blobs: the blobs that the store names.
-        named: returns what this node keeps under a name of the whole cluster (`cluster_names.py`).
+        service: creates store handles for accounts.
+        blobs: replicates the blobs that values name.
+        named: returns the local capability behind a cluster-wide name (`cluster_names.py`).
     """
 
     def __init__(
@@ -97,25 +97,25 @@ class ClusterStore:
         self.blobs = NamedBlobs(blobs, self)
         self.sessions = sessions
         self.backups = BackupServer(self, blobs)
-        self.service.at_hand = self._at_hand
+        self.service.local_engine = self._local_engine
         self.service.keep = self.blobs.reference
-        self.named: Callable[[int], Client] = _not_named
-        self._etcd = EtcdPlace.parse(etcd) if etcd else None
-        self.own = StoreCopy(None if etcd else data)
-        self._outside: EtcdEngine | None = None
+        self.named: Callable[[int], Client] = _unknown_name
+        self._etcd = EtcdAddress.parse(etcd) if etcd else None
+        self.own = LocalReplica(None if etcd else data)
+        self._etcd_engine: EtcdEngine | None = None
         self._neighbours: StoreNeighbours | None = None
         self._remote: tuple[tuple[str, ...], RemoteEngine] | None = None
         self._looking: asyncio.Task[None] | None = None
         self._checking: asyncio.Task[None] | None = None
         self._advancing: asyncio.Task[None] | None = None
         self._closing = asyncio.Event()
-        self._found: tuple[Engine, float] | None = None  # by `_reach`; and until when it is taken for right
+        self._route: tuple[Engine, float] | None = None  # the cached engine, and its expiry time
         self._leases: set[int] = set()
-        self._waiting: set[asyncio.Timeout] = set()  # of the calls that wait for a majority
+        self._waiting: set[asyncio.Timeout] = set()  # the timeouts of calls in progress
 
-    # --- life
+    # --- lifecycle
     async def open(self) -> None:
-        """Open this node's copy, if there is one, so that the node's first heartbeat tells of it."""
+        """Open this node's replica, if it has one, so that its first heartbeat reports it."""
         if self._etcd is not None:
             check_setup(self._etcd)
         await self.own.open()
@@ -126,21 +126,28 @@ class ClusterStore:
         records: Callable[[], Iterable[Record]],
         start: int,
         ns: str,
-        told: Callable[[], None],
+        announce: Callable[[], None],
         admits: Callable[[PeerId], bool],
     ) -> None:
-        """Take part in a cluster's store.
+        """Join the store of a cluster.
 
         Args:
             peers: the other nodes.
             records: returns the records of all nodes, with their last heartbeats.
-            start: the number of this node's start.
-            ns: the namespace of the cluster.
-            told: called when this node has something else to say of its copy.
+            start: the random number that identifies this start of the node.
+            ns: the cluster's namespace.
+            announce: called when the state of this node's replica has changed.
             admits: returns whether the policy admits a peer as a node.
         """
         self._neighbours = StoreNeighbours(
-            peers, records, start, ns, own=lambda: self.copy, member=self.member, told=told, admits=admits
+            peers,
+            records,
+            start,
+            ns,
+            own=lambda: self.copy,
+            member=self.member,
+            announce=announce,
+            admits=admits,
         )
         self.service.home = f"{peers.me}/{start:x}"
         self.service.operations = Operations(self, self._neighbours)
@@ -148,14 +155,14 @@ class ClusterStore:
         self.blobs.follow(self._neighbours)
         if self.sessions is not None:
             self.sessions.neighbours = self._neighbours
-        self._looking = asyncio.create_task(self._look_around(), name="other stores of the cluster")
+        self._looking = asyncio.create_task(self._monitor(), name="store monitor")
         self._checking = asyncio.create_task(self._check_replica(self._neighbours), name="replica checks")
 
     async def leave(self) -> None:
-        """Leave the cluster's store: end the leases that were granted here, and stop this node's member."""
+        """Leave the cluster's store: end the leases granted through this node, and stop its replica."""
         if self._leases:
-            with contextlib.suppress(WetwareError, TimeoutError):  # else the leader ends them
-                async with asyncio.timeout(_LOOK):
+            with contextlib.suppress(WetwareError, TimeoutError):  # otherwise the leader ends them
+                async with asyncio.timeout(_POLL_INTERVAL_SECONDS):
                     await self.end(self._leases)
         self._closing.set()
         await self.blobs.close()
@@ -172,24 +179,24 @@ class ClusterStore:
             self.sessions.neighbours = None
 
     async def close(self) -> None:
-        """Stop this node's member, and let go of etcd."""
+        """Stop this node's replica, and disconnect from etcd."""
         self.service.close()
-        if self._outside is not None:
-            await self._outside.close()
-            self._outside = None
+        if self._etcd_engine is not None:
+            await self._etcd_engine.close()
+            self._etcd_engine = None
         await self.own.close()
 
-    # --- this node's copy
+    # --- this node's replica
     @property
     def copy(self) -> Copy | None:
-        """The state of this node's copy; None where the node keeps no copy."""
+        """The state of this node's replica; None if the node cannot hold one."""
         if self._etcd is not None:
             return Copy(ETCD, 0, empty=False)
         return self.own.state
 
     @property
     def exists(self) -> bool:
-        """Whether there is a store to which something was written."""
+        """Whether the cluster has a store that was ever written to."""
         if self._etcd is not None:
             return True
         if self._neighbours is None:
@@ -197,10 +204,10 @@ class ClusterStore:
         return any(copy.store and not copy.empty for copy in self._neighbours.copies().values())
 
     async def recover(self) -> str:
-        """Begin a new store with the content of this node's copy; returns the new store's identity.
+        """Start a new store from a surviving replica, and return its id; see `Operations.recover`.
 
         Raises:
-            LocalError: this node has no copy.
+            LocalError: there is nothing to recover, or the store has a quorum.
         """
         return await (self.service.operations or self.own).recover()
 
@@ -210,7 +217,7 @@ class ClusterStore:
 
     async def _check_replica(self, neighbours: StoreNeighbours) -> None:
         while True:
-            await asyncio.sleep(_LOOK)
+            await asyncio.sleep(_POLL_INTERVAL_SECONDS)
             try:
                 await self.own.check()
             except (WetwareError, OSError) as error:
@@ -220,28 +227,30 @@ class ClusterStore:
                 if self._advancing is not None:
                     self._advancing.cancel()
                 self._advancing = asyncio.create_task(advance_past(self, revision), name="skipping versions")
-            if neighbours.uptime > RECORD_FROM_SECONDS + _LOOK:  # inherited voters are recorded by then
+            if (
+                neighbours.uptime > RECORD_FROM_SECONDS + _POLL_INTERVAL_SECONDS
+            ):  # inherited voters are recorded by then
                 neighbours.log_policy_problems()
 
-    async def _look_around(self) -> None:
+    async def _monitor(self) -> None:
         """Periodically note new nodes, fail calls that wait without a quorum, and reopen a failed replica."""
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
-            self._neighbours.acquainted()  # which notes who is new
-            await asyncio.sleep(_LOOK)
-            self._give_up_waiting()
+            self._neighbours.discovery_settled()  # records when new nodes appear
+            await asyncio.sleep(_POLL_INTERVAL_SECONDS)
+            self._fail_calls_without_quorum()
             if self.own.failure:
-                with contextlib.suppress(WetwareError, OSError):  # it is told to whoever asks
+                with contextlib.suppress(WetwareError, OSError):  # callers get the error from `own.failure`
                     await self.own.opened()
 
-    # --- the way to the store
+    # --- routing
     async def _reach(self) -> Engine:
-        """The engine that answers; the nodes are looked at every `_LOOK` seconds, and not at each call."""
+        """Return the engine for a request. The route is cached for `_POLL_INTERVAL_SECONDS`."""
         now = asyncio.get_running_loop().time()
-        engine = self._known(now)
+        engine = self._cached_engine(now)
         if engine is None:
-            engine = await self._look()
-            self._found = engine, now + _LOOK
+            engine = await self._find_engine()
+            self._route = engine, now + _POLL_INTERVAL_SECONDS
         return engine
 
     async def engine(self) -> Engine:
@@ -256,68 +265,68 @@ class ClusterStore:
                     return await self._neighbours.member(peer)
         raise BrokenError("no node that has a replica of the store can be reached")
 
-    def _known(self, now: float) -> Engine | None:
-        """The engine that was found last; None where it has to be looked for again."""
-        if self._found is None or now >= self._found[1]:
+    def _cached_engine(self, now: float) -> Engine | None:
+        """Return the cached engine; None if it has expired or is no longer usable."""
+        if self._route is None or now >= self._route[1]:
             return None
-        engine, own = self._found[0], self.own.engine
+        engine, own = self._route[0], self.own.engine
         if own is not None and engine is own:
             return engine if own.node.failure is None else None
         return engine if self._remote and engine is self._remote[1] else None
 
-    def _at_hand(self) -> EmbeddedEngine | None:
-        """This node's own engine, if a write can go there at once; see `StoreService.at_hand`."""
+    def _local_engine(self) -> EmbeddedEngine | None:
+        """Return this node's engine if it can accept a write immediately; see `StoreService.local_engine`."""
         own = self.own.engine
-        known = self._known(asyncio.get_running_loop().time())
+        known = self._cached_engine(asyncio.get_running_loop().time())
         return own if own is not None and known is own and own.is_led else None
 
-    async def _look(self) -> Engine:
+    async def _find_engine(self) -> Engine:
         neighbours = self._neighbours
         if self._etcd is not None:
-            if self._outside is None:
-                self._outside = EtcdEngine(self._etcd, "ww" if neighbours is None else neighbours.ns)
-            return self._outside
+            if self._etcd_engine is None:
+                self._etcd_engine = EtcdEngine(self._etcd, "ww" if neighbours is None else neighbours.ns)
+            return self._etcd_engine
         if neighbours is None:
             if not self.own.kept:
                 raise LocalError(
-                    "this node keeps no store: give it a data directory, `Node(data=DIR)`, or let it join a "
+                    "this node has no store: give it a data directory with `Node(data=DIR)`, or join a "
                     "cluster whose nodes have one"
                 )
             return await self.own.opened()
         while True:
-            acquainted = neighbours.acquainted()
+            discovery_settled = neighbours.discovery_settled()
             copies = neighbours.copies()
             try:
-                place = where(neighbours.me, copies)
+                route = where(neighbours.me, copies)
                 self.own.remember(copies)
             except BrokenError as error:
-                if acquainted and (ignored := neighbours.ignored()):
+                if discovery_settled and (ignored := neighbours.ignored()):
                     raise BrokenError(
-                        f"this node's policy does not grant 'peering' to {min(ignored)}, so: {error}"
+                        f"this node's policy does not grant 'peering' to {min(ignored)}, so {error}"
                     ) from None
-                if acquainted:
+                if discovery_settled:
                     raise
             else:
-                if place.kind == "here":
+                if route.kind == "here":
                     try:
                         return await self.own.opened()
                     except BrokenError:  # its disk has failed
                         store = copies[neighbours.me].store
                         others = (peer for peer, copy in copies.items() if copy.store == store)
                         if peers := tuple(peer for peer in others if peer != neighbours.me):
-                            return await self._over(peers)
+                            return await self._remote_engine(peers)
                         raise
-                if place.kind == "at":
-                    return await self._over(place.peers)
-                if acquainted:
-                    if place.kind == "ask":
-                        await neighbours.found(place.peers[0])
+                if route.kind == "at":
+                    return await self._remote_engine(route.peers)
+                if discovery_settled:
+                    if route.kind == "ask":
+                        await neighbours.found(route.peers[0])
                     elif not await neighbours.have_store():
                         return await self.own.opened()
                     continue
             await asyncio.sleep(0.05)
 
-    async def _over(self, peers: tuple[str, ...]) -> RemoteEngine:
+    async def _remote_engine(self, peers: tuple[str, ...]) -> RemoteEngine:
         if self._remote is None or self._remote[0] != peers:
             assert self._neighbours is not None, "this node is in a cluster"
             if self._remote is not None:
@@ -325,56 +334,56 @@ class ClusterStore:
             self._remote = (peers, RemoteEngine([self._neighbours.holder(peer) for peer in peers]))
         return self._remote[1]
 
-    async def _ask(self, question: Callable[[Engine], Awaitable[T]], *, for_ever: bool = False) -> T:
-        """Ask a question, and repeat it when a node is lost meanwhile: a question changes nothing."""
+    async def _read(self, request: Callable[[Engine], Awaitable[T]], *, forever: bool = False) -> T:
+        """Make a read request. Reads are idempotent, so retry if a node is lost meanwhile."""
         loop = asyncio.get_running_loop()
-        began = loop.time()
+        started = loop.time()
         while True:
             try:
                 engine = await self._reach()
                 self._check_majority()
-                return await self._answered(question(engine))
+                return await self._await_response(request(engine))
             except (BrokenError, ClosedError) as error:
-                patience = SHORT_PATIENCE if isinstance(error, NoMajorityError) else PATIENCE
-                if self._closing.is_set() or (not for_ever and loop.time() - began >= patience):
+                limit = QUORUM_WAIT_SECONDS if isinstance(error, NoMajorityError) else READ_TIMEOUT_SECONDS
+                if self._closing.is_set() or (not forever and loop.time() - started >= limit):
                     raise
             await asyncio.sleep(0.05)
 
-    async def _change(self, change: Callable[[Engine], Awaitable[T]]) -> T:
+    async def _write(self, change: Callable[[Engine], Awaitable[T]]) -> T:
         loop = asyncio.get_running_loop()
-        end = loop.time() + SHORT_PATIENCE
+        end = loop.time() + QUORUM_WAIT_SECONDS
         while True:
             engine = await self._reach()
             try:
                 self._check_majority()
                 break
-            except NoMajorityError:  # nothing was sent yet: this node may have just started
+            except NoMajorityError:  # nothing was sent yet, and this node may have just started
                 if loop.time() >= end:
                     raise
             await asyncio.sleep(0.05)
         try:
-            return await self._answered(change(engine))
+            return await self._await_response(change(engine))
         except (NoMajorityError, OutcomeUnknownError) as error:
             why = self.own.failure or error
-            raise OutcomeUnknownError(f"{why}; whether the change has happened is not known") from None
+            raise OutcomeUnknownError(f"{why}; the write may or may not have been applied") from None
 
-    async def _answered(self, answer: Awaitable[T]) -> T:
-        """Wait for the answer of an engine. Raises `NoMajorityError` once the store has lost its majority."""
+    async def _await_response(self, response: Awaitable[T]) -> T:
+        """Wait for an engine's response. Raises `NoMajorityError` once the store has lost its quorum."""
         waiting = asyncio.timeout(None)
         try:
             async with waiting:
                 self._waiting.add(waiting)
-                return await answer
+                return await response
         except TimeoutError:
             if not waiting.expired():
                 raise
             self._check_majority()
-            raise NoMajorityError("the store had lost its majority for a moment: ask again") from None
+            raise NoMajorityError("the store briefly lost its quorum: try again") from None
         finally:
             self._waiting.discard(waiting)
 
-    def _give_up_waiting(self) -> None:
-        """End the calls that wait while the store has no majority."""
+    def _fail_calls_without_quorum(self) -> None:
+        """Fail the calls in progress if the store has no quorum."""
         if self._waiting:
             try:
                 self._check_majority()
@@ -384,10 +393,10 @@ class ClusterStore:
                 self._waiting.clear()
 
     def _check_majority(self) -> None:
-        """Refuse a call while the store has no majority: its answer would not come.
+        """Fail early if the store has no quorum, because the call would only time out.
 
         Raises:
-            NoMajorityError: too few of the voting nodes can be reached.
+            NoMajorityError: too few voters are reachable.
         """
         engine = self.own.engine
         if engine is None or self._neighbours is None or engine.is_led:
@@ -396,13 +405,13 @@ class ClusterStore:
         living = sum(copy.member in status.voters for copy in copies)
         if status.voters and living <= len(status.voters) // 2:
             raise NoMajorityError(
-                f"the store has lost its majority: {living} of the {len(status.voters)} nodes that decide "
-                "on it can be reached; start the others again"
+                f"the store has lost its majority: {living} of the {len(status.voters)} nodes that vote "
+                "can be reached, which is not a quorum; restart the others"
             )
 
     async def voters(self) -> list[str | None]:
         """Return the peer id of each current voter, or None if it is unreachable; empty with etcd."""
-        return await self._ask(self._voters)
+        return await self._read(self._voters)
 
     async def _voters(self, engine: Engine) -> list[str | None]:
         if self._etcd is not None or self._neighbours is None:
@@ -420,17 +429,17 @@ class ClusterStore:
             raise BrokenError("a majority of the store's voters cannot be reached: start them again")
         return voters
 
-    # --- as an engine
+    # --- the `Engine` interface
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""
-        return await self._ask(lambda engine: engine.get(keys))
+        return await self._read(lambda engine: engine.get(keys))
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        return await self._ask(lambda engine: engine.page(prefix, after, limit))
+        return await self._read(lambda engine: engine.page(prefix, after, limit))
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """See `Engine.events`; waits for as long as it takes, also while the store cannot be reached."""
+        """See `Engine.events`. Waits indefinitely, also while the store is unreachable."""
         divergences = self.own.divergences
 
         async def events(engine: Engine) -> tuple[list[Event], int]:
@@ -438,53 +447,53 @@ class ClusterStore:
                 raise CompactedError("this node's replica was replaced: read the items again")
             return await engine.events(prefix, since)
 
-        return await self._ask(events, for_ever=True)
+        return await self._read(events, forever=True)
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
         started = perf_counter()
-        outcome = await self._change(lambda engine: engine.commit(transaction))
+        outcome = await self._write(lambda engine: engine.commit(transaction))
         self.service.write_seconds.observe(perf_counter() - started)
         return outcome
 
     async def grant(self, lease: Lease) -> int:
         """See `Engine.grant`."""
-        number = await self._change(lambda engine: engine.grant(lease))
+        number = await self._write(lambda engine: engine.grant(lease))
         self._leases.add(number)
         return number
 
     async def end(self, leases: Iterable[int]) -> None:
         """See `Engine.end`."""
         numbers = tuple(leases)
-        await self._change(lambda engine: engine.end(numbers))
+        await self._write(lambda engine: engine.end(numbers))
         self._leases.difference_update(numbers)
 
-    # --- what other nodes are given, and give
+    # --- requests to and from other nodes
     async def named_at(self, home: str, number: int) -> Client:
-        """The capability that another node keeps under a name of the whole cluster.
+        """Fetch the capability behind a cluster-wide name from the node that holds it.
 
         Args:
-            home: the peer id and the start of that node.
+            home: that node's peer id and start number.
             number: the number in the name's record.
 
         Raises:
-            BrokenError: the node cannot be reached, or the provider is gone.
-            RemoteError: it is not kept there any more.
+            BrokenError: the node is unreachable, or the provider is gone.
+            RemoteError: the node no longer holds the capability.
         """
         if self._neighbours is None:
-            raise BrokenError("this node is in no cluster any more")
+            raise BrokenError("this node has left the cluster")
         member = await self._neighbours.member(home.partition("/")[0])
         return (await member.named(number=number)).capability
 
     def member(self) -> Member_Server:
-        """The capability through which another node uses this node's part in the store."""
+        """Return the capability through which other nodes use this node's part in the store."""
         return MemberServer(self)
 
     async def stays(self, start: int) -> None:
-        """Wait until the node leaves, if `start` is its present start; an earlier start has ended already."""
+        """Wait until this node leaves. Return immediately if `start` identifies an earlier start."""
         if self._neighbours is not None and self._neighbours.start == start:
             await self._closing.wait()
 
 
-def _not_named(number: int) -> Client:
-    raise RemoteError(f"this node keeps nothing under a name of the whole cluster with the number {number}")
+def _unknown_name(number: int) -> Client:
+    raise RemoteError(f"this node holds no capability with the number {number} under a cluster-wide name")

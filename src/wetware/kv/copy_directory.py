@@ -1,18 +1,18 @@
-"""The directory in which a node keeps its copy of a store.
+"""The directory in which a node stores its replica.
 
     store/
-        identity        the identities of the store, of the member, and of the stores that it has replaced
+        identity        the ids of the store, of the member, and of the stores that it has replaced
         log/            the member's durable log, with its snapshots
         history         the starts of all members (`core/history.py`)
         inherited       voters that predate the check of the policy (`core/inherited_voters.py`)
     store.before/       a replica that was set aside; further ones are store.before.2 and so on
         REASON          present if it may hold data that the store lacks; it is then never deleted
-    store.known         the identity of the store with content that the node has used last
+    store.known         the id of the last store with data that the node has used
 
-Rules that hold here:
+Invariants:
 
-1. A copy belongs to one store for ever. The copy of another store begins in a new directory.
-2. A member's number belongs to one log for ever: a member that has lost its log joins under a new number.
+1. A replica belongs to one store permanently. A replica of another store starts in a new directory.
+2. A member id belongs to one log permanently. A node that has lost its log joins with a new member id.
 """
 
 from __future__ import annotations
@@ -40,28 +40,28 @@ _HEADER: Final = "wetware store 1"
 
 
 def new_store() -> str:
-    """Draw the identity of a new store."""
+    """Generate the id of a new store."""
     return secrets.token_hex(8)
 
 
 def new_token() -> str:
-    """Draw the token of a replica's start."""
+    """Generate the token that identifies one start of a replica."""
     return secrets.token_hex(8)
 
 
 def new_member() -> int:
-    """Draw the number of a new member. It is random, as no node knows all earlier members."""
+    """Generate a member id. It is random, because no node knows all earlier members."""
     return secrets.randbits(62) + 1
 
 
 class Identity(NamedTuple):
-    """The store and the member that a copy belongs to.
+    """The store and the member that a replica belongs to.
 
     Attributes:
-        store: the identity of the store, hexadecimal.
-        member: the copy's number in the group that keeps the store.
-        founder: whether the member has founded that group.
-        replaced: the stores that this store has replaced, with their content.
+        store: the store's id, in hexadecimal.
+        member: the replica's member id in the Raft group.
+        founder: whether this member created the group.
+        replaced: the ids of the stores that this store has replaced.
     """
 
     store: str
@@ -71,7 +71,7 @@ class Identity(NamedTuple):
 
 
 class CopyDirectory:
-    """The directory of a node's copy.
+    """The files of a node's replica.
 
     Args:
         data: the node's data directory.
@@ -81,10 +81,10 @@ class CopyDirectory:
         self._path = data / "store"
 
     def identity(self) -> Identity | None:
-        """The identity of the copy; None without a copy.
+        """Read the replica's identity. Return None if there is no replica.
 
         Raises:
-            LocalError: the file is damaged, or a newer version has written it.
+            LocalError: the file is damaged, or was written by a newer version.
         """
         path = self._path / "identity"
         if not path.exists():
@@ -93,11 +93,11 @@ class CopyDirectory:
             return None
         try:
             header, *lines = read_private(path).decode(errors="replace").splitlines()
-            said = dict(line.partition(" ")[::2] for line in lines)
+            fields = dict(line.partition(" ")[::2] for line in lines)
             if header != _HEADER:
                 raise ValueError(header)
-            replaced = tuple(said.get("replaced", "").split())
-            return Identity(said["store"], int(said["member"]), said["founder"] == "yes", replaced)
+            replaced = tuple(fields.get("replaced", "").split())
+            return Identity(fields["store"], int(fields["member"]), fields["founder"] == "yes", replaced)
         except (KeyError, ValueError):
             raise self._damaged(f"{path} is damaged, or was written by a newer version of wetware") from None
 
@@ -108,7 +108,7 @@ class CopyDirectory:
         )
 
     def begin(self, identity: Identity) -> None:
-        """Begin a copy of a store, with an empty log; an existing copy is put aside."""
+        """Create a replica with an empty log. An existing replica is set aside."""
         self.put_aside()
         private_directory(self._path, variable="--data", readable=False)
         lines = [
@@ -131,7 +131,7 @@ class CopyDirectory:
                 write_private(self._path / "REASON", reason.encode() + b"\n", replace=True)
             shutil.rmtree(before, ignore_errors=True)
             self._path.rename(before)
-        shutil.rmtree(self._path, ignore_errors=True)  # a copy whose beginning was interrupted
+        shutil.rmtree(self._path, ignore_errors=True)  # a replica whose creation was interrupted
         return str(before)
 
     def set_aside(self) -> dict[str, str]:
@@ -172,12 +172,12 @@ class CopyDirectory:
         write_private(self._path / "inherited", "".join(lines).encode(), replace=True)
 
     def known(self) -> str:
-        """The identity of the store that the node has used last; empty for none."""
+        """Return the id of the last store that the node has used; empty if there is none."""
         path = self._path.with_suffix(".known")
         return read_private(path).decode(errors="replace").strip() if path.exists() else ""
 
     def remember(self, store: str) -> None:
-        """Note the identity of the store that the node uses."""
+        """Record the id of the store that the node uses."""
         private_directory(self._path.parent, variable="--data", readable=False)
         write_private(self._path.with_suffix(".known"), f"{store}\n".encode(), replace=True)
 

@@ -1,11 +1,11 @@
-"""The embedded engine: a member of a Raft group whose state is a `Keyspace`.
+"""The embedded engine: a Raft member whose state machine is a `Keyspace`.
 
-Rules that hold here:
+Invariants:
 
-1. Answers contain only entries that a majority has committed. A question waits until this member has applied
-   all entries that were committed before it; events come as this member applies their entries.
-2. An entry that this version of wetware does not know stops the member: without it, the member's state would
-   differ from that of the others.
+1. Results contain only entries that a quorum has committed. Reads are linearizable: they wait until this
+   member has applied all entries committed before them. Events arrive as this member applies their entries.
+2. An entry that this version of wetware does not know stops the member. Skipping it would make the member
+   diverge from the others.
 """
 
 from __future__ import annotations
@@ -50,23 +50,23 @@ if TYPE_CHECKING:
     from wetware.raft.sessions import Answer
     from wetware.schema.raft_capnp import Raft
 
-    Told = Callable[[Answer], dict[str, Any]]
+    Render = Callable[[Answer], dict[str, Any]]
 
 __all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "describe_failure", "founding_content"]
 
 _DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
 _NOTHING_FOUND: Final = bytes(8)
-"""The message of `Store.CommitResults` before and behind its revision."""
+"""The bytes of a `Store.CommitResults` message before and after its revision."""
 
 
 class _Machine:
-    """The state machine of a member."""
+    """The Raft state machine of a member."""
 
     def __init__(self) -> None:
         self.keyspace = Keyspace()
         self.restored = asyncio.Event()
         self.waiting: dict[asyncio.Future[None], None] = {}
-        """Done at the next change."""
+        """Futures that complete at the next change."""
 
     def apply(self, item: RaftItem) -> bytes:
         """See `StateMachine.apply`."""
@@ -74,10 +74,10 @@ class _Machine:
             outcome = apply(self.keyspace, item.value)
         except NewerEntryError as error:
             raise CannotApplyError(str(error)) from None
-        self._tell()
+        self._wake_watchers()
         return outcome
 
-    def _tell(self) -> None:
+    def _wake_watchers(self) -> None:
         if self.waiting:
             for waiting in self.waiting:
                 if not waiting.done():
@@ -85,7 +85,7 @@ class _Machine:
             self.waiting.clear()
 
     def get(self, key: bytes) -> None:
-        """Nothing: questions are answered from the keyspace, after a barrier."""
+        """Do nothing: reads use the keyspace directly, after a read barrier."""
 
     def items(self) -> Iterable[tuple[bytes, bytes]]:
         """See `StateMachine.items`."""
@@ -100,7 +100,7 @@ class _Machine:
         await self.restore_from(data, 0)
 
     async def restore_from(self, data: bytes, start: int) -> None:
-        """As `restore`, with the bytes from `start` on (`StateMachine`, rule 6)."""
+        """Like `restore`, but read `data` from offset `start`, which avoids a copy."""
         keyspace = Keyspace()
         if start < len(data):
             reading = read_snapshot(data, start)
@@ -112,7 +112,7 @@ class _Machine:
                 keyspace.restore(end.value)
         self.keyspace = keyspace
         self.restored.set()
-        self._tell()
+        self._wake_watchers()
 
 
 def founding_content(state: State) -> bytes:
@@ -121,7 +121,7 @@ def founding_content(state: State) -> bytes:
 
 
 def _first_written(log: Log) -> int:
-    """The index of the first entry in a log that may have changed the store; 0 where there is none."""
+    """Return the index of the first log entry that may have changed the store; 0 if there is none."""
     index, last = log.first_index(), log.last_index()
     while index <= last:
         for entry in log.entries(index, last + 1, 0):
@@ -132,10 +132,10 @@ def _first_written(log: Log) -> int:
 
 
 class CommitAnswer(DeferredAnswer):
-    """The answer to a call that commits a transaction. It gets the answer of Raft; see `committed`.
+    """The deferred response to a commit call. Raft completes it with its result; see `committed`.
 
     Attributes:
-        node: the member that was asked.
+        node: the member that received the call.
         latency: records the time since `started`.
     """
 
@@ -146,7 +146,7 @@ class CommitAnswer(DeferredAnswer):
     started: float
 
     def set_result(self, value: Answer) -> None:
-        """Answer the call; for a transaction that was done, without a look at the schema."""
+        """Respond to the call. A successful commit uses a prebuilt message, which is faster."""
         self.latency.observe(perf_counter() - self.started)
         if value.verdict is Verdict.DONE and (revision := done_at(value.result)) is not None:
             self._context.finish(MessageBuilder(_DONE + revision + _NOTHING_FOUND), None)
@@ -154,11 +154,11 @@ class CommitAnswer(DeferredAnswer):
             super().set_result(value)
 
     def set_exception(self, error: WetwareError) -> None:
-        """The request has failed; the caller is told why this member has, if it has."""
+        """Fail the call. If this member has failed, include the cause."""
         failure = self.node.failure
         if failure is not None and isinstance(error, OutcomeUnknownError):
             why = describe_failure(failure)
-            error = OutcomeUnknownError(f"{why}; whether the change has happened is not known")
+            error = OutcomeUnknownError(f"{why}; the write may or may not have been applied")
         super().set_exception(error)
 
 
@@ -169,23 +169,23 @@ def describe_failure(failure: BaseException) -> str:
 
 
 def committed(answer: Answer) -> Committed:
-    """The outcome of a change, by the answer of Raft. Raises as `outcome_of`."""
+    """Decode the outcome of a write from Raft's result. Raises like `outcome_of`."""
     return outcome_of(result_of(answer))
 
 
 class EmbeddedEngine:
-    """A member of the group that keeps a store; an `Engine`.
+    """A member of the store's Raft group; an `Engine`.
 
     Args:
-        member: the member's number in the group.
-        lookup: finds the other members.
+        member: the member id.
+        lookup: connects to the other members.
         log: the member's durable log.
-        founder: whether this member founds a new store.
-        content: the first content of a new store, in the form that the method `content` returns.
-        options: settings of Raft.
+        founder: whether this member creates a new store.
+        content: the initial data of a new store, as returned by the method `content`.
+        options: the Raft settings.
 
     Attributes:
-        node: the member.
+        node: the Raft member.
     """
 
     def __init__(
@@ -208,7 +208,7 @@ class EmbeddedEngine:
 
     @property
     def keyspace(self) -> Keyspace:
-        """The state that this member has applied; to be read only."""
+        """The state that this member has applied. Callers must not modify it while the member runs."""
         return self._machine.keyspace
 
     @property
@@ -218,11 +218,11 @@ class EmbeddedEngine:
 
     @property
     def empty(self) -> bool:
-        """Whether nothing was ever written; false while a log with entries waits for a majority."""
+        """Whether nothing was ever written. It is false while logged entries wait for a quorum."""
         return not self.keyspace.revision and self.node.status().applied >= self._written
 
     async def start(self) -> None:
-        """Start the member; returns when it has the state of its snapshot, or has failed."""
+        """Start the member, and return once it has loaded its snapshot or has failed."""
         await self.node.start()
         waits = {
             asyncio.ensure_future(self._machine.restored.wait()),
@@ -240,11 +240,11 @@ class EmbeddedEngine:
                 waiting.set_exception(BrokenError("this node has stopped"))
 
     async def content(self) -> bytes:
-        """A snapshot of the state that this member has applied, to begin a new store with."""
+        """Return a snapshot of the applied state, as the initial data of a new store."""
         parts = []
         try:
             next(self.node.member.replica.snapshot())
-        except StopIteration as end:  # at once: this state machine does not wait
+        except StopIteration as end:  # immediately: this state machine never waits
             for part in end.value:
                 parts.append(part)
                 await asyncio.sleep(0)
@@ -272,13 +272,13 @@ class EmbeddedEngine:
         return await self._put(commit_entry(transaction))
 
     def begin(
-        self, transaction: Transaction, context: Context, told: Told, latency: Histogram
+        self, transaction: Transaction, context: Context, render: Render, latency: Histogram
     ) -> CommitAnswer:
-        """Begin to commit a transaction; the call of `context` is answered with `told` of the outcome.
+        """Start a commit. The call in `context` gets `render(outcome)` as its response.
 
-        A task that waits for each outcome would cost more than all else that is done for a write.
+        A task that awaits each outcome would cost more than all the other work of a write.
         """
-        answer = CommitAnswer(context, Store.CommitResults.Builder, told)
+        answer = CommitAnswer(context, Store.CommitResults.Builder, render)
         answer.node, answer.latency, answer.started = self.node, latency, perf_counter()
         self.node.ask_put(answer, b"", commit_entry(transaction))
         return answer
@@ -290,7 +290,7 @@ class EmbeddedEngine:
             found, revision = self.keyspace.events(prefix, since)
             if found:
                 return found, revision
-            since = max(since, revision)  # a member that lags behind waits until it has caught up
+            since = max(since, revision)  # a lagging member waits until it has caught up
             changed = asyncio.get_running_loop().create_future()
             waiting[changed] = None
             try:

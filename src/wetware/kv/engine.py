@@ -1,4 +1,4 @@
-"""The interface of the engines that keep the data of a store: the embedded one, and etcd.
+"""The interface of the store's engines: the embedded one, and etcd.
 
 Both pass the same tests: `tests/kv/test_engines.py`.
 """
@@ -16,17 +16,17 @@ __all__ = ["Engine"]
 
 
 class Engine(Protocol):
-    """The engine of a store. Each answer is the state at some moment during the call (linearizable).
+    """A storage engine. All operations are linearizable.
 
-    Every method raises a `BrokenError` where the store cannot be reached in time; an `OutcomeUnknownError`
-    from `commit`, `grant` and `end` says that the change may have happened.
+    Every method raises `BrokenError` if the store cannot be reached in time. An `OutcomeUnknownError` from
+    `commit`, `grant` or `end` means that the change may have been applied.
     """
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
-        """The items of the keys that exist, and the store's revision."""
+        """Return the items of those keys that exist, and the store's revision."""
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
-        """A page of the items whose keys begin with `prefix`; whether more follow; the store's revision."""
+        """Return a page of the items with `prefix`, whether more follow, and the store's revision."""
 
     async def commit(self, transaction: Transaction) -> Committed:
         """Commit a transaction that has passed `Transaction.check`.
@@ -37,14 +37,14 @@ class Engine(Protocol):
         """
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """Wait for events after a revision; returns them, and the revision up to which they are complete.
+        """Wait for events after a revision. Return them, and the revision up to which they are complete.
 
         Raises:
-            CompactedError: some of the events are not kept any more.
+            CompactedError: some of the events were compacted.
         """
 
     async def grant(self, lease: Lease) -> int:
-        """Grant a lease; returns its number."""
+        """Grant a lease, and return its number."""
 
     async def end(self, leases: Iterable[int]) -> None:
-        """End leases; those that have ended already are ignored."""
+        """End leases. Those that have already ended are ignored."""

@@ -1,14 +1,14 @@
-"""The duties of the member that leads a store's group: to change the group's members, and to end leases.
+"""The Raft leader's duties: changing the group's membership, and expiring leases.
 
-Rules that hold here:
+Invariants:
 
-1. Each step is an entry of the log: a leader that was replaced, and does not know it yet, changes nothing.
-2. A lease lasts as long as its home, the node that serves its holder. The leader holds a question at each
-   home that the home answers when it stops. A home whose connection is lost, and which refuses a new one, has
-   ended; one that cannot be reached keeps each lease for its seconds (test_leases_of_a_lost_node).
-3. A new leader begins to count those seconds anew: it does not know when the home was last heard.
+1. Each step is a log entry, so a deposed leader that does not know it yet changes nothing.
+2. A lease lasts as long as its home, the node that serves its holder. The leader keeps a call open at each
+   home, which returns when the home stops. A home that drops the connection and refuses a new one has died.
+   The leases of an unreachable home last for their `seconds`.
+3. A new leader restarts those timers, because it does not know when the home was last reachable.
 
-The named tests are in `tests/kv/test_cluster_store.py`.
+Tests: `tests/kv/test_cluster_store.py`.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ if TYPE_CHECKING:
 
 __all__ = ["Leader", "Neighbours"]
 
-_LOOK: Final = 0.5
-"""Seconds between two looks at the group and at the leases."""
-_QUICK: Final = 0.5
-"""Seconds within which the machine of a node whose process has ended refuses a connection."""
+_POLL_INTERVAL_SECONDS: Final = 0.5
+"""The interval between checks of the membership and the leases."""
+_REFUSAL_SECONDS: Final = 0.5
+"""A connection that fails faster than this was refused: the machine is up, but the node has died."""
 REPLACE_AFTER_SECONDS: Final = 5.0
 """Silence after which a member is replaced by a node that arrived when it fell silent, or later."""
 _DETECTION_SECONDS: Final = 15.0
@@ -49,29 +49,29 @@ class Neighbours(Protocol):
     """The other nodes of the cluster."""
 
     def copies(self) -> Mapping[str, Copy]:
-        """The copies of all living nodes with a data directory, by peer id, this node included."""
+        """Return the replicas of all live nodes with a data directory, including this one, by peer id."""
 
     def zones(self) -> Mapping[str, str]:
-        """The zones of the nodes that name one, by peer id."""
+        """Return the zone of each node that has one, by peer id."""
 
     def heard(self, peer: str, copy: Copy) -> None:
-        """Note a node's new copy, before its heartbeats tell of it."""
+        """Record a node's new replica before its heartbeats report it."""
 
     async def member(self, peer: str) -> Member:
-        """Another node's part in the store. Raises a `BrokenError` where the node cannot be reached."""
+        """Connect to another node's `Member`. Raises `BrokenError` if the node is unreachable."""
 
     def was_reached(self, peer: str) -> bool:
-        """Whether `member` has ever succeeded for a node."""
+        """Return whether `member` has ever succeeded for a node."""
 
 
 class Leader:
-    """The task that does the duties while this member leads.
+    """Performs the leader's duties whenever this member leads.
 
     Args:
-        store: the identity of the store.
+        store: the store's id.
         engine: this member.
         neighbours: the other nodes.
-        history: returns the lineages of the members, which name their nodes.
+        history: returns the members' lineages, which name their nodes.
     """
 
     def __init__(
@@ -87,7 +87,7 @@ class Leader:
         self._homes: dict[str, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
-        """Do the duties whenever this member leads; ends when it is cancelled."""
+        """Perform the duties whenever this member leads, until cancelled."""
         try:
             while True:
                 now = asyncio.get_running_loop().time()
@@ -97,20 +97,20 @@ class Leader:
                     try:
                         await self._change_group()
                     except WetwareError as error:
-                        log.info("the group of the store could not be changed: %s", error)
+                        log.info("cannot change the store's membership: %s", error)
                 else:
                     self._silent_since.clear()
-                    self._let_go()
-                await asyncio.sleep(_LOOK)
+                    self._stop_watching_homes()
+                await asyncio.sleep(_POLL_INTERVAL_SECONDS)
         finally:
-            self._let_go()
+            self._stop_watching_homes()
 
-    def _let_go(self) -> None:
+    def _stop_watching_homes(self) -> None:
         for task in self._homes.values():
             task.cancel()
         self._homes.clear()
 
-    # --- the group
+    # --- membership
     async def _change_group(self) -> None:
         status, copies = self._engine.node.status(), self._neighbours.copies()
         now = asyncio.get_running_loop().time()
@@ -125,8 +125,10 @@ class Leader:
             if (replaceable and now - since >= REPLACE_AFTER_SECONDS) or await self._was_wiped(
                 member, copies
             ):
-                silent[member] = group.LOST
-                self._silent_since[member] = now - group.LOST  # still lost once its replacement votes
+                silent[member] = group.LOST_AFTER_SECONDS
+                self._silent_since[member] = (
+                    now - group.LOST_AFTER_SECONDS
+                )  # still lost once its replacement votes
         # A node that refuses to join must not block the others.
         self._refused = {peer: at for peer, at in self._refused.items() if now - at < _JOIN_BACKOFF_SECONDS}
         copies = {peer: copy for peer, copy in copies.items() if peer not in self._refused}
@@ -161,33 +163,33 @@ class Leader:
         for home in homes - self._homes.keys():
             task = asyncio.create_task(self._watch(home), name=f"leases of {home}")
             self._homes[home] = task
-            task.add_done_callback(partial(self._not_watched, home))
+            task.add_done_callback(partial(self._forget_home, home))
 
-    def _not_watched(self, home: str, _task: asyncio.Task[None]) -> None:
+    def _forget_home(self, home: str, _task: asyncio.Task[None]) -> None:
         self._homes.pop(home, None)
 
     async def _watch(self, home: str) -> None:
-        """End the leases of a home when it has ended (rule 2)."""
+        """End the leases of a home once it has died or they have expired (invariant 2)."""
         loop = asyncio.get_running_loop()
         peer, _, start = home.partition("/")
         lost = loop.time()
         while leases := {n: lease for n, lease in self._engine.keyspace.leases.items() if lease.home == home}:
-            began, reached = loop.time(), self._neighbours.was_reached(peer)
-            over = list(leases)
+            started, reached = loop.time(), self._neighbours.was_reached(peer)
+            expired = list(leases)
             try:
                 member = await self._neighbours.member(peer)
             except WetwareError:
                 now = loop.time()
-                if not reached or now - began >= _QUICK:  # no sign that the home has ended: it may be cut off
-                    over = [number for number, lease in leases.items() if now - lost >= lease.seconds]
+                if not reached or now - started >= _REFUSAL_SECONDS:  # the home may only be partitioned
+                    expired = [number for number, lease in leases.items() if now - lost >= lease.seconds]
             else:
                 try:
                     await member.alive(start=int(start or "0", 16))
                 except WetwareError:
                     lost = loop.time()
                     continue
-            if over:
+            if expired:
                 with contextlib.suppress(WetwareError):
-                    await self._engine.end(over)
+                    await self._engine.end(expired)
             else:
-                await asyncio.sleep(_QUICK)
+                await asyncio.sleep(_REFUSAL_SECONDS)

@@ -39,7 +39,7 @@ class MemberServer(Member_Server):
         return {"raft": self._store.own.raft(store, member)}
 
     async def join(self, *, store: str, context: Any) -> Any:
-        return {"member": await self._store.own.take_part(store)}
+        return {"member": await self._store.own.create_replica(store)}
 
     async def compare(self, *, store: str, member: int, peer: str, history: Any, context: Any) -> Any:
         guard, copy = self._store.own.guard, self._store.copy

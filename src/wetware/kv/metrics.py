@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from wetware.base.metrics import Metric
 from wetware.kv.core.group import Copy
-from wetware.kv.core.keyspace import BYTES
+from wetware.kv.core.keyspace import MAX_STORE_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -45,5 +45,5 @@ def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric
         Metric("store_applied_index", "The last log entry that the replica has applied.", status.applied),
         Metric("store_keys", "Keys in the replica.", len(keyspace)),
         Metric("store_size_bytes", "Size of all keys and values in the replica.", keyspace.size),
-        Metric("store_size_max_bytes", "Size at which the store rejects writes.", BYTES),
+        Metric("store_size_max_bytes", "Size at which the store rejects writes.", MAX_STORE_BYTES),
     ]

@@ -1,21 +1,20 @@
-"""Blobs that the store names: several nodes keep them, as long as a value of the store says so.
+"""Replicates the blobs that values name, for as long as such a value exists.
 
-    key of the store     .ww/blobs/KEY, written together with KEY
-    value                a line for each blob: its CID, and the account that holds it (`blob_owners.py`)
+    key in the store     .ww/blobs/KEY, written in the same transaction as KEY
+    value                one line per blob: its CID, and the account that holds it (`blob_owners.py`)
 
-Rules that hold here:
+Invariants:
 
-1. A majority of the store's voters has a blob before the value that names it is written
-   (test_a_named_blob_needs_a_majority_of_the_voters). With etcd, a majority of the chosen nodes has it.
-2. Every voter keeps every blob. If too few voters are alive, the CID selects further nodes; a node that is
-   silent for `PATIENCE` seconds is replaced (test_a_lost_copy_is_replaced).
-3. A record holds as long as its key has the version with which both were written.
-4. A node lets go of what no value has named for `UNNAMED` seconds: until then, other nodes may still fetch
-   it, and the value is not written yet. What an account has pinned itself stays
-   (test_what_an_account_has_pinned_stays_its_own).
-5. An account names only blobs that it can read, and each replica counts them against the account's limit.
+1. A majority of the store's voters has a blob before the value that names it is written. With etcd, a
+   majority of the chosen nodes has it.
+2. Every voter stores every blob. If too few voters are alive, the CID selects further nodes. A node that is
+   silent for `NODE_LOST_SECONDS` is replaced.
+3. A record is valid while its key has the version with which both were written.
+4. A node releases a blob once no value has named it for `UNNAMED_RETENTION_SECONDS`. Until then, other nodes
+   may still be fetching it for a value that is not written yet. An account's own pins stay.
+5. An account can name only blobs that it can read, and each replica counts them against its limit.
 
-The named tests are in `tests/kv/test_named_blobs.py`.
+Tests: `tests/kv/test_named_blobs.py`.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.blob_owners import hold_for, holds_in
-from wetware.kv.core.group import MANY, MORE_VOTERS, VOTERS, Copy
+from wetware.kv.core.group import LARGE_CLUSTER_NODES, MORE_VOTERS, VOTERS, Copy
 from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import UNCLAIMED, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -46,24 +45,24 @@ if TYPE_CHECKING:
 __all__ = ["NamedBlobs"]
 
 RECORDS: Final = ".ww/blobs/"
-PATIENCE: Final = 60.0
-"""Seconds after which a silent node's copies count as lost."""
-UNNAMED: Final = 3600.0
-"""Seconds for which a node keeps a blob that no value names."""
+NODE_LOST_SECONDS: Final = 60.0
+"""The silence after which a node's blobs count as lost."""
+UNNAMED_RETENTION_SECONDS: Final = 3600.0
+"""How long a node retains a blob that no value names."""
 RELEASE_DELAY_SECONDS: Final = 30.0
-"""The same for an account's blob whose value was deleted: it counts against a limit until it is released."""
-LOOK: Final = 5.0
-"""Seconds between two looks at the records."""
+"""The retention once an account's value was deleted. It is short: the blob still counts against a limit."""
+SCAN_INTERVAL_SECONDS: Final = 5.0
+"""The interval between scans of the records."""
 
 log: Final = logging.getLogger("wetware.store")
 
 
 class NamedBlobs:
-    """This node's part in keeping the blobs that the store names.
+    """This node's part in replicating the blobs that values name.
 
     Args:
         blobs: the node's blobs.
-        store: the store.
+        store: the key-value store.
     """
 
     def __init__(self, blobs: NodeBlobs[Any], store: ClusterStore) -> None:
@@ -82,13 +81,13 @@ class NamedBlobs:
     async def reference(
         self, keys: Iterable[str], cids: Sequence[bytes], writer: str = ""
     ) -> dict[str, bytes]:
-        """Have nodes keep blobs; returns the records that say so, to be written with the keys that name them.
+        """Replicate blobs, and return the records to write together with the keys that name them.
 
-        `writer` is the account that writes the keys; empty for the node itself, whose writes no limit stops.
+        `writer` is the account that writes the keys; empty for the node itself, which has no limit.
 
         Raises:
-            BrokenError: too few nodes could get one of the blobs.
-            LimitError: the account has no capacity for one of them.
+            BrokenError: too few nodes could fetch one of the blobs.
+            LimitError: one of them would exceed the account's limit.
         """
         found = list(dict.fromkeys(map(BlobCid, cids)))
         holds = {key: hold_for(key, writer) for key in keys}
@@ -121,7 +120,7 @@ class NamedBlobs:
 
         holders: set[str] = set()
 
-        async def ask(peer: str) -> None:
+        async def request(peer: str) -> None:
             member = await neighbours.member(peer)
             try:
                 await member.keep(cid=cid.binary, owner=hold.owner, shared=not hold.private, limited=limited)
@@ -132,14 +131,14 @@ class NamedBlobs:
 
         voters = await self._store.voters()
         while True:
-            places, wanted = _places(cid, neighbours.copies(), voters)
-            had, failure = await spread(places, wanted, ask)
+            candidates, wanted = _candidates(cid, neighbours.copies(), voters)
+            count, failure = await spread(candidates, wanted, request)
             if voters:
-                had, wanted = len(holders.intersection(voters)), len(voters)
-            if had <= wanted // 2:
+                count, wanted = len(holders.intersection(voters)), len(voters)
+            if count <= wanted // 2:
                 if limited and refusals:
                     raise refusals[0]
-                raise BrokenError(f"only {had} of {wanted} nodes could get the blob {cid}: {failure}")
+                raise BrokenError(f"only {count} of {wanted} nodes could get the blob {cid}: {failure}")
             voters = await self._store.voters()  # they may have changed during the transfer
             if not voters or len(holders.intersection(voters)) > len(voters) // 2:
                 return
@@ -168,21 +167,23 @@ class NamedBlobs:
         """Run `forget` on all reachable nodes. The others release the blob once they see it unnamed."""
         neighbours = self._neighbours
 
-        async def ask(peer: str) -> None:
+        async def request(peer: str) -> None:
             assert neighbours is not None, "it has listed the peer"
             with contextlib.suppress(WetwareError):
                 await (await neighbours.member(peer)).forget(cid=cid.binary, owner=owner)
 
-        await asyncio.gather(self.forget(cid, owner), *map(ask, neighbours.others() if neighbours else ()))
+        await asyncio.gather(
+            self.forget(cid, owner), *map(request, neighbours.others() if neighbours else ())
+        )
 
-    # --- as long as a value names it
+    # --- while a value names a blob
     def follow(self, neighbours: StoreNeighbours) -> None:
-        """Begin to keep what the store of a cluster names."""
+        """Start replicating the blobs that the cluster's store names."""
         self._neighbours = neighbours
         self._following = asyncio.create_task(self._follow(), name="blobs that the store names")
 
     async def close(self) -> None:
-        """End that."""
+        """Stop replicating."""
         if self._following is not None:
             self._following.cancel()
             await asyncio.wait([self._following])
@@ -200,26 +201,26 @@ class NamedBlobs:
     async def _follow(self) -> None:
         while True:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LOOK):
+                async with asyncio.timeout(SCAN_INTERVAL_SECONDS):
                     await self._wanted.wait()
             self._wanted.clear()
             try:
-                await self._look()
+                await self._scan()
             except (WetwareError, OSError) as error:
-                log.debug("the blobs that the store names could not be looked at: %s", error)
+                log.debug("cannot scan the blobs that the store names: %s", error)
 
-    async def _look(self) -> None:
+    async def _scan(self) -> None:
         assert self._neighbours is not None, "this node is in a cluster"
         copies, now = self._neighbours.copies(), asyncio.get_running_loop().time()
         if self._neighbours.me not in copies or not any(copy.store for copy in copies.values()):
-            return  # this node keeps nothing, or there is no store yet
+            return  # this node has no data directory, or there is no store yet
         self._seen.update(dict.fromkeys(copies, now))
-        self._seen = {peer: at for peer, at in self._seen.items() if now - at < PATIENCE}
+        self._seen = {peer: at for peer, at in self._seen.items() if now - at < NODE_LOST_SECONDS}
         named = await self._named()
         voters, mine = await self._store.voters(), set()
         for cid in named:
-            places, wanted = _places(cid, self._seen, voters)
-            if self._neighbours.me in places[:wanted]:
+            candidates, wanted = _candidates(cid, self._seen, voters)
+            if self._neighbours.me in candidates[:wanted]:
                 mine.add(cid)
         fetcher = await self._blobs.opened()
         held = await asyncio.to_thread(_named_holds, fetcher.store)
@@ -241,14 +242,21 @@ class NamedBlobs:
         for (cid, hold), since in list(self._unnamed.items()):
             # A replaced state of a function is never read again, and `keep` may just have pinned it again.
             replaced = cid in self._was_named and cid not in named and await _is_session(fetcher.store, cid)
-            delay = RELEASE_DELAY_SECONDS if hold.owner and (cid, hold) in self._committed else UNNAMED
-            if (replaced or now - since >= min(delay, UNNAMED)) and (cid, hold) in self._unnamed:
+            delay = (
+                RELEASE_DELAY_SECONDS
+                if hold.owner and (cid, hold) in self._committed
+                else UNNAMED_RETENTION_SECONDS
+            )
+            if (replaced or now - since >= min(delay, UNNAMED_RETENTION_SECONDS)) and (
+                cid,
+                hold,
+            ) in self._unnamed:
                 release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
                 await asyncio.to_thread(release, cid, hold.__eq__)
         self._was_named = set(named)
 
     async def _named(self) -> dict[BlobCid, set[Hold]]:
-        """The blobs that values name, with their holds; records that do not hold any more are deleted."""
+        """Return the blobs that values name, with their holds. Delete records that are no longer valid."""
         named: dict[BlobCid, set[Hold]] = {}
         after, more = "", True
         while more:
@@ -266,11 +274,11 @@ class NamedBlobs:
         return named
 
 
-def _places(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
+def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
     """Return the nodes that may keep a blob, voters first, and how many of them should."""
-    places = sorted(order(cid, peers), key=lambda peer: peer not in voters)
-    wanted = max(len(voters), MORE_VOTERS if len(places) >= MANY else VOTERS)
-    return places, min(wanted, len(places))
+    candidates = sorted(order(cid, peers), key=lambda peer: peer not in voters)
+    wanted = max(len(voters), MORE_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else VOTERS)
+    return candidates, min(wanted, len(candidates))
 
 
 async def _is_session(store: BlobStore, cid: BlobCid) -> bool:

@@ -7,7 +7,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, RemoteError, WetwareError
-from wetware.kv.core.group import ETCD, LOST, Copy, next_change, where
+from wetware.kv.core.group import ETCD, LOST_AFTER_SECONDS, Copy, next_change, where
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class Operations:
         sizes = {} if space is None else {"revision": space.revision, "keys": len(space), "bytes": space.size}
         return {**sizes, "problems": [*own.problems(), *self._neighbours.policy_problems()]}
 
-    async def _ask(self, peer: str) -> tuple[dict[str, Any], Any]:
+    async def _query(self, peer: str) -> tuple[dict[str, Any], Any]:
         """Return a node's row of the status, and its Raft status if it has one."""
         copy, raft, report = self._neighbours.copies().get(peer), None, None
         row = {"peer": peer, "name": self._neighbours.name(peer), "role": "spare", "reachable": False}
@@ -76,7 +76,7 @@ class Operations:
             except WetwareError as error:
                 problems.append(str(error))
         # Nodes without a replica are listed only if they have a problem.
-        everyone = await asyncio.gather(*map(self._ask, sorted({*copies, *neighbours.granted()})))
+        everyone = await asyncio.gather(*map(self._query, sorted({*copies, *neighbours.granted()})))
         answers = [(row, raft) for row, raft in everyone if row["peer"] in copies or row.get("problems")]
         rows = [row for row, _ in answers]
         ignored = sorted(neighbours.ignored())
@@ -156,7 +156,7 @@ class Operations:
                 "the store has a quorum, so it needs no recovery, which could lose acknowledged writes: "
                 "see `ww kv status`, and use `ww kv remove` for members that are lost"
             )
-        rows = [row for row, _ in await asyncio.gather(*map(self._ask, replicas)) if row["reachable"]]
+        rows = [row for row, _ in await asyncio.gather(*map(self._query, replicas)) if row["reachable"]]
         newest = max(rows, key=lambda row: (row.get("revision", 0), row["peer"] == me), default=None)
         # The revisions of diverged histories are not comparable: the operator has chosen this node.
         if newest is None or newest["peer"] == me or (own.guard is not None and own.guard.conflicts):
@@ -199,7 +199,7 @@ class Operations:
             return ""
         try:
             async with asyncio.timeout(READY_TIMEOUT_SECONDS):
-                while not self._neighbours.acquainted():  # noqa: ASYNC110 - there is no event for it
+                while not self._neighbours.discovery_settled():  # noqa: ASYNC110 - there is no event for it
                     await asyncio.sleep(0.05)
                 if not self._store.exists:
                     return ""
@@ -219,7 +219,9 @@ class Operations:
             copies = self._neighbours.copies()
             voters = [row["member"] for row in rows if row["role"] in ("leader", "voter")]
             learners = [row["member"] for row in rows if row["role"] == "learner"]
-            lost = {row["member"]: LOST for row in rows if "member" in row and not row["reachable"]}
+            lost = {
+                row["member"]: LOST_AFTER_SECONDS for row in rows if "member" in row and not row["reachable"]
+            }
             store = next((each.store for each in copies.values() if each.member in voters), "")
             change = next_change(store, voters, learners, copies, lost)
             if change is not None and change.goal != "gone":

@@ -1,7 +1,7 @@
-"""A node's own records in the store, read and written without messages.
+"""A node's internal records in the store, read and written without RPC messages.
 
-A node claims each job, writes its result, and follows both changes. Through a capability, each of these would
-build and read two messages: more time than a small job takes.
+A node claims each job, writes its result, and watches both changes. Through a capability, each step would
+encode and decode two messages, which takes longer than a small job.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = ["OwnRecords"]
 
-_START = len(RESERVED)
+_PREFIX_LENGTH = len(RESERVED)
 
 
 class OwnRecords(Store):
@@ -35,7 +35,7 @@ class OwnRecords(Store):
         self._engine = service.engine
 
     async def get_all(self, keys: Iterable[str]) -> list[Item]:
-        """The items of those keys that exist."""
+        """Return the items of those keys that exist."""
         found, _ = await self._engine().get([RESERVED + key for key in keys])
         return _without_prefix(found)
 
@@ -49,7 +49,7 @@ class OwnRecords(Store):
         blobs: Collection[BlobCid | str] = (),
     ) -> Committed:
         """See `Store.commit`."""
-        if blobs:  # the handle has nodes keep them
+        if blobs:  # only the handle replicates blobs
             return await super().commit(expect=expect, put=put, delete=delete, lease=lease, blobs=blobs)
         transaction = Transaction(
             {RESERVED + key: version for key, version in (expect or {}).items()},
@@ -64,8 +64,8 @@ class OwnRecords(Store):
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Store.changes`."""
         events, revision = await self._engine().events(RESERVED + prefix, since)
-        return [Event(key[_START:], value, version) for key, value, version in events], revision
+        return [Event(key[_PREFIX_LENGTH:], value, version) for key, value, version in events], revision
 
 
 def _without_prefix(items: Iterable[Item]) -> list[Item]:
-    return [item._replace(key=item.key[_START:]) for item in items]
+    return [item._replace(key=item.key[_PREFIX_LENGTH:]) for item in items]

@@ -1,9 +1,9 @@
-"""The engine of a node without a copy of the store: it uses the nodes that have one.
+"""The engine of a node without a replica: it forwards requests to the nodes that have one.
 
-Rules that hold here:
+Invariants:
 
-1. A write takes effect once, whichever of these nodes die meanwhile (`RaftClient`).
-2. A question is repeated at the next node if a node is lost: it changes nothing.
+1. A write takes effect at most once, even if it is retried because nodes die (`RaftClient`).
+2. Reads are idempotent, so they are retried at the next node if one is lost.
 """
 
 from __future__ import annotations
@@ -29,17 +29,17 @@ T = TypeVar("T")
 
 
 class Holder(NamedTuple):
-    """A node that has a copy: functions that return its member of the group, and its handle of the store."""
+    """A node with a replica: functions that return its Raft capability and its store handle."""
 
     raft: Callable[[], Awaitable[Raft]]
     store: Callable[[], Awaitable[StoreCapability]]
 
 
 class RemoteEngine:
-    """The store over other nodes; an `Engine`.
+    """An `Engine` that uses the replicas of other nodes.
 
     Args:
-        holders: the nodes that have a copy, best first.
+        holders: the nodes that have a replica, in order of preference.
     """
 
     def __init__(self, holders: Sequence[Holder]) -> None:
@@ -48,18 +48,18 @@ class RemoteEngine:
         self._store: StoreCapability | None = None
 
     async def close(self) -> None:
-        """End the session of this node at the group."""
+        """Close this node's Raft client session."""
         await self._client.close()
 
-    # --- questions
-    async def _ask(self, question: Callable[[StoreCapability], Awaitable[T]]) -> T:
+    # --- reads
+    async def _read(self, request: Callable[[StoreCapability], Awaitable[T]]) -> T:
         lost: Exception | None = None
         for _ in self._holders:
             store = self._store
             try:
                 if store is None:
                     store = self._store = await self._holders[0].store()
-                return await question(store)
+                return await request(store)
             except (BrokenError, ClosedError) as error:
                 lost = error
                 if self._store is store:
@@ -69,26 +69,26 @@ class RemoteEngine:
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""
-        answer = await self._ask(lambda store: store.get(keys=keys))
-        return list(map(item_of, answer.items)), answer.revision
+        response = await self._read(lambda store: store.get(keys=keys))
+        return list(map(item_of, response.items)), response.revision
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        answer = await self._ask(lambda store: store.list(prefix=prefix, after=after, limit=limit))
-        return list(map(item_of, answer.items)), answer.more, answer.revision
+        response = await self._read(lambda store: store.list(prefix=prefix, after=after, limit=limit))
+        return list(map(item_of, response.items)), response.more, response.revision
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`."""
-        answer = await self._ask(lambda store: store.watch(prefix=prefix, since=since))
-        if answer.compacted:
-            raise CompactedError(f"some changes after version {since} are not kept any more")
-        return list(map(event_of, answer.events)), answer.revision
+        response = await self._read(lambda store: store.watch(prefix=prefix, since=since))
+        if response.compacted:
+            raise CompactedError(f"some changes after version {since} were compacted")
+        return list(map(event_of, response.events)), response.revision
 
     async def voters(self) -> tuple[int, ...]:
         """Return the member ids of the voters, as known to the replica that served the last read."""
         return tuple((await (await self._holders[0].raft()).status()).status.voters)
 
-    # --- changes
+    # --- writes
     async def _put(self, entry: bytes) -> Committed:
         return outcome_of(await self._client.put(b"", entry))
 

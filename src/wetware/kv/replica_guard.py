@@ -1,6 +1,6 @@
 """Keeps old, cloned and diverged replicas out of the Raft group (see `core/history.py`).
 
-Rules that hold here:
+Invariants:
 
 1. Replicas with conflicting histories exchange no Raft messages.
 2. A conflicting replica is set aside only in favor of one that has a quorum. If both have one, the one with
@@ -86,7 +86,7 @@ class ReplicaGuard:
         self._no_quorum_since: float | None = None
         mine = self.history.get(identity.member, Lineage())
         started = mine.started(new_token(), neighbours.me, neighbours.name(neighbours.me))
-        with contextlib.suppress(WetwareError):  # a full disk: other nodes must never know more than it does
+        with contextlib.suppress(WetwareError):  # the disk is full: never announce an unsaved start
             directory.save_history(self.history | {identity.member: started})
             self.history[identity.member] = started
 
@@ -144,7 +144,7 @@ class ReplicaGuard:
         return await self.receive(peer, member, bytes(answer.history)) and answer.accepted
 
     async def link(self, member: int) -> Raft | None:
-        """Find another member for Raft. Raises `BrokenError` if the histories conflict (rule 1)."""
+        """Connect to another member for Raft. Raises `BrokenError` if the histories conflict."""
         store, neighbours = self._identity.store, self._neighbours
         peers = [peer for peer, copy in neighbours.copies().items() if copy[:2] == (store, member)]
         if not peers:
@@ -210,7 +210,7 @@ class ReplicaGuard:
         return await self._judge(others, now)
 
     async def _judge(self, others: dict[str, int], now: float) -> Verdict | None:
-        """Apply rule 2, and notice a removal that this member has missed."""
+        """Apply invariant 2, and detect a removal that this member has missed."""
         me, member = self._neighbours.me, self._identity.member
         mine = await self.quorum_at(me)
         self._no_quorum_since = None if mine else self._no_quorum_since or now

@@ -1,18 +1,16 @@
-"""The store of a cluster as a capability: `store.capnp:Store`, over an engine.
+"""Serves an engine as the capability `store.capnp:Store`.
 
-Rules that hold here:
+Invariants:
 
-1. A handle reaches the keys below its prefix, as far as the policy's rules for its account allow, and names
-   them without the prefix. A handle that is made from it never reaches more
-   (test_a_handle_can_only_be_narrowed).
-2. A lease ends when its capability is released, and so at the latest with the connection of its holder
-   (test_a_lease_ends_with_its_holder).
-3. Each account has a bound on its leases and watches, and on its bytes where the policy has one (`usage.py`);
-   a revoked account's leases end, and its handles refuse every call (test_a_revoked_account).
-4. Records of wetware's own are read and written by the node's own handles alone: whoever could write them
-   could set any name of the cluster (test_store_usage.py, test_records_of_wetwares_own).
+1. A handle reaches the keys below its prefix that the policy allows its account, and omits the prefix from
+   their names. A handle derived from it never reaches more.
+2. A lease ends when its capability is released, and so at the latest when its holder disconnects.
+3. Each account has a limit on its leases and watches, and on its bytes if the policy sets one (`usage.py`).
+   Revoking an account ends its leases, and makes its handles reject every call.
+4. Only the node's own handles reach internal records. An account that could write them could take over any
+   cluster-wide name.
 
-The named tests are in `tests/kv/test_server.py`.
+Tests: `tests/kv/test_server.py` and `test_store_usage.py`.
 """
 
 from __future__ import annotations
@@ -55,29 +53,30 @@ K = TypeVar("K")
 STORE: Final = "store"
 """The store's name in sessions and policies. `store:PREFIX` and `store:read:PREFIX` grant a part of it."""
 RESERVED: Final = "\0"
-"""The beginning of the keys that hold wetware's own records."""
-_OURS: Final = (RESERVED, ".ww/")
-"""The beginnings of all keys that only wetware itself reads and writes."""
-_REFUSED: Final = "keys that begin with .ww/ or a zero byte are records of wetware's own"
-LARGEST_ANSWER: Final = 32 << 20
-"""The most bytes of the values in one answer."""
-SHORTEST_LEASE: Final = 1.0
-LONGEST_LEASE: Final = 86_400.0
-"""Seconds."""
+"""The key prefix of internal records."""
+_INTERNAL_PREFIXES: Final = (RESERVED, ".ww/")
+"""The prefixes of all keys that only wetware itself reads and writes."""
+_RESERVED_KEY_MESSAGE: Final = (
+    "keys that start with .ww/ or a zero byte are reserved for wetware's own records"
+)
+MAX_RESPONSE_BYTES: Final = 32 << 20
+"""The maximum total size of the values in one response."""
+MIN_LEASE_SECONDS: Final = 1.0
+MAX_LEASE_SECONDS: Final = 86_400.0
 
-_SEE_AFTER: Final = 0.5
-"""Seconds after which a write that waits has the store asked whether it has its majority."""
+_QUORUM_CHECK_SECONDS: Final = 0.5
+"""How long a write waits before the node checks whether the store still has a quorum."""
 
 _LEASES: Final = "leases of the store"
 _WATCHES: Final = "watches of the store"
-_OF_NODE: Final = {_LEASES: 16_384, _WATCHES: 16_384}
-_OF_ACCOUNT: Final = {_LEASES: 4096, _WATCHES: 1024}
+_NODE_LIMITS: Final = {_LEASES: 16_384, _WATCHES: 16_384}
+_ACCOUNT_LIMITS: Final = {_LEASES: 4096, _WATCHES: 1024}
 
 
 class _Holder:
     """An account that holds handles: its quota, its leases, and the reason if it was revoked.
 
-    `limits` are the most bytes of its keys, by the prefix with which these begin. `admit` is as for `own`.
+    `limits` has the maximum bytes of its keys, by key prefix. For `admit`, see `StoreService.own`.
     """
 
     __slots__ = ("__weakref__", "account", "admit", "leases", "limits", "quota", "revoked")
@@ -92,16 +91,16 @@ class _Holder:
 
 
 class StoreService(Generic[K]):
-    """The store as one node serves it; accounts are of the type K.
+    """The store as one node serves it, to accounts of type K.
 
     Args:
         engine: returns the engine.
-        recover: begins a new store with the copy of this node, and returns the new store's identity.
+        recover: starts a new store from a surviving replica, and returns the new store's id.
 
     Attributes:
-        home: the peer id and the start of this node, which its leases name; empty outside a cluster.
-        at_hand: returns the embedded engine that takes a write at once; None where `engine` has to be asked.
-        keep: has nodes keep blobs that written values name; returns the writes that say so.
+        home: this node's peer id and start number, recorded in its leases; empty outside a cluster.
+        local_engine: returns the embedded engine if it can accept a write immediately, otherwise None.
+        keep: replicates the blobs that written values name, and returns the records to write with them.
     """
 
     def __init__(
@@ -112,30 +111,30 @@ class StoreService(Generic[K]):
         self.home = ""
         self.operations: Operations | None = None
         self.write_seconds = Histogram()
-        self.at_hand: Callable[[], EmbeddedEngine | None] = lambda: None
+        self.local_engine: Callable[[], EmbeddedEngine | None] = lambda: None
         self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
-        self._quotas: AccountQuotas[K] = AccountQuotas(_OF_NODE, _OF_ACCOUNT)
+        self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
         self._ending: set[asyncio.Task[None]] = set()
         self._usages: dict[str, Usage] = {}
         self._waiting: list[Token] = []
-        self._seeing: asyncio.Task[None] | None = None
+        self._checking: asyncio.Task[None] | None = None
 
     def close(self) -> None:
-        """Stop counting the bytes of accounts, and watching over writes."""
-        if self._seeing is not None:
-            self._seeing.cancel()
+        """Stop all background tasks: usage tracking, quorum checks and the ending of leases."""
+        if self._checking is not None:
+            self._checking.cancel()
         for task in self._ending:
             task.cancel()
         for usage in list(self._usages.values()):
             usage.close()
 
     def handle(self, account: K | None = None, limits: Mapping[str, int] | None = None) -> StoreHandle:
-        """A handle with all rights, for an account; None stands for the node itself.
+        """Return an unrestricted handle.
 
         Args:
-            account: the account.
-            limits: the most bytes of its keys, by the prefix with which these begin.
+            account: the account; None for the node itself.
+            limits: the maximum bytes of its keys, by key prefix.
         """
         quota = self._quotas.node if account is None else self._quotas.of(account)
         holder = _Holder(account, quota, limits or {})
@@ -143,19 +142,19 @@ class StoreService(Generic[K]):
         return StoreHandle(self, holder)
 
     def whole(self) -> StoreHandle:
-        """A handle for another node: it reaches the records of wetware's own, too."""
+        """Return a handle for another node, which also reaches internal records."""
         return StoreHandle(self, self.handle().holder, whole=True)
 
     def usage(self, account: object) -> Usage:
-        """The bytes that an account holds."""
+        """Return the tracker of the bytes that an account stores."""
         name = str(account)
         if name not in self._usages:
-            over = partial(self._usages.pop, name, None)
-            self._usages[name] = Usage(self.engine, name, f"{RESERVED}held/{name}/", over)
+            on_idle = partial(self._usages.pop, name, None)
+            self._usages[name] = Usage(self.engine, name, f"{RESERVED}held/{name}/", on_idle)
         return self._usages[name]
 
     def granted(self, account: K, grant: Grant) -> StoreHandle | None:
-        """The handle that a policy's grant gives to an account; None for a grant without the store."""
+        """Return the handle that a grant gives an account; None if the grant does not include the store."""
         if STORE in grant:
             return self.handle(account, grant.limits.store)
         parts = [name.removeprefix(f"{STORE}:") for name in grant.names if name.startswith(f"{STORE}:")]
@@ -171,16 +170,16 @@ class StoreService(Generic[K]):
         return StoreHandle(self, self.handle(account, grant.limits.store).holder, rules=tuple(rules))
 
     def own(self, prefix: str, account: K | None = None, admit: Admit | None = None) -> StoreHandle:
-        """A handle for records of wetware's own below a prefix, which no other handle reaches.
+        """Return a handle for the internal records below a prefix, which ordinary handles cannot reach.
 
-        `admit` is called with the puts and the deletes of each transaction, and refuses it by raising.
+        `admit` is called with the puts and deletes of each transaction, and rejects it by raising.
         """
         holder = self.handle(account).holder
         holder.admit = admit
         return StoreHandle(self, holder, RESERVED + prefix, whole=True)
 
     def revoke(self, account: K, why: str) -> None:
-        """End the leases of an account, and refuse all calls of its handles."""
+        """End an account's leases, and reject all further calls of its handles."""
         for holder in list(self._holders):
             if holder.account == account:
                 holder.revoked = why
@@ -188,45 +187,47 @@ class StoreService(Generic[K]):
                     lease.released()
 
     async def recover(self) -> str:
-        """Begin a new store with the copy of this node; returns the new store's identity.
+        """Start a new store from a surviving replica, and return the new store's id.
 
         Raises:
-            LocalError: this node has no copy.
+            LocalError: there is nothing to recover, or the store has a quorum.
         """
         if self._recover is None:
-            raise LocalError("there is no copy here to recover the store from")
+            raise LocalError("this node has no replica to recover the store from")
         return await self._recover()
 
-    def told_later(self, answer: Token) -> None:
-        """Note a caller whom the engine tells the outcome of a write; see `_see_majority`."""
+    def track_write(self, answer: Token) -> None:
+        """Track a write whose response the engine sends later; see `_check_quorum`."""
         self._waiting.append(answer)
-        if self._seeing is None:
-            self._seeing = asyncio.get_running_loop().create_task(self._see_majority(), name="waiting writes")
+        if self._checking is None:
+            self._checking = asyncio.get_running_loop().create_task(
+                self._check_quorum(), name="waiting writes"
+            )
 
-    async def _see_majority(self) -> None:
-        """Ask the store something while writes wait, and have them fail if it has lost its majority.
+    async def _check_quorum(self) -> None:
+        """Probe the store while writes are pending, and fail them if it has lost its quorum.
 
-        The engine itself would have them wait for a new leader until their deadline.
+        Otherwise they would wait for a new leader until their deadline.
         """
         try:
             while self._waiting:
                 before, self._waiting = self._waiting, []
-                await asyncio.sleep(_SEE_AFTER)
+                await asyncio.sleep(_QUORUM_CHECK_SECONDS)
                 if late := [answer for answer in before if not answer.done()]:
                     try:
                         await self.engine().get([])
                     except BrokenError as error:
-                        text = f"{error}; whether the change has happened is not known"
+                        text = f"{error}; the write may or may not have been applied"
                         for answer in late:
                             if not answer.done():
                                 answer.set_exception(OutcomeUnknownError(text))
                     else:
                         self._waiting += late
         finally:
-            self._seeing = None
+            self._checking = None
 
     def end_soon(self, lease: int) -> None:
-        """End a lease whose holder has gone."""
+        """End the lease of a departed holder in the background."""
         task = asyncio.get_running_loop().create_task(self._end(lease), name=f"end of lease {lease}")
         self._ending.add(task)
         task.add_done_callback(self._ending.discard)
@@ -237,7 +238,7 @@ class StoreService(Generic[K]):
             try:
                 await self.engine().end([lease])
             except BrokenError:
-                await asyncio.sleep(_SEE_AFTER)
+                await asyncio.sleep(_QUORUM_CHECK_SECONDS)
             except WetwareError:
                 return
             else:
@@ -252,13 +253,13 @@ class _Rule(NamedTuple):
 
 
 def _rule(part: str) -> _Rule:
-    """The rule of a policy's grant: `PREFIX`, `read` or `read:PREFIX`."""
+    """Parse the suffix of a `store:` grant: `PREFIX`, `read` or `read:PREFIX`."""
     kind, _, prefix = part.partition(":")
     return _Rule(prefix, write=False) if kind == "read" else _Rule(part)
 
 
 class StoreHandle(Store_Server):
-    """A handle of the store, with the rights of its holder.
+    """A handle for the store, restricted to the rights of its holder.
 
     Attributes:
         holder: the account.
@@ -284,52 +285,52 @@ class StoreHandle(Store_Server):
         self._whole = whole
 
     def narrowed(self, prefix: str = "", *, write: bool = True) -> StoreHandle:
-        """A handle that reaches no more than this one."""
+        """Return a handle that reaches no more than this one."""
         rules = tuple(_Rule(rule.prefix, write=write and rule.write) for rule in self._rules)
         return StoreHandle(self._service, self.holder, self._prefix + prefix, rules, whole=self._whole)
 
     def _engine(self, keys: Iterable[str], *, write: bool = False) -> Engine:
-        """The engine. Raises `RemoteError` if the handle may not read, or write, these keys or prefixes."""
+        """Return the engine. Raises `RemoteError` if this handle may not access these keys or prefixes."""
         if self.holder.revoked:
             raise RemoteError(self.holder.revoked)
         allowed = self._writable if write else self._readable
         for key in keys:
-            if not self._sees(key):
-                raise RemoteError(_REFUSED)
+            if not self._is_visible(key):
+                raise RemoteError(_RESERVED_KEY_MESSAGE)
             if not key.startswith(allowed):
                 right = "write" if write else "read"
                 where = " or ".join(map(repr, sorted(allowed))) or "none"
-                raise RemoteError(f"this handle may not {right} {key!r}: of the store's keys, only {where}")
+                raise RemoteError(f"this handle may not {right} {key!r} (allowed prefixes: {where})")
         return self._service.engine()
 
-    def _sees(self, key: str) -> bool:
-        return self._whole or not key.startswith(_OURS)
+    def _is_visible(self, key: str) -> bool:
+        return self._whole or not key.startswith(_INTERNAL_PREFIXES)
 
     # --- reading
     async def get(self, *, keys: Sequence[str], context: Any) -> Any:
         full = list(dict.fromkeys(self._prefix + key for key in keys))
         found, revision = await self._engine(full).get(full)
         size = sum(len(item.value) for item in found)
-        if size > LARGEST_ANSWER:
+        if size > MAX_RESPONSE_BYTES:
             raise LimitError(
-                f"an answer has at most {LARGEST_ANSWER} bytes, and these {len(found)} keys have {size}: ask "
-                "for fewer of them at once",
+                f"these {len(found)} keys have {size} bytes, but a response is limited to "
+                f"{MAX_RESPONSE_BYTES}: request fewer keys",
                 limit="bytes of an answer",
                 used=size,
-                allowed=LARGEST_ANSWER,
+                allowed=MAX_RESPONSE_BYTES,
             )
-        return {"items": self._told(found), "revision": revision}
+        return {"items": self._item_fields(found), "revision": revision}
 
     async def list(self, *, prefix: str, after: str, limit: int, context: Any) -> Any:
         after, prefix = self._prefix + after if after else "", self._prefix + prefix
         engine = self._engine([prefix])
         while True:
             found, more, revision = await engine.page(prefix, after, min(limit or PAGE, PAGE))
-            items = [item for item in found if self._sees(item.key)]
+            items = [item for item in found if self._is_visible(item.key)]
             if items or not more:
-                return {"items": self._told(items), "more": more, "revision": revision}
-            beginning = next(each for each in _OURS if found[-1].key.startswith(each))
-            after = f"{beginning}\U0010ffff"  # behind all records of wetware's own that begin so
+                return {"items": self._item_fields(items), "more": more, "revision": revision}
+            internal = next(each for each in _INTERNAL_PREFIXES if found[-1].key.startswith(each))
+            after = f"{internal}\U0010ffff"  # skip all internal records with this prefix
 
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix
@@ -342,16 +343,16 @@ class StoreHandle(Store_Server):
         finally:
             quota.add(_WATCHES, -1)
         self._engine([prefix])  # the account may have been revoked meanwhile
-        told = [self._event(event) for event in events if self._sees(event.key)]
-        return {"events": told, "revision": revision}
+        fields = [self._event(event) for event in events if self._is_visible(event.key)]
+        return {"events": fields, "revision": revision}
 
-    def _told(self, items: Sequence[Item]) -> Sequence[dict[str, object]]:
+    def _item_fields(self, items: Sequence[Item]) -> Sequence[dict[str, object]]:
         start = len(self._prefix)
         return [{**item._asdict(), "key": item.key[start:]} for item in items]
 
     def _event(self, event: Event) -> dict[str, object]:
-        told: dict[str, object] = {"key": event.key[len(self._prefix) :], "version": event.version}
-        return told | ({"deleted": True} if event.value is None else {"put": event.value})
+        fields: dict[str, object] = {"key": event.key[len(self._prefix) :], "version": event.version}
+        return fields | ({"deleted": True} if event.value is None else {"put": event.value})
 
     # --- writing
     async def commit(self, *, transaction: TransactionMessage, context: Any) -> Any:
@@ -369,31 +370,31 @@ class StoreHandle(Store_Server):
         named: dict[str, bytes] = {}
         if blobs:
             if self._service.keep is None:
-                raise LocalError("this store keeps no blobs")
+                raise LocalError("this store does not support blobs")
             named = await self._service.keep(wanted.puts, blobs, str(self.holder.account or ""))
             wanted = wanted._replace(puts={**wanted.puts, **named})
             wanted.check()
         if limits := self.holder.limits:
             usage = self._service.usage(self.holder.account)
             return self._outcome(await usage.commit(wanted, limits, len(named)))
-        own = self._service.at_hand()
+        own = self._service.local_engine()
         if own is None:
             return self._outcome(await engine.commit(wanted))
-        self._service.told_later(own.begin(wanted, context, self._answer, self._service.write_seconds))
+        self._service.track_write(own.begin(wanted, context, self._answer, self._service.write_seconds))
         return LATER
 
     def _answer(self, answer: Answer) -> dict[str, object]:
         return self._outcome(committed(answer))
 
     def _outcome(self, outcome: Committed) -> dict[str, object]:
-        told: dict[str, object] = {"done": outcome.done, "revision": outcome.revision}
-        return told | {"found": self._told(outcome.found)} if outcome.found else told
+        fields: dict[str, object] = {"done": outcome.done, "revision": outcome.revision}
+        return fields | {"found": self._item_fields(outcome.found)} if outcome.found else fields
 
     async def lease(self, *, seconds: float, context: Any) -> Any:
-        if not SHORTEST_LEASE <= seconds <= LONGEST_LEASE or math.isnan(seconds):
+        if not MIN_LEASE_SECONDS <= seconds <= MAX_LEASE_SECONDS or math.isnan(seconds):
             raise LimitError(
-                f"a lease lasts {SHORTEST_LEASE:g} to {LONGEST_LEASE:g} seconds without its holder, and not "
-                f"{seconds:g}",
+                f"invalid lease duration {seconds:g}: use {MIN_LEASE_SECONDS:g} to "
+                f"{MAX_LEASE_SECONDS:g} seconds",
                 limit="seconds of a lease",
             )
         engine, holder = self._engine(()), self.holder
@@ -411,8 +412,8 @@ class StoreHandle(Store_Server):
         return {"lease": lease, "number": number}
 
     async def narrow(self, *, prefix: str, read_only: bool, context: Any) -> Any:
-        if not self._sees(self._prefix + prefix):
-            raise RemoteError(_REFUSED)
+        if not self._is_visible(self._prefix + prefix):
+            raise RemoteError(_RESERVED_KEY_MESSAGE)
         return {"store": self.narrowed(prefix, write=not read_only)}
 
     def _operations(self, *, write: bool) -> Operations:
@@ -432,37 +433,37 @@ class StoreHandle(Store_Server):
     async def recover(self, *, context: Any) -> Any:
         self._engine([""], write=True)
         if self._prefix:
-            raise RemoteError("a handle for a part of the store cannot recover the whole")
+            raise RemoteError("recovery needs a handle for the whole store, but this one has a prefix")
         return {"store": await self._service.recover()}
 
 
 class _LeaseHandle(Lease_Server):
-    """A lease as a capability, which its holder keeps."""
+    """The capability that represents a lease to its holder."""
 
-    __slots__ = ("_holder", "_number", "_over", "_service")
+    __slots__ = ("_ended", "_holder", "_number", "_service")
 
     def __init__(self, service: StoreService[Any], holder: _Holder, number: int) -> None:
         self._service = service
         self._holder = holder
         self._number = number
-        self._over = False
+        self._ended = False
 
     async def end(self, *, context: Any) -> None:
-        if not self._over:
+        if not self._ended:
             try:
                 await self._service.engine().end([self._number])
             except BrokenError:
                 self.released()  # retries in the background
                 raise
-            if not self._over:
+            if not self._ended:
                 self._forget()
 
     def _forget(self) -> None:
-        self._over = True
+        self._ended = True
         self._holder.quota.add(_LEASES, -1)
 
     def released(self) -> None:
-        """End the lease: its capability has no holder any more (rule 2)."""
-        if not self._over:
+        """End the lease, because its capability was released (invariant 2)."""
+        if not self._ended:
             self._forget()
             self._service.end_soon(self._number)

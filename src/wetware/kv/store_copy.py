@@ -1,14 +1,14 @@
-"""The copy of the cluster's store that this node keeps, if it was started with a data directory.
+"""This node's replica of the cluster's store, if the node has a data directory.
 
-Rules that hold here:
+Invariants:
 
-1. `kv/core/group.py` decides which copy gives way to another store. This file carries it out.
-2. A node that has used a store with content founds no other one while it is cut off from that: where the two
-   met again, nobody could write to either (test_a_node_that_is_cut_off_founds_no_second_store).
-3. A copy whose disk has failed is opened again after `AGAIN` seconds, which shows what is really there. Until
-   then the node uses those of other nodes, if there are some (test_a_full_disk).
+1. `core/group.py` decides when a replica must yield to another store. This module carries that out.
+2. A node that has used a store with data never creates another one while it is partitioned from it. Otherwise
+   neither store would accept writes once the partition heals.
+3. A replica whose disk has failed is reopened after `REOPEN_AFTER_SECONDS`, which shows what was really
+   written. Until then, the node uses the replicas of other nodes, if there are any.
 
-The named tests are in `tests/kv/test_nodes_of_a_store.py` and `test_failing_disks.py`.
+Tests: `tests/kv/test_nodes_of_a_store.py` and `test_failing_disks.py`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_directory import CopyDirectory, Identity, new_member, new_store
-from wetware.kv.core.group import Copy, gives_way
+from wetware.kv.core.group import Copy, must_yield
 from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS, RECORD_UNTIL_SECONDS, inherit
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.transaction import VERSION_GAP
@@ -35,15 +35,15 @@ if TYPE_CHECKING:
     from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.raft_capnp import Raft
 
-__all__ = ["StoreCopy"]
+__all__ = ["LocalReplica"]
 
-AGAIN: Final = 5.0
-"""Seconds after which a copy that has failed is opened again."""
+REOPEN_AFTER_SECONDS: Final = 5.0
+"""The minimum time between attempts to open a failed replica."""
 
 log: Final = logging.getLogger("wetware.store")
 
 
-class StoreCopy:
+class LocalReplica:
     """This node's copy.
 
     Args:
@@ -67,26 +67,26 @@ class StoreCopy:
         self._closed_state = Copy()
         self._directory = None if data is None else CopyDirectory(data)
         self._identity: Identity | None = None
-        self._known = "" if self._directory is None else self._directory.known()
-        self._opening = asyncio.Lock()  # without it, two calls at once would found two stores
+        self._known_store = "" if self._directory is None else self._directory.known()
+        self._opening = asyncio.Lock()  # without it, two concurrent calls would create two stores
         self._neighbours: StoreNeighbours | None = None
         self._leading: asyncio.Task[None] | None = None
-        self._opened = 0.0  # when; a copy that fails again is not opened all the time
+        self._opened_at = 0.0  # limits how often a failing replica is reopened
 
-    # --- life
+    # --- lifecycle
     async def open(self) -> None:
-        """Open the copy, if there is one."""
+        """Open the replica, if there is one."""
         if self._directory is not None and self._directory.identity() is not None:
             self._upgraded = not self._directory.history()  # earlier versions wrote no history
             await self.opened()
 
     def join(self, neighbours: StoreNeighbours) -> None:
-        """Take part in a cluster."""
+        """Join a cluster."""
         self._neighbours = neighbours
-        self._lead()
+        self._start_cluster_tasks()
 
     async def close(self) -> None:
-        """Stop this node's member."""
+        """Stop the replica."""
         # While it is reopened, the node still claims its replica: else the leader would replace it.
         self._closed_state = self.state or Copy()
         engine, self.engine, self.guard = self.engine, None, None
@@ -97,15 +97,15 @@ class StoreCopy:
         if engine is not None:
             await engine.stop()
 
-    # --- what there is
+    # --- state
     @property
     def kept(self) -> bool:
-        """Whether this node keeps a copy, or would."""
+        """Whether this node can hold a replica."""
         return self._directory is not None
 
     @property
     def state(self) -> Copy | None:
-        """The description for other nodes; None where this node keeps no copy."""
+        """The state to report to other nodes; None if this node cannot hold a replica."""
         if self._directory is None:
             return None
         if self._identity is None:
@@ -116,17 +116,17 @@ class StoreCopy:
 
     @property
     def votes(self) -> bool:
-        """Whether this node is one of those that decide, as far as it knows."""
+        """Whether this node is a voter, according to its own log."""
         return self.engine is not None and self.engine.node.id in self.engine.node.member.conf_state.voters
 
     @property
     def replaced(self) -> tuple[str, ...]:
-        """The stores that this node's store has replaced."""
+        """The ids of the stores that this node's store has replaced."""
         return () if self._identity is None else self._identity.replaced
 
     @property
     def failure(self) -> str:
-        """The reason why the copy cannot go on, as where its disk is full; empty where it can."""
+        """Why the replica has failed, such as a full disk; empty if it works."""
         failure = None if self.engine is None else self.engine.node.failure
         return "" if failure is None else describe_failure(failure)
 
@@ -139,45 +139,46 @@ class StoreCopy:
         return [self.failure, *found] if self.failure else found
 
     def raft(self, store: str, member: int) -> Any:
-        """This node's member of a store's group, for the member with that number, or a client (0)."""
+        """Return the Raft capability for the given member, or for a client if `member` is 0."""
         if self._identity is None or self.engine is None or self._identity.store != store:
-            raise BrokenError(f"this node has no copy of the store {store[:8]}")
+            raise BrokenError(f"this node has no replica of the store {store[:8]}")
         return self.engine.node.peer(member) if member else self.engine.node.client
 
     def remember(self, copies: Mapping[str, Copy]) -> None:
-        """Note which store the cluster has (rule 2).
+        """Record the id of the cluster's store (invariant 2).
 
         Raises:
-            BrokenError: the nodes that keep the store of this node's cluster cannot be reached.
+            BrokenError: no node with a replica of the known store is reachable.
         """
         stores = {copy.store for copy in copies.values() if copy.store and not copy.empty}
-        if stores and self._known not in stores:
-            self._known = min(stores)
+        if stores and self._known_store not in stores:
+            self._known_store = min(stores)
             if self._directory is not None:
-                self._directory.remember(self._known)
-        elif not stores and all(copy.store != self._known for copy in copies.values()):
+                self._directory.remember(self._known_store)
+        elif not stores and all(copy.store != self._known_store for copy in copies.values()):
             # Empty replicas count too: after a start, a replica claims content until it has applied its log.
-            self._check_unknown()
+            self._check_no_known_store()
 
-    def _check_unknown(self) -> None:
-        if self._known:
+    def _check_no_known_store(self) -> None:
+        if self._known_store:
             raise BrokenError(
-                f"no node that keeps the cluster's store, {self._known[:8]}, can be reached: start them "
-                "again, or, where they are lost for good, begin an empty store with `ww kv recover`"
+                f"no node with a replica of the store {self._known_store[:8]} is reachable: start them "
+                "again or, if they are lost for good, create an empty store with `ww kv recover`"
             )
 
-    # --- beginning
+    # --- opening and replacing
     async def opened(self) -> EmbeddedEngine:
-        """This node's member of the group; without a copy, the node founds a store.
+        """Return the running engine. If the node has no replica, create a new store.
 
         Raises:
-            BrokenError: the copy has failed (rule 3), or the cluster's store cannot be reached (rule 2).
+            BrokenError: the replica has failed (invariant 3), or the known store is unreachable (invariant
+                2).
         """
-        assert self._directory is not None, "a node without a data directory is never asked for a copy"
+        assert self._directory is not None, "only nodes with a data directory open a replica"
         had_replica = self._identity is not None
         async with self._opening:
-            if self.failure and asyncio.get_running_loop().time() - self._opened >= AGAIN:
-                log.warning("%s; it is opened again", self.failure)
+            if self.failure and asyncio.get_running_loop().time() - self._opened_at >= REOPEN_AFTER_SECONDS:
+                log.warning("%s", self.failure)
                 await self.close()
             if self.failure:
                 raise BrokenError(self.failure)
@@ -186,7 +187,7 @@ class StoreCopy:
                 if identity is None:
                     if had_replica:  # it was set aside while this call waited: do not found a second store
                         raise BrokenError("this node is rejoining the store: try again")
-                    self._check_unknown()
+                    self._check_no_known_store()
                     identity = Identity(new_store(), new_member(), founder=True)
                     self._directory.begin(identity)
                 await self._open(identity)
@@ -194,7 +195,7 @@ class StoreCopy:
             return self.engine
 
     async def _open(self, identity: Identity, content: bytes = b"") -> None:
-        assert self._directory is not None, "a copy has a directory"
+        assert self._directory is not None, "a replica has a directory"
 
         async def lookup(member: int) -> Raft | None:
             return None if self.guard is None else await self.guard.link(member)
@@ -205,18 +206,18 @@ class StoreCopy:
         await engine.start()
         self._identity, self.engine = identity, engine
         self._inherited = self._directory.inherited_voters()
-        self._opened = asyncio.get_running_loop().time()
-        self._lead()
+        self._opened_at = asyncio.get_running_loop().time()
+        self._start_cluster_tasks()
 
-    def _lead(self) -> None:
-        """Start the task that does the leader's duties (`leader.py`) for as long as this copy is there."""
+    def _start_cluster_tasks(self) -> None:
+        """Start the guard and the leader's task (`leader.py`), which run while the replica is open."""
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
-            assert self._directory is not None, "a copy has a directory"
+            assert self._directory is not None, "a replica has a directory"
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
             leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
             self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
             self._admit_inherited()
-            self._neighbours.told()
+            self._neighbours.announce()
 
     def _admit_inherited(self) -> None:
         """Admit the inherited voters for as long as they vote (`core/inherited_voters.py`)."""
@@ -240,46 +241,44 @@ class StoreCopy:
             self._directory.save_inherited_voters(self._inherited)
 
     async def recover(self, content: bytes = b"") -> str:
-        """Begin a new store with the content of this node's copy; returns the new store's identity.
+        """Start a new store with the data of this node's replica, and return the new store's id.
 
         A restore passes the `content` of its backup instead.
 
         Raises:
-            LocalError: this node has no copy, and others may have one.
+            LocalError: this node has no replica, and other nodes may have one.
         """
         async with self._opening:
             engine, old = self.engine, self._identity
-            if self._directory is None or (old is None and not self._known):
-                raise LocalError("this node has no copy of the store: name one that has, with --peer")
+            if self._directory is None or (old is None and not self._known_store):
+                raise LocalError("no reachable node has a replica of the store: start one that has")
             await self.close()
             if not content and engine is not None:
                 engine.keyspace.skip(VERSION_GAP)  # only now: the old group must never see these revisions
                 content = await engine.content()
             content = content or founding_content(State(VERSION_GAP, 0, {}, {}, (VERSION_GAP, [])))
-            replaced = (self._known,) if old is None else (*old.replaced, old.store)
+            replaced = (self._known_store,) if old is None else (*old.replaced, old.store)
             identity = Identity(new_store(), new_member(), founder=True, replaced=replaced)
             self._directory.begin(identity)
             self._directory.remember("")
-            self._known = ""
+            self._known_store = ""
             await self._open(identity, content)
-        log.warning("the store %s goes on as %s", replaced[-1][:8], identity.store[:8])
+        log.warning("the store %s was replaced by the new store %s", replaced[-1][:8], identity.store[:8])
         return identity.store
 
-    async def take_part(self, store: str) -> int:
-        """Begin an empty copy of a store, for the group that keeps it; returns the number of the new member.
+    async def create_replica(self, store: str) -> int:
+        """Create an empty replica of a store, and return its new member id.
 
         Raises:
-            RemoteError: this node keeps no copy, or has another store with content.
+            RemoteError: this node has no data directory, or already has a replica with data.
         """
         if self._directory is None:
-            raise RemoteError(
-                "this node was started without a data directory, and keeps no copy of the store"
-            )
+            raise RemoteError("this node has no data directory, so it cannot hold a replica")
         async with self._opening:
             copy = self.state
             # Also for the same store: the caller may be an old copy. `check` decides what is set aside.
             if copy is not None and not copy.empty:
-                raise RemoteError(f"this node keeps the store {copy.store[:8]}, which has content")
+                raise RemoteError(f"this node already has data of the store {copy.store[:8]}")
             await self.close()
             identity = Identity(store, new_member(), founder=False)
             self._directory.begin(identity)
@@ -300,8 +299,8 @@ class StoreCopy:
                 with contextlib.suppress(WetwareError):
                     theirs = await neighbours.copy(peer)
                     mine = self.state or mine  # a write may have arrived meanwhile
-                    if gives_way(mine, *theirs):
-                        log.warning("this node's store gives way to that of %s", peer)
+                    if must_yield(mine, *theirs):
+                        log.warning("this node's store is replaced by that of %s", peer)
                         reason = f"the store was replaced by that of {peer}, which may lack its last writes"
                         await self._close_for(guard, Verdict("" if mine.empty else reason))
                         return
@@ -314,7 +313,7 @@ class StoreCopy:
             engine, identity = self.engine, self._identity
             if self.guard is not guard or engine is None or identity is None:
                 return
-            assert self._directory is not None, "a copy has a directory"
+            assert self._directory is not None, "a replica has a directory"
             assert self._neighbours is not None, "a guard exists only in a cluster"
             await self.close()
             if verdict is None or (verdict.rival and await guard.quorum_at(verdict.rival) is None):
@@ -330,7 +329,7 @@ class StoreCopy:
             else:
                 self._directory.put_aside()
             self._identity, self._neighbours.inherited = None, {}
-            self._neighbours.told()
+            self._neighbours.announce()
 
 
 def _set_aside(path: str, reason: str) -> str:

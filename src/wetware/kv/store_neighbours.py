@@ -1,4 +1,4 @@
-"""The other nodes of a cluster, as its store needs them: their copies, and their parts in the store."""
+"""The store's view of the other nodes: their replicas, and connections to them."""
 
 from __future__ import annotations
 
@@ -25,36 +25,32 @@ if TYPE_CHECKING:
 
 __all__ = ["StoreNeighbours"]
 
-SETTLED: Final = 0.8
-"""Seconds without a newcomer after which the nodes of a cluster count as known; nodes greet each other four
-times in that time."""
-ACQUAINTED: Final = 2.0
-"""Seconds after joining a cluster in which its nodes count as known in any case."""
-HEARTBEATS: Final = 15.0
-"""Seconds after which a node's heartbeats tell of a change of its copy."""
+SETTLE_SECONDS: Final = 0.8
+"""The cluster counts as discovered after this long without a new node; nodes greet four times in it."""
+DISCOVERY_TIMEOUT_SECONDS: Final = 2.0
+"""The cluster counts as discovered this long after joining, even if new nodes keep appearing."""
+MAX_HEARTBEAT_LAG_SECONDS: Final = 15.0
+"""The maximum time until a node's heartbeats report a change of its replica."""
 MAX_POLICY_PROBLEMS: Final = 20
 
 log: Final = logging.getLogger("wetware.store")
 
 
 class StoreNeighbours:
-    """The other nodes of the cluster, as the store needs them; `leader.Neighbours`.
+    """The store's view of the other nodes; implements `leader.Neighbours`.
 
     Args:
         peers: the connections to the other nodes.
         records: returns the records of all nodes, with their last heartbeats.
-        start: the number of this node's start.
-        ns: the namespace of the cluster.
-        own: returns this node's copy.
-        member: returns this node's part in the store.
-        told: called when this node has something else to say of its copy.
+        start: the random number that identifies this start of the node.
+        ns: the cluster's namespace.
+        own: returns the state of this node's replica.
+        member: returns this node's `Member` server.
+        announce: called when the state of this node's replica has changed.
         admits: returns whether the policy admits a peer as a node; all other peers are ignored.
 
     Attributes:
-        me: the peer id of this node.
-        start: the number of this node's start.
-        ns: the namespace of the cluster.
-        told: called when this node has something else to say of its copy.
+        me: this node's peer id.
     """
 
     def __init__(
@@ -65,7 +61,7 @@ class StoreNeighbours:
         ns: str,
         own: Callable[[], Copy | None],
         member: Callable[[], Member_Server],
-        told: Callable[[], None],
+        announce: Callable[[], None],
         admits: Callable[[PeerId], bool],
     ) -> None:
         self._own = own
@@ -79,12 +75,12 @@ class StoreNeighbours:
         self.me = peers.me.text
         self.start = start
         self.ns = ns
-        self.told = told
+        self.announce = announce
         self._joined = self._changed = asyncio.get_running_loop().time()
         self._known: frozenset[str] = frozenset()
         self._reached: set[str] = set()
-        self._heard: dict[str, tuple[Copy, float]] = {}
-        """The copies that nodes have told of in answers, and when: their heartbeats tell the same later."""
+        self._reported: dict[str, tuple[Copy, float]] = {}
+        """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
     def _records(self) -> list[Record]:
         """Return the records of admitted nodes: any holder of the cluster key can send heartbeats."""
@@ -144,22 +140,22 @@ class StoreNeighbours:
             log.warning("%s", problem)
         self._logged = problems
 
-    def acquainted(self) -> bool:
-        """Whether the nodes of the cluster are known, so that this node may found a store with them."""
+    def discovery_settled(self) -> bool:
+        """Return whether discovery has settled, so that this node may create a store."""
         now = asyncio.get_running_loop().time()
         known = frozenset(record.beat.peer.text for record in self._records())
         if known != self._known:
             self._known, self._changed = known, now
-        return now - self._changed >= SETTLED or now - self._joined >= ACQUAINTED
+        return now - self._changed >= SETTLE_SECONDS or now - self._joined >= DISCOVERY_TIMEOUT_SECONDS
 
     def copies(self) -> Mapping[str, Copy]:
         """See `leader.Neighbours`."""
-        said = {record.beat.peer.text: Copy.of(record.beat.meta) for record in self._records()}
-        found = {peer: copy for peer, copy in said.items() if copy is not None}
+        reported = {record.beat.peer.text: Copy.of(record.beat.meta) for record in self._records()}
+        found = {peer: copy for peer, copy in reported.items() if copy is not None}
         now = asyncio.get_running_loop().time()
-        for peer, (copy, at) in list(self._heard.items()):
-            if peer not in found or found[peer].member == copy.member or now - at > HEARTBEATS:
-                del self._heard[peer]
+        for peer, (copy, at) in list(self._reported.items()):
+            if peer not in found or found[peer].member == copy.member or now - at > MAX_HEARTBEAT_LAG_SECONDS:
+                del self._reported[peer]
             else:
                 found[peer] = copy
         mine = self._own()
@@ -168,15 +164,17 @@ class StoreNeighbours:
 
     def heard(self, peer: str, copy: Copy) -> None:
         """See `leader.Neighbours`."""
-        self._heard[peer] = copy, asyncio.get_running_loop().time()
+        self._reported[peer] = copy, asyncio.get_running_loop().time()
 
     def zones(self) -> Mapping[str, str]:
         """See `leader.Neighbours`."""
-        said = ((record.beat.peer.text, entry) for record in self._records() for entry in record.beat.meta)
-        return {peer: entry.removeprefix("zone=") for peer, entry in said if entry.startswith("zone=")}
+        reported = (
+            (record.beat.peer.text, entry) for record in self._records() for entry in record.beat.meta
+        )
+        return {peer: entry.removeprefix("zone=") for peer, entry in reported if entry.startswith("zone=")}
 
     def others(self) -> list[str]:
-        """The other nodes, with copies or without."""
+        """Return the other admitted nodes, with or without replicas."""
         return [peer.text for peer in self._peers.others() if self._admits(peer)]
 
     async def member(self, peer: str) -> Member:
@@ -195,11 +193,11 @@ class StoreNeighbours:
         return peer in self._reached
 
     async def have_store(self) -> bool:
-        """Ask all nodes whether one of them has a store: another one may have just founded it."""
+        """Query all nodes for a store: one may have just created it, ahead of its heartbeat."""
 
         async def has(peer: str) -> bool:
             with contextlib.suppress(WetwareError, TimeoutError):
-                async with asyncio.timeout(SETTLED):
+                async with asyncio.timeout(SETTLE_SECONDS):
                     copy, _ = await self.copy(peer)
                     if copy.store:
                         self.heard(peer, copy)
@@ -209,15 +207,15 @@ class StoreNeighbours:
         return any(await asyncio.gather(*(has(peer) for peer in self.copies() if peer != self.me)))
 
     async def found(self, peer: str) -> None:
-        """Have another node found a store."""
+        """Make another node create the store."""
         member = await self.member(peer)
         await (await member.store()).store.get(keys=())
         self.heard(peer, (await self.copy(peer))[0])
 
     async def copy(self, peer: str) -> tuple[Copy, tuple[str, ...]]:
-        """Ask a node for its copy; also returns the stores that the copy's store has replaced."""
-        told = await (await self.member(peer)).copy()
-        return Copy(told.store, told.member, told.empty), tuple(told.replaced)
+        """Query a node's replica state, and the ids of the stores that its store has replaced."""
+        state = await (await self.member(peer)).copy()
+        return Copy(state.store, state.member, state.empty), tuple(state.replaced)
 
     def name(self, peer: str) -> str:
         """Return a node's `name` metadata; empty if it has none."""
@@ -230,7 +228,7 @@ class StoreNeighbours:
         return self.copies().get(peer, Copy())[:2] == (store, member)
 
     def holder(self, peer: str) -> Holder:
-        """The ways to a node that has a copy, for a `RemoteEngine`."""
+        """Return the functions that connect to a node's replica, for a `RemoteEngine`."""
 
         async def raft() -> Raft:
             member = await self.member(peer)

@@ -1,8 +1,8 @@
-"""Reads a transaction out of its message in one pass.
+"""Decodes a transaction from its message in one pass.
 
-The generated classes make an object for each list, element and field: for a transaction that writes one key,
-these cost twice what consensus does. The numbers here are those of `Transaction` in `store.capnp`, whose
-fields never move (test_transactions_are_read_as_by_the_schema).
+The generated classes create an object for each list, element and field. For a write of one key, that costs
+twice as much as consensus. The offsets here are those of `Transaction` in `store.capnp`, whose fields never
+move (`tests/kv/test_transaction_reader.py` compares both decoders).
 """
 
 from __future__ import annotations
@@ -26,18 +26,18 @@ _EXPECTED: Final = 0
 _PUTS: Final = 8
 _DELETES: Final = 16
 _BLOBS: Final = 24
-"""Bytes in the section of pointers."""
+"""Byte offsets in the pointer section."""
 
 
 def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes]]:
-    """The transaction of a `store.capnp:Transaction`, and the CIDs of its blobs.
+    """Decode a `store.capnp:Transaction`. Return the transaction and the CIDs of its blobs.
 
     Args:
         message: the struct.
-        prefix: what all keys begin with, and the message leaves out.
+        prefix: the prefix to add to all keys.
 
     Raises:
-        LocalError: a key is named twice.
+        LocalError: a key appears twice.
         DecodeError: the message is damaged.
     """
     m: Any = message._m  # noqa: SLF001 - slots of the wire layer, here and below
@@ -50,7 +50,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
         for _ in range(count):
             key = prefix + _text(m, s, o + size, o + size + pointers, depth)
             if key in expected:
-                raise _named_twice()
+                raise _duplicate_key_error()
             expected[key] = _U64.unpack_from(s, o)[0] if size >= 8 else 0
             o += step
     puts: dict[str, bytes] = {}
@@ -61,7 +61,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             at, end = o + size, o + size + pointers
             key = prefix + _text(m, s, at, end, depth)
             if key in puts:
-                raise _named_twice()
+                raise _duplicate_key_error()
             puts[key] = _data(m, s, at + 8, end, depth)
             o += step
     deletes: list[str] = []
@@ -80,7 +80,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             o += step
     has_lease = data + 8 <= message._p  # noqa: SLF001
     lease: int = _U64.unpack_from(message._s, data)[0] if has_lease else 0  # noqa: SLF001
-    # half the time of the class
+    # twice as fast as calling the class
     return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease)), blobs
 
 
@@ -103,5 +103,5 @@ def _data(m: Any, s: Segment, p: int, end: int, depth: int) -> bytes:
     return bytes(s[o:e]) if e >= 0 else b""
 
 
-def _named_twice() -> LocalError:
-    return LocalError("a transaction names each key once")
+def _duplicate_key_error() -> LocalError:
+    return LocalError("a transaction can name each key only once")

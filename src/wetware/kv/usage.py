@@ -1,18 +1,18 @@
-"""The bytes that accounts hold in a store, and their limits.
+"""Tracks the bytes that accounts store, and enforces their limits.
 
-    key of the store     held/ACCOUNT/HASH, among wetware's own records; written together with KEY
-    value                the bytes of KEY and of its value, and KEY
+    key in the store     the internal record held/ACCOUNT/HASH, written in the same transaction as KEY
+    value                the size of KEY and its value, then KEY
 
-Rules that hold here:
+Invariants:
 
-1. A key counts for the account that wrote it last, through whichever node, until it is deleted; so each node
-   follows the records of the limited accounts that write through it (test_a_limit_holds_at_all_nodes).
-2. What is under way through other nodes at the same moment is not seen: a limit can be passed by that much.
-3. A record holds as long as its key has the record's version. Before a write is refused, the records of keys
-   that somebody else has written since are deleted (test_what_others_write_over_frees_room).
-4. Accounts without a limit are not counted: their writes cost nothing more.
+1. A key counts against the account that wrote it last, through any node, until it is deleted. So each node
+   watches the records of the limited accounts that write through it.
+2. Concurrent writes through other nodes are not visible yet, so a limit can be exceeded by their size.
+3. A record is valid while its key has the record's version. Before a write is rejected, the records of keys
+   that another account has since overwritten are deleted.
+4. Accounts without a limit are not tracked, so their writes have no overhead.
 
-The named tests are in `tests/kv/test_store_usage.py`.
+Tests: `tests/kv/test_store_usage.py`.
 """
 
 from __future__ import annotations
@@ -38,15 +38,14 @@ if TYPE_CHECKING:
 
 __all__ = ["Usage"]
 
-IDLE: Final = 60.0
-"""Seconds after an account's last write in which its records are still followed."""
+IDLE_SECONDS: Final = 60.0
+"""How long an account's records are still watched after its last write."""
 _NAMED_BLOBS: Final = ".ww/blobs/"
-_PAUSE: Final = 1.0
-"""Seconds before the store is asked again after a failure."""
+_RETRY_INTERVAL_SECONDS: Final = 1.0
 
 
 class _Held(NamedTuple):
-    """A key that counts for the account: its bytes, and the version of its record."""
+    """A key that counts against the account: its size, and the version of its record."""
 
     key: str
     size: int
@@ -54,65 +53,65 @@ class _Held(NamedTuple):
 
 
 class Usage:
-    """The bytes that an account holds.
+    """The bytes that one account stores.
 
     Args:
         engine: returns the engine.
-        account: the name of the account.
-        records: the beginning of the keys of its records.
-        over: called when the account has not written for `IDLE` seconds.
+        account: the account's name.
+        records: the key prefix of its records.
+        on_idle: called once the account has not written for `IDLE_SECONDS`.
     """
 
     def __init__(
-        self, engine: Callable[[], Engine], account: str, records: str, over: Callable[[], object]
+        self, engine: Callable[[], Engine], account: str, records: str, on_idle: Callable[[], object]
     ) -> None:
         self._engine = engine
         self._account = account
         self._records = records
-        self._over = over
-        self._held: dict[str, _Held] = {}  # by the name of the record
-        self._totals: dict[str, int] = {}  # by the prefix of a limit; with what is under way
-        self._known: asyncio.Future[int] | None = None
+        self._on_idle = on_idle
+        self._held: dict[str, _Held] = {}  # by the key of the record
+        self._totals: dict[str, int] = {}  # by the prefix of a limit, including writes in progress
+        self._loaded: asyncio.Future[int] | None = None
         self._following: asyncio.Task[None] | None = None
         self._written = 0.0
 
     def close(self) -> None:
-        """Stop following the records."""
+        """Stop watching the records."""
         if self._following is not None:
             self._following.cancel()
 
     # --- writing
-    async def commit(self, transaction: Transaction, limits: Mapping[str, int], more: int) -> Committed:
-        """Commit a transaction of the account, if it stays within its limits.
+    async def commit(self, transaction: Transaction, limits: Mapping[str, int], internal: int) -> Committed:
+        """Commit a transaction of the account, if it stays within the account's limits.
 
         Args:
             transaction: the transaction.
-            limits: the most bytes of the account's keys, by the prefix with which these begin.
-            more: the number of writes in the transaction that are not the account's, which come last.
+            limits: the maximum bytes of the account's keys, by key prefix.
+            internal: the number of internal records at the end of the transaction's writes.
 
         Raises:
-            LimitError: a limit would be passed.
+            LimitError: a limit would be exceeded.
         """
         puts, deletes = transaction.puts, transaction.deletes
-        own = list(puts)[: len(puts) - more]
-        if 2 * (len(own) + len(deletes)) + more > MAX_KEYS:
+        own = list(puts)[: len(puts) - internal]
+        if 2 * (len(own) + len(deletes)) + internal > MAX_KEYS:
             raise LimitError(
-                f"an account with a limit on its bytes in the store writes at most {MAX_KEYS // 2} keys "
-                f"together, and not {len(own) + len(deletes)}: make several transactions",
+                f"an account with a store limit can write at most {MAX_KEYS // 2} keys in a transaction, "
+                f"but this one has {len(own) + len(deletes)}: split it",
                 limit="keys of a transaction",
             )
         await self._follow()
         sizes = {key: key_size(key) + len(puts[key]) for key in own} | dict.fromkeys(deletes, 0)
-        for key in own if more else ():  # the record of the blobs that a value names counts with its key
+        for key in own if internal else ():  # a value's blob record counts with its key
             sizes[key] += len(puts.get(_NAMED_BLOBS + key, b""))
         if self._excess(sizes, limits) is not None:
             await self._drop_stale()
             if (excess := self._excess(sizes, limits)) is not None:
-                raise self._refusal(*excess)
+                raise self._limit_error(*excess)
         growth = {key: max(size - self._size(key), 0) for key, size in sizes.items()}
         records = {self._record(key): f"{sizes[key]} {key}".encode() for key in own}
         gone = tuple(map(self._record, deletes))
-        self._add(growth)  # so that writes at the same time do not use the same room
+        self._add(growth)  # reserve the space, or concurrent writes would all count on it
         try:
             committed = await self._engine().commit(
                 transaction._replace(puts={**puts, **records}, deletes=(*deletes, *gone))
@@ -121,13 +120,13 @@ class Usage:
             self._add({key: -size for key, size in growth.items()})
         if committed:
             for record, value in records.items():
-                self._take(record, value, committed.revision)
+                self._apply(record, value, committed.revision)
             for record in self._held.keys() & gone:
-                self._take(record, b"", committed.revision)
+                self._apply(record, b"", committed.revision)
         return committed
 
     def _record(self, key: str) -> str:
-        """The key of a record: of one length, as that of the longest key has to fit."""
+        """Return the key of a record. It is hashed, so that the record of the longest key also fits."""
         return self._records + sha256(key.encode()).hexdigest()[:32]
 
     def _size(self, key: str) -> int:
@@ -135,27 +134,28 @@ class Usage:
         return 0 if held is None else held.size
 
     def _excess(self, sizes: Mapping[str, int], limits: Mapping[str, int]) -> tuple[str, int, int] | None:
-        """The limit that new sizes of keys would pass: its prefix, the bytes then, the most bytes."""
-        for prefix, most in limits.items():
+        """Return the prefix, usage and maximum of a limit that these sizes would exceed, or None."""
+        for prefix, maximum in limits.items():
             if prefix not in self._totals:
                 self._totals[prefix] = sum(
                     held.size for held in self._held.values() if held.key.startswith(prefix)
                 )
             growth = sum(size - self._size(key) for key, size in sizes.items() if key.startswith(prefix))
-            if growth > 0 and self._totals[prefix] + growth > most:
-                return prefix, self._totals[prefix] + growth, most
+            if growth > 0 and self._totals[prefix] + growth > maximum:
+                return prefix, self._totals[prefix] + growth, maximum
         return None
 
-    def _refusal(self, prefix: str, used: int, most: int) -> LimitError:
+    def _limit_error(self, prefix: str, used: int, maximum: int) -> LimitError:
         where = f" below {prefix!r}" if prefix else ""
         name = f"store:{prefix}" if prefix else "store"
         return LimitError(
-            f"the account {self._account} may hold {most} bytes of the store{where}, and would hold {used}: "
-            f"delete keys that it has written, keep large values as blobs, or have who runs this node raise "
-            f"the limit {name!r} in its policy",
+            f"the account {self._account} may hold {maximum} bytes in the store{where}, "
+            f"but would hold {used}: "
+            f"delete keys that it has written, store large values as blobs, or ask the operator to raise "
+            f"the limit {name!r} in the policy",
             limit=name,
             used=used,
-            allowed=most,
+            allowed=maximum,
         )
 
     def _add(self, sizes: Mapping[str, int]) -> None:
@@ -163,7 +163,7 @@ class Usage:
             self._totals[prefix] += sum(size for key, size in sizes.items() if key.startswith(prefix))
 
     async def _drop_stale(self) -> None:
-        """Delete the records of keys that somebody else has written, or deleted, since (rule 3)."""
+        """Delete the records of keys that another account has overwritten or deleted (invariant 3)."""
         left = sorted(self._held.items())
         while left:
             some, size = dict[str, _Held](), 0
@@ -171,7 +171,7 @@ class Usage:
                 some.update([left.pop()])
                 size += next(reversed(some.values())).size
             expected = {held.key: held.version for held in some.values() if held.size}
-            outcome = await self._engine().commit(Transaction(expected))  # which changes nothing
+            outcome = await self._engine().commit(Transaction(expected))  # only compares versions
             if outcome:
                 continue
             versions = {item.key: item.version for item in outcome.found}
@@ -183,20 +183,20 @@ class Usage:
             for record, version in stale.items():
                 deleted = await self._engine().commit(Transaction({record: version}, {}, (record,)))
                 if deleted or not deleted.found:  # it may have ended with its lease
-                    self._take(record, b"", deleted.revision)
+                    self._apply(record, b"", deleted.revision)
 
-    # --- what all nodes have written
+    # --- writes through all nodes
     async def _follow(self) -> None:
-        """Wait until the records are known, and have them followed from now on."""
+        """Start watching the records if necessary, and wait until they are loaded."""
         loop = asyncio.get_running_loop()
         self._written = loop.time()
         if self._following is None or self._following.done():
-            self._known = loop.create_future()
-            self._following = loop.create_task(self._keep_up(self._known), name="an account's bytes")
-        assert self._known is not None, "it is made with the task"
-        await asyncio.shield(self._known)
+            self._loaded = loop.create_future()
+            self._following = loop.create_task(self._watch(self._loaded), name="store usage of an account")
+        assert self._loaded is not None, "it is made with the task"
+        await asyncio.shield(self._loaded)
 
-    async def _keep_up(self, known: asyncio.Future[int]) -> None:
+    async def _watch(self, loaded: asyncio.Future[int]) -> None:
         loop = asyncio.get_running_loop()
         since = None
         try:
@@ -204,31 +204,31 @@ class Usage:
                 try:
                     if since is None:
                         since = await self._read()
-                        if not known.done():
-                            known.set_result(since)
-                    async with asyncio.timeout(IDLE):
+                        if not loaded.done():
+                            loaded.set_result(since)
+                    async with asyncio.timeout(IDLE_SECONDS):
                         events, since = await self._engine().events(self._records, since)
                 except CompactedError:
                     since = None
                 except TimeoutError:
-                    if loop.time() - self._written >= IDLE:
+                    if loop.time() - self._written >= IDLE_SECONDS:
                         return
                 except WetwareError as error:
-                    if not known.done():
-                        known.set_exception(error)
+                    if not loaded.done():
+                        loaded.set_exception(error)
                         return
-                    await asyncio.sleep(_PAUSE)
+                    await asyncio.sleep(_RETRY_INTERVAL_SECONDS)
                 else:
                     for record, value, version in events:
-                        self._take(record, value or b"", version, told=True)
+                        self._apply(record, value or b"", version, from_watch=True)
         finally:
-            if not known.done():
-                known.set_exception(BrokenError("this node has stopped"))
-                known.exception()  # asyncio would log it where nobody waits
-            self._over()
+            if not loaded.done():
+                loaded.set_exception(BrokenError("this node has stopped"))
+                loaded.exception()  # otherwise asyncio logs it if no caller is waiting
+            self._on_idle()
 
     async def _read(self) -> int:
-        """Read all records; returns the revision from which on changes are to be followed."""
+        """Read all records, and return the revision from which to watch them."""
         since, after, more = None, "", True
         found = {}
         while more:
@@ -238,16 +238,16 @@ class Usage:
                 after = item.key
                 found[after] = item
         for record in self._held.keys() - found.keys():
-            self._take(record, b"", self._held[record].version, told=True)
+            self._apply(record, b"", self._held[record].version, from_watch=True)
         for record, item in found.items():
-            self._take(record, item.value, item.version, told=True)
+            self._apply(record, item.value, item.version, from_watch=True)
         assert since is not None, "there is a first page"
         return since
 
-    def _take(self, record: str, value: bytes, version: int, *, told: bool = False) -> None:
-        """Note a record; empty: it was deleted.
+    def _apply(self, record: str, value: bytes, version: int, *, from_watch: bool = False) -> None:
+        """Apply a change of a record; an empty value is a deletion.
 
-        Until the change itself is told, a deletion is remembered: an earlier change may be told after it.
+        A deletion leaves a tombstone until its own event arrives, because older events may arrive first.
         """
         old = self._held.get(record)
         if old is not None and old.version > version:
@@ -258,7 +258,7 @@ class Usage:
         if size.isdigit():
             self._held[record] = _Held(key, int(size), version)
             self._add({key: int(size)})
-        elif told:
+        elif from_watch:
             self._held.pop(record, None)
         else:
             self._held[record] = _Held("", 0, version)

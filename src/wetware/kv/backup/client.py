@@ -1,6 +1,6 @@
 """Takes a backup from a node, and restores one through a node.
 
-Rules that hold here:
+Invariants:
 
 1. The backup file appears complete or not at all, and only its owner can read it.
 2. A running cluster may delete a blob between the snapshot and its download. The backup then takes a newer
@@ -97,7 +97,7 @@ def _replacing(path: Path) -> Iterator[BinaryIO]:
 
 
 class _Download:
-    """One backup in progress. Items wait in `spool` until all their blobs are in the file (rule 2)."""
+    """One backup in progress. Items wait in `spool` until all their blobs are in the file (invariant 2)."""
 
     def __init__(self, writer: BackupWriter, spool: BinaryIO, report: Report) -> None:
         self._writer = writer

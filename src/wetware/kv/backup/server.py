@@ -1,6 +1,6 @@
 """The node's side of backup and restore: `backup.capnp`.
 
-Rules that hold here:
+Invariants:
 
 1. A snapshot shows the store at one revision. Keys with a lease are left out: their holders do not exist in
    the restored store.
@@ -270,7 +270,7 @@ class _RestoreServer(Restore_Server):
             # Shielded: a client that disconnects now must not leave the store half replaced.
             await asyncio.shield(self._target.commit(self._floor))
             self.transfer.active = False
-        for _ in range(SWITCH_ATTEMPTS):  # other replicas of the empty store take a moment to give way
+        for _ in range(SWITCH_ATTEMPTS):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):
                 return {"revision": (await self._store.get(()))[1], "warnings": await self._warnings()}
             await asyncio.sleep(SWITCH_INTERVAL_SECONDS)

@@ -1,4 +1,4 @@
-"""Where a restore puts its items: the interface, and its implementation for the embedded engine."""
+"""The destination of a restore: the interface, and its implementation for the embedded engine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.kv.core.transaction import Item
-    from wetware.kv.store_copy import StoreCopy
+    from wetware.kv.store_copy import LocalReplica
 
 __all__ = ["EmbeddedRestore", "RestoreTarget"]
 
@@ -36,9 +36,9 @@ class RestoreTarget(Protocol):
 
 
 class EmbeddedRestore:
-    """Collects the items in memory, and founds a store with them that replaces the empty one."""
+    """Collects the items in memory, then creates a store from them that replaces the empty one."""
 
-    def __init__(self, replica: StoreCopy) -> None:
+    def __init__(self, replica: LocalReplica) -> None:
         self._replica = replica
         self._rows: dict[str, bytes] = {}
         self._size = 0
@@ -53,12 +53,12 @@ class EmbeddedRestore:
         for item in items:
             self._rows[item.key] = keyspace.ROW.pack(item.version, item.created, 0) + item.value
             self._size += key_size(item.key) + len(item.value)
-        if self._size > keyspace.BYTES:
+        if self._size > keyspace.MAX_STORE_BYTES:
             raise LimitError(
-                f"the backup exceeds the embedded store's limit of {keyspace.BYTES} bytes: use etcd",
+                f"the backup exceeds the embedded store's {keyspace.MAX_STORE_BYTES} bytes: use etcd",
                 limit="store",
                 used=self._size,
-                allowed=keyspace.BYTES,
+                allowed=keyspace.MAX_STORE_BYTES,
             )
 
     async def commit(self, floor: int) -> None:

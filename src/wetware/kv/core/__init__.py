@@ -1,1 +1,1 @@
-"""The store without I/O."""
+"""The key-value store's state machines, which do no I/O."""

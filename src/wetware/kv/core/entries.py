@@ -1,18 +1,17 @@
-"""The bytes of the store's log entries, of their outcomes, and of snapshots.
+"""The binary encoding of the store's log entries, their outcomes, and snapshots.
 
-    entry       format, kind; then the transaction, or the terms of a lease, or the leases that end
-    outcome     kind, revision; then the items that were found, or the reason for the refusal
+    entry       format, kind; then the transaction, the terms of a lease, or the leases that end
+    outcome     kind, revision; then the current items, or the reason for the rejection
     snapshot    format, revisions, counts; then leases, items, events
 
-Rules that hold here:
+Invariants:
 
-1. The first byte of an entry and of a snapshot is its format's version. A member that does not know the
-   version refuses it, and so stops, rather than apply an entry otherwise than the others do.
-2. An entry is written in the lowest version that expresses it, so that a cluster can be upgraded node by
-   node.
+1. The first byte of an entry or a snapshot is its format version. A member that does not know the version
+   stops, because it would otherwise diverge from the other members.
+2. An entry uses the lowest format that can express it, which makes rolling upgrades possible.
 
-Integers are little-endian; text and bytes stand behind their length. Cap'n Proto's messages take ten times as
-long to write and read here, and the outcome of each write waits for both.
+Integers are little-endian; text and bytes are length-prefixed. Cap'n Proto messages would take ten times as
+long to encode and decode, and every write waits for both.
 """
 
 from __future__ import annotations
@@ -46,33 +45,33 @@ _COMMIT, _GRANT, _END = range(3)
 _DONE, _FOUND, _REFUSED, _FULL = range(4)
 _ENTRY: Final = struct.Struct("<BB")  # format, kind
 _TRANSACTION: Final = struct.Struct("<QBBB")  # lease; numbers of expected keys, puts and deletes
-_EXPECTED: Final = struct.Struct("<HQ")  # bytes of the key, version
-_PUT: Final = struct.Struct("<HI")  # bytes of the key and of the value
-_DELETE: Final = struct.Struct("<H")  # bytes of the key
+_EXPECTED: Final = struct.Struct("<HQ")  # key length, version
+_PUT: Final = struct.Struct("<HI")  # key length, value length
+_DELETE: Final = struct.Struct("<H")  # key length
 _GRANTED: Final = struct.Struct("<d")
 _NUMBER: Final = struct.Struct("<Q")
 _OUTCOME: Final = struct.Struct("<BQ")  # kind, revision
 _COUNT: Final = struct.Struct("<B")
-_HEAD: Final = struct.Struct("<BQQIII")  # format, revision, last not kept; numbers of leases, items, events
-_LEASE: Final = struct.Struct("<QdB")  # number, seconds, bytes of the home
-_SIZES: Final = struct.Struct("<HI")  # bytes of the key and of the value; then `ROW`, key and value
+_HEAD: Final = struct.Struct("<BQQIII")  # format, revision, compacted revision; lease, item, event counts
+_LEASE: Final = struct.Struct("<QdB")  # number, seconds, length of the home
+_SIZES: Final = struct.Struct("<HI")  # key length, value length; then `ROW`, key and value
 _ITEM: Final = _SIZES.size + ROW.size
-_EVENT: Final = struct.Struct("<HIQB")  # bytes of the key and of the value; version, kind
-_DELETED, _PUT_THEN, _PUT_NOW = range(3)
-"""Kinds of events; the value of the last kind is that of the item."""
-_AT_ONCE: Final = 1000
-"""The most items, or events, of a snapshot that are written or read at once: a millisecond's work."""
-_PART: Final = 1 << 20
-"""The bytes behind which a part of a snapshot ends."""
+_EVENT: Final = struct.Struct("<HIQB")  # key length, value length, version, kind
+_DELETED, _PUT_OVERWRITTEN, _PUT_CURRENT = range(3)
+"""Event kinds in a snapshot. `_PUT_CURRENT` omits the value, which is the item's current one."""
+_BATCH_ITEMS: Final = 1000
+"""The maximum items or events encoded or decoded in one step: about a millisecond of work."""
+_PART_BYTES: Final = 1 << 20
+"""The size at which a part of a snapshot ends."""
 
 
 class NewerEntryError(InternalError):
-    """An entry was written by a newer version of wetware, and this version does not know it."""
+    """A log entry was written by a newer version of wetware, and this version cannot apply it."""
 
 
 # --- entries
 def commit_entry(transaction: Transaction) -> bytes:
-    """The entry of a transaction."""
+    """Encode the log entry that commits a transaction."""
     expected, puts, deletes, lease = transaction
     parts = [
         _ENTRY.pack(FORMAT, _COMMIT),
@@ -107,24 +106,24 @@ def _transaction(entry: bytes, at: int) -> Transaction:
         (size,) = _DELETE.unpack_from(entry, at)
         at += _DELETE.size + size
         deletes.append(entry[at - size : at].decode())
-    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease))  # half the time of the class
+    return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease))  # twice as fast as the class
 
 
 def grant_entry(lease: Lease) -> bytes:
-    """The entry that grants a lease."""
+    """Encode the log entry that grants a lease."""
     return _ENTRY.pack(FORMAT, _GRANT) + _GRANTED.pack(lease.seconds) + lease.home.encode()
 
 
 def end_entry(leases: Iterable[int]) -> bytes:
-    """The entry that ends leases."""
+    """Encode the log entry that ends leases."""
     return _ENTRY.pack(FORMAT, _END) + b"".join(map(_NUMBER.pack, leases))
 
 
 def apply(keyspace: Keyspace, entry: bytes) -> bytes:
-    """Apply an entry; returns the outcome in the form that `outcome_of` reads.
+    """Apply a log entry, and return its encoded outcome for `outcome_of`.
 
     Raises:
-        NewerEntryError: this version does not know the entry (rule 1).
+        NewerEntryError: this version does not know the entry's format (invariant 1).
     """
     version, kind = _ENTRY.unpack_from(entry)
     if version != FORMAT or kind > _END:
@@ -148,16 +147,16 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
 
 
 def done_at(answer: bytes) -> bytes | None:
-    """The revision of an entry that was done, as eight bytes; None for another outcome."""
+    """Return the revision of a successful outcome as eight bytes; None for any other outcome."""
     return answer[1:] if answer[0] == _DONE else None
 
 
 def outcome_of(answer: bytes) -> Committed:
-    """The outcome of an entry.
+    """Decode the outcome of a log entry.
 
     Raises:
         LimitError: the store is full.
-        RemoteError: the entry was refused; the message says why.
+        RemoteError: the entry was rejected; the message gives the reason.
     """
     kind, revision = _OUTCOME.unpack_from(answer)
     if kind == _DONE:
@@ -192,9 +191,9 @@ def _items(data: bytes) -> tuple[Item, ...]:
 
 # --- snapshots
 def snapshot_parts(state: State) -> Iterator[bytes]:
-    """A snapshot in parts, so that a loop can do other work between them."""
-    revision, _, leases, rows, (forgotten, events) = state
-    head = [_HEAD.pack(FORMAT, revision, forgotten, len(leases), len(rows), len(events))]
+    """Encode a snapshot in parts, so that the event loop can run between them."""
+    revision, _, leases, rows, (compacted, events) = state
+    head = [_HEAD.pack(FORMAT, revision, compacted, len(leases), len(rows), len(events))]
     for number, lease in leases.items():
         home = lease.home.encode()
         head += [_LEASE.pack(number, lease.seconds, len(home)), home]
@@ -202,33 +201,33 @@ def snapshot_parts(state: State) -> Iterator[bytes]:
     part: list[bytes] = []
     size = 0
     for key, row in rows.items():
-        if len(part) == 4 * _AT_ONCE or size > _PART:
+        if len(part) == 4 * _BATCH_ITEMS or size > _PART_BYTES:
             yield b"".join(part)
             part, size = [], 0
         name = key.encode()
         part += [_SIZES.pack(len(name), len(row) - ROW.size), row[: ROW.size], name, row[ROW.size :]]
         size += len(row)
     yield b"".join(part)
-    for start in range(0, len(events), _AT_ONCE):
+    for start in range(0, len(events), _BATCH_ITEMS):
         part = []
-        for key, value, version in events[start : start + _AT_ONCE]:
+        for key, value, version in events[start : start + _BATCH_ITEMS]:
             now = rows.get(key)
             name, content = key.encode(), b""
             if value is None:
                 kind = _DELETED
             elif now is not None and ROW.unpack_from(now)[0] == version:
-                kind = _PUT_NOW
+                kind = _PUT_CURRENT
             else:
-                kind, content = _PUT_THEN, value
+                kind, content = _PUT_OVERWRITTEN, value
             part += [_EVENT.pack(len(name), len(content), version, kind), name, content]
         yield b"".join(part)
 
 
 def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
-    """The state of a snapshot, whose bytes begin at `start`; yields after each part, for a loop's other work.
+    """Decode the snapshot at offset `start`, yielding between parts so that the event loop can run.
 
     Raises:
-        RemoteError: the bytes are no complete snapshot.
+        RemoteError: the snapshot is damaged or incomplete.
     """
     if data[start : start + 1] != bytes([FORMAT]):
         raise RemoteError("the store's snapshot was written by a newer version of wetware: upgrade this node")
@@ -236,17 +235,17 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
     events: list[tuple[str, bytes | None, int]] = []
     rows: dict[str, bytes] = {}
     try:
-        _, revision, forgotten, lease_count, item_count, event_count = _HEAD.unpack_from(data, start)
+        _, revision, compacted, lease_count, item_count, event_count = _HEAD.unpack_from(data, start)
         at = start + _HEAD.size
         for _ in range(lease_count):
             number, seconds, size = _LEASE.unpack_from(data, at)
             at += _LEASE.size + size
             leases[number] = Lease(seconds, data[at - size : at].decode())
-        began = at
-        for first in range(0, item_count, _AT_ONCE):
-            at = _read_rows(data, at, min(_AT_ONCE, item_count - first), rows)
+        rows_start = at
+        for first in range(0, item_count, _BATCH_ITEMS):
+            at = _read_rows(data, at, min(_BATCH_ITEMS, item_count - first), rows)
             yield
-        total = at - began - item_count * _ITEM
+        total = at - rows_start - item_count * _ITEM
         for _ in range(event_count):
             size, value_size, version, kind = _EVENT.unpack_from(data, at)
             middle = at + _EVENT.size + size
@@ -254,17 +253,17 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
             key = data[middle - size : middle].decode()
             value = None
             if kind != _DELETED:
-                value = rows[key][ROW.size :] if kind == _PUT_NOW else data[middle:at]
+                value = rows[key][ROW.size :] if kind == _PUT_CURRENT else data[middle:at]
             events.append((key, value, version))
     except (struct.error, UnicodeDecodeError, KeyError):
-        raise RemoteError("the store's snapshot is damaged or cut off") from None
+        raise RemoteError("the store's snapshot is damaged or truncated") from None
     if at != len(data) or len(rows) != item_count:
-        raise RemoteError("the store's snapshot has another length than it says")
-    return State(revision, total, leases, rows, (forgotten, events))
+        raise RemoteError("the store's snapshot is damaged: its length does not match its header")
+    return State(revision, total, leases, rows, (compacted, events))
 
 
 def _read_rows(data: bytes, at: int, count: int, rows: dict[str, bytes]) -> int:
-    """Read `count` items from a position on; returns the position behind them."""
+    """Decode `count` items at offset `at` into `rows`, and return the offset after them."""
     head, sizes = _ITEM, _SIZES.size
     for _ in range(count):
         size, value_size = _SIZES.unpack_from(data, at)

@@ -1,19 +1,17 @@
-"""The keys of a store with their values, versions and leases, and the events that watches read.
+"""The store's state: keys with their values, versions and leases, and the events that watches read.
 
-Rules that hold here:
+Invariants:
 
-1. Each change gets the next revision. An item's version is the revision of its last write; 0 stands for a key
-   that does not exist (test_a_version_is_the_revision_of_the_last_write).
-2. A transaction is done whole or not at all: it compares the versions of keys first, and writes nothing where
-   one differs (test_a_transaction_compares_first).
-3. A lease is numbered by the revision that granted it, so numbers grow. Its end deletes the keys that were
-   last written with it (test_the_end_of_a_lease_deletes_its_keys).
-4. Of the events the newest are kept, up to `EVENTS` and `EVENT_BYTES`, through snapshots, too; a reader of
-   older ones is refused, never served with a gap (test_a_watch_from_before_the_kept_events).
-5. The same changes in the same order lead to the same state, and to the same answers, on every member.
-   Nothing here depends on time: the end of a lease is a change like any other.
+1. Each change gets the next revision. An item's version is the revision of its last write; version 0 means
+   that the key does not exist.
+2. A transaction is atomic: it compares versions first, and writes nothing if one differs.
+3. A lease's number is the revision that granted it. Ending it deletes the keys last written with it.
+4. The newest events are retained, also in snapshots, up to `MAX_EVENTS` and `MAX_EVENT_BYTES`. A watch that
+   needs older ones fails; it never skips events.
+5. The same changes in the same order give the same state and results on every member. Nothing here depends on
+   time: the end of a lease is an ordinary change.
 
-No I/O. The named tests are in `tests/kv/test_keyspace.py`.
+No I/O. Tests: `tests/kv/test_keyspace.py`.
 """
 
 from __future__ import annotations
@@ -40,32 +38,31 @@ from wetware.kv.core.transaction import (
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-__all__ = ["BYTES", "EVENTS", "EVENT_BYTES", "ROW", "Keyspace", "State"]
+__all__ = ["MAX_EVENTS", "MAX_EVENT_BYTES", "MAX_STORE_BYTES", "ROW", "Keyspace", "State"]
 
-EVENTS = 10_000
-EVENT_BYTES = 32 << 20
-"""The most bytes of the values of kept events."""
-BYTES = 1 << 30
-"""The most bytes of all keys and values."""
+MAX_EVENTS = 10_000
+MAX_EVENT_BYTES = 32 << 20
+"""The maximum total size of the values in retained events."""
+MAX_STORE_BYTES = 1 << 30
+"""The maximum total size of all keys and values."""
 
 ROW: Final = struct.Struct("<QQQ")
-"""The head before the value of an item: its version, `created` and lease.
+"""The header before an item's value: its version, `created` and lease.
 
-An item is one object of bytes: an `Item` with its numbers would take 160 bytes more, and the time of the
-garbage collector.
+Each item is a single bytes object. An `Item` would take 160 more bytes, and slow down garbage collection.
 """
-_HEAD: Final = 24
+_HEADER_BYTES: Final = 24
 
 
 class State(NamedTuple):
-    """The whole of a store.
+    """The complete state of a store.
 
     Attributes:
-        revision: the number of the last change.
-        size: the bytes of all keys and values.
-        leases: the leases that have not ended.
-        rows: the items by key, in no order: `ROW`, then the value.
-        events: the revision of the last event that is not kept, and the fields of all kept events.
+        revision: the revision of the last change.
+        size: the total bytes of all keys and values.
+        leases: the active leases.
+        rows: the items by key, unordered: `ROW`, then the value.
+        events: the revision of the last compacted event, and the fields of all retained events.
     """
 
     revision: int
@@ -81,16 +78,16 @@ def _version(event: tuple[str, bytes | None, int]) -> int:
 
 def _item(key: str, row: bytes) -> Item:
     version, created, lease = ROW.unpack_from(row)
-    return Item(key, row[_HEAD:], version, created, lease)
+    return Item(key, row[_HEADER_BYTES:], version, created, lease)
 
 
 class Keyspace:
-    """The state of a store.
+    """The state machine of a store.
 
     Attributes:
-        revision: the number of the last change.
-        size: the bytes of all keys and values.
-        leases: the leases that have not ended, by their numbers.
+        revision: the revision of the last change.
+        size: the total bytes of all keys and values.
+        leases: the active leases, by number.
     """
 
     def __init__(self) -> None:
@@ -102,15 +99,15 @@ class Keyspace:
         self._leased: dict[int, set[str]] = {}
         self._events: list[tuple[str, bytes | None, int]] = []
         self._event_bytes = 0
-        self._forgotten = 0
-        """The revision of the last event that is not kept."""
+        self._compacted = 0
+        """The revision of the newest event that was dropped."""
 
     def __len__(self) -> int:
         return len(self._rows)
 
     # --- changes
     def commit(self, transaction: Transaction) -> Committed:
-        """Commit a transaction (rule 2).
+        """Commit a transaction atomically.
 
         Raises:
             RemoteError: the transaction's lease has ended.
@@ -122,19 +119,19 @@ class Keyspace:
                 found = [item for one in expected if (item := self.get(one)) is not None]
                 return Committed(done=False, revision=self.revision, found=tuple(found))
         if lease and lease not in self.leases:
-            raise RemoteError(f"lease {lease} has ended: what it held may belong to another holder by now")
+            raise RemoteError(f"lease {lease} has ended: its keys may now belong to another holder")
         rows = self._rows
         growth = 0
         for key, value in puts.items():
             old = rows.get(key)
-            growth += len(value) + (key_size(key) if old is None else _HEAD - len(old))
-        if growth > 0 and self.size + growth > BYTES:
+            growth += len(value) + (key_size(key) if old is None else _HEADER_BYTES - len(old))
+        if growth > 0 and self.size + growth > MAX_STORE_BYTES:
             raise LimitError(
-                f"the store is full, with {BYTES} bytes of keys and values: delete some, or keep large "
+                f"the store is full (limit: {MAX_STORE_BYTES} bytes): delete keys, or store large "
                 "values as blobs",
                 limit="store",
                 used=self.size,
-                allowed=BYTES,
+                allowed=MAX_STORE_BYTES,
             )
         gone = [key for key in deletes if key in rows]
         if puts or gone:
@@ -148,7 +145,7 @@ class Keyspace:
             else:
                 _, created, held = ROW.unpack_from(old)
                 if held:
-                    self._free(key, held)
+                    self._detach(key, held)
             rows[key] = ROW.pack(revision, created, lease) + value
             if lease:
                 self._leased.setdefault(lease, set()).add(key)
@@ -156,16 +153,16 @@ class Keyspace:
             self._event_bytes += len(value)
         self.size += growth
         self._delete(gone)
-        return tuple.__new__(Committed, (True, revision, ()))  # half the time of the class
+        return tuple.__new__(Committed, (True, revision, ()))  # twice as fast as the class
 
     def grant(self, lease: Lease) -> int:
-        """Grant a lease; returns its number (rule 3)."""
+        """Grant a lease, and return its number."""
         self.revision += 1
         self.leases[self.revision] = lease
         return self.revision
 
     def end(self, leases: Iterable[int]) -> None:
-        """End leases, and delete the keys written with them; leases that have ended already are ignored."""
+        """End leases, and delete their keys. Leases that have already ended are ignored."""
         ended = [lease for lease in leases if self.leases.pop(lease, None) is not None]
         keys = sorted([key for lease in ended for key in self._leased.get(lease, ())])
         if keys:
@@ -173,46 +170,46 @@ class Keyspace:
             self._delete(keys)
 
     def _delete(self, keys: Sequence[str]) -> None:
-        """Delete keys that exist, and drop the oldest events."""
+        """Delete existing keys, and compact the event history if it is too large."""
         for key in keys:
             row = self._rows.pop(key)
             self._keys.remove(key)
-            self.size -= len(row) - _HEAD + key_size(key)
+            self.size -= len(row) - _HEADER_BYTES + key_size(key)
             _, _, held = ROW.unpack_from(row)
             if held:
-                self._free(key, held)
+                self._detach(key, held)
             self._events.append((key, None, self.revision))
-        # events are dropped rarely, a fifth of them at once: dropping moves all that are kept
-        if len(self._events) > 1.25 * EVENTS or self._event_bytes > 1.25 * EVENT_BYTES:
+        # Compact rarely, a fifth at a time: each deletion from the list moves all retained events.
+        if len(self._events) > 1.25 * MAX_EVENTS or self._event_bytes > 1.25 * MAX_EVENT_BYTES:
             kept = size = 0
-            while kept < EVENTS and size <= EVENT_BYTES:
+            while kept < MAX_EVENTS and size <= MAX_EVENT_BYTES:
                 kept += 1
                 size += len(self._events[-kept][1] or b"")
-            self._forgotten = self._events[-kept][2]
-            cut = self._place(self._forgotten)  # the events of one revision go together
+            self._compacted = self._events[-kept][2]
+            cut = self._events_until(self._compacted)  # drop all events of a revision together
             self._event_bytes -= sum([len(value or b"") for _, value, _ in self._events[:cut]])
             del self._events[:cut]
 
-    def _free(self, key: str, lease: int) -> None:
-        """Take a key that is replaced or deleted from its lease."""
+    def _detach(self, key: str, lease: int) -> None:
+        """Detach an overwritten or deleted key from its lease."""
         keys = self._leased[lease]
         keys.discard(key)
         if not keys:
             del self._leased[lease]
 
-    # --- questions
+    # --- reads
     def version(self, key: str) -> int:
-        """The version of a key; 0 where it does not exist."""
+        """Return the version of a key; 0 if it does not exist."""
         row = self._rows.get(key)
         return 0 if row is None else ROW.unpack_from(row)[0]
 
     def get(self, key: str) -> Item | None:
-        """The item of a key; None where the key does not exist."""
+        """Return the item of a key; None if it does not exist."""
         row = self._rows.get(key)
         return None if row is None else _item(key, row)
 
     def page(self, prefix: str, after: str = "", limit: int = PAGE) -> tuple[list[Item], bool]:
-        """The items whose keys begin with `prefix` and follow `after`, by key; whether there are more."""
+        """Return a page of the items with `prefix` after the key `after`, and whether more follow."""
         found: list[Item] = []
         size = 0
         start, inclusive = (prefix, True) if after < prefix else (after, False)
@@ -220,28 +217,30 @@ class Keyspace:
             if not key.startswith(prefix):
                 break
             row = self._rows[key]
-            size += len(row) - _HEAD
+            size += len(row) - _HEADER_BYTES
             if found and (len(found) >= limit or size > MAX_TRANSACTION):
                 return found, True
             found.append(_item(key, row))
         return found, False
 
     def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """The events after a revision, of keys that begin with `prefix`, oldest first.
+        """Return the events after revision `since` for keys with `prefix`, oldest first.
 
-        The second value is the revision up to which they are complete.
+        The second result is the revision up to which the events are complete.
 
         Raises:
-            CompactedError: some of the events are not kept any more.
+            CompactedError: some of the events were compacted.
         """
-        if since < self._forgotten:
+        if since < self._compacted:
             raise CompactedError(
-                f"the events after version {since} are not kept any more, those after {self._forgotten} are: "
+                f"the events after version {since} were compacted, up to {self._compacted}: "
                 "get the store's revision, read the items, then watch since that revision"
             )
         found: list[Event] = []
         size = 0
-        for at in range(self._place(since), len(self._events)):  # `islice` would step over all before
+        for at in range(
+            self._events_until(since), len(self._events)
+        ):  # `islice` would iterate from the start
             key, value, version = self._events[at]
             if found and (len(found) >= PAGE or size > MAX_TRANSACTION) and version != found[-1].version:
                 return found, found[-1].version
@@ -250,13 +249,13 @@ class Keyspace:
                 size += len(value or b"")
         return found, self.revision
 
-    def _place(self, revision: int) -> int:
-        """The number of kept events up to a revision."""
+    def _events_until(self, revision: int) -> int:
+        """Return the number of retained events up to and including a revision."""
         return bisect_right(self._events, revision, key=_version)
 
-    # --- the whole
+    # --- snapshots
     def items(self) -> list[Item]:
-        """All items, by key."""
+        """Return all items in key order."""
         return [_item(key, self._rows[key]) for key in self._keys]
 
     def frozen_items(self) -> Iterator[Item]:
@@ -265,18 +264,18 @@ class Keyspace:
         return (_item(key, rows[key]) for key in keys)
 
     def state(self) -> State:
-        """A copy of the whole state, which later changes do not affect; 30 ms for a million items."""
-        events = self._forgotten, self._events.copy()
+        """Return a copy of the state that later changes do not affect. Takes 30 ms for a million items."""
+        events = self._compacted, self._events.copy()
         return State(self.revision, self.size, self.leases.copy(), self._rows.copy(), events)
 
     def skip(self, revisions: int) -> None:
         """Skip revisions. Watches that started earlier fail: they may have seen changes that are lost."""
-        self.revision = self._forgotten = self.revision + revisions
+        self.revision = self._compacted = self.revision + revisions
         self._events, self._event_bytes = [], 0
 
     def restore(self, state: State) -> None:
-        """Replace the whole state by a saved one, which is used up."""
-        self.revision, self.size, self.leases, self._rows, (self._forgotten, self._events) = state
+        """Replace the state with a saved one. The caller must not use `state` afterwards."""
+        self.revision, self.size, self.leases, self._rows, (self._compacted, self._events) = state
         self._event_bytes = sum([len(value or b"") for _, value, _ in self._events])
         self._keys = SortedList(self._rows)
         self._leased = {}

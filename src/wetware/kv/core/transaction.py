@@ -1,4 +1,4 @@
-"""The data of a store: items, events, transactions and their outcomes. Guests use it, too."""
+"""The store's data types: items, events, transactions and their outcomes. Guests use them too."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ __all__ = ["MAX_KEY", "MAX_KEYS", "MAX_TRANSACTION", "PAGE", "VERSION_GAP"]
 __all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Transaction", "key_size"]
 
 MAX_KEY: Final = 1024
-"""The most bytes of a key."""
+"""The maximum length of a key, in bytes."""
 MAX_KEYS: Final = 128
-"""The most keys that one transaction compares, writes and deletes; etcd's default."""
+"""The maximum number of keys that one transaction compares, writes and deletes; etcd's default."""
 MAX_TRANSACTION: Final = 1 << 20
-"""The most bytes of all keys and values of a transaction; etcd takes 1.5 MiB with its own overhead."""
+"""The maximum bytes of keys and values in a transaction. etcd accepts 1.5 MiB, including its overhead."""
 PAGE: Final = 1000
-"""The most items, or events, of one answer; `MAX_TRANSACTION` bounds their bytes."""
+"""The maximum number of items or events in one response. `MAX_TRANSACTION` limits their bytes."""
 VERSION_GAP: Final = 1_000_000_000
 """Versions that a restore or a recovery skips: the old store may have issued them as fencing tokens."""
 
 
 class CompactedError(RemoteError):
-    """The error of a watch whose first events are not kept any more: read the items anew."""
+    """A watch needs events that are no longer retained. Read the items again, then restart the watch."""
 
 
 class Item(NamedTuple):
@@ -33,7 +33,7 @@ class Item(NamedTuple):
         key: text of 1 to 1,024 bytes.
         value: bytes.
         version: the revision of the key's last write.
-        created: the revision at which the key began to exist.
+        created: the revision at which the key was created.
         lease: the lease whose end deletes the key; 0 for none.
     """
 
@@ -56,7 +56,7 @@ class Lease(NamedTuple):
     """The terms of a lease.
 
     Attributes:
-        seconds: the time for which the lease lasts while its home cannot be reached.
+        seconds: how long the lease lasts while its home is unreachable.
         home: the peer id of the node that serves the lease's holder; empty outside a cluster.
     """
 
@@ -65,13 +65,13 @@ class Lease(NamedTuple):
 
 
 class Transaction(NamedTuple):
-    """Writes that happen together, if the versions of some keys are as expected.
+    """Writes that are applied atomically, if some keys have the expected versions.
 
     Attributes:
-        expected: the version that each of these keys has to have; 0: the key does not exist.
+        expected: the required version of each key; 0 means that the key must not exist.
         puts: the keys to write, with their new values.
         deletes: the keys to delete.
-        lease: the lease that the written keys end with; 0 for none.
+        lease: the lease to attach the written keys to; 0 for none.
     """
 
     expected: Mapping[str, int] = {}
@@ -80,7 +80,7 @@ class Transaction(NamedTuple):
     lease: int = 0
 
     def check(self) -> None:
-        """Refuse a transaction that no engine accepts.
+        """Check the limits that apply to all engines.
 
         Raises:
             LocalError: a key is empty or too long, or is written twice.
@@ -89,7 +89,7 @@ class Transaction(NamedTuple):
         keys = [*self.expected, *self.puts, *self.deletes]
         if len(keys) > MAX_KEYS:
             raise LimitError(
-                f"a transaction names at most {MAX_KEYS} keys, and this one {len(keys)}: make several",
+                f"the transaction has {len(keys)} keys, but the maximum is {MAX_KEYS} keys: split it",
                 limit="keys of a transaction",
                 used=len(keys),
                 allowed=MAX_KEYS,
@@ -97,23 +97,23 @@ class Transaction(NamedTuple):
         size = sum(map(key_size, keys)) + sum(map(len, self.puts.values()))
         if size > MAX_TRANSACTION:
             raise LimitError(
-                f"a transaction has at most {MAX_TRANSACTION} bytes, and this one {size}: "
-                "keep large values as blobs",
+                f"the transaction has {size} bytes, but the maximum is {MAX_TRANSACTION}: "
+                "store large values as blobs",
                 limit="bytes of a transaction",
                 used=size,
                 allowed=MAX_TRANSACTION,
             )
         if self.deletes and len({*self.puts, *self.deletes}) < len(self.puts) + len(self.deletes):
-            raise LocalError("a transaction writes each key once")
+            raise LocalError("a transaction can write or delete each key only once")
 
 
 class Committed(NamedTuple):
-    """The outcome of a transaction.
+    """The outcome of a transaction. It is true if the transaction was applied.
 
     Attributes:
-        done: whether the versions were as expected, and the writes happened.
-        revision: the version of the written keys; the store's revision where none was written.
-        found: where the versions differed, the items of all expected keys that exist.
+        done: whether all versions matched, and the writes were applied.
+        revision: the version of the written keys; the store's revision if nothing was written.
+        found: if a version differed, the current items of all expected keys that exist.
     """
 
     done: bool
@@ -125,8 +125,8 @@ class Committed(NamedTuple):
 
 
 def key_size(key: str) -> int:
-    """The number of bytes of a key. Raises `LocalError` for an invalid key."""
+    """Return the length of a key in bytes. Raises `LocalError` if it is empty or too long."""
     size = len(key.encode(errors="surrogatepass"))
     if not 0 < size <= MAX_KEY:
-        raise LocalError(f"a key has 1 to {MAX_KEY} bytes, and not {size}")
+        raise LocalError(f"invalid key of {size} bytes: keys must have 1 to {MAX_KEY} bytes")
     return size

@@ -4,7 +4,7 @@
 with `watches`, `restore` and `compaction`; `numbering` maps etcd's revisions to the store's versions.
 """
 
-from wetware.kv.etcd.address import EtcdPlace
+from wetware.kv.etcd.address import EtcdAddress
 from wetware.kv.etcd.engine import EtcdEngine
 
-__all__ = ["EtcdEngine", "EtcdPlace"]
+__all__ = ["EtcdAddress", "EtcdEngine"]

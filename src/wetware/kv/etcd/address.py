@@ -10,14 +10,14 @@ from wetware.base.units import parse_duration
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import LocalError
 
-__all__ = ["EtcdPlace"]
+__all__ = ["EtcdAddress"]
 
 DEFAULT_PORT: Final = 2379
 MIN_RETENTION_SECONDS: Final = 60.0
 _FILES: Final = ("ca", "cert", "key")
 
 
-class EtcdPlace(NamedTuple):
+class EtcdAddress(NamedTuple):
     """The address of an etcd cluster, with the credentials for it.
 
     Attributes:

@@ -1,6 +1,6 @@
 """Calls to an etcd cluster, with failover between its members.
 
-Rules that hold here:
+Invariants:
 
 1. One member serves all calls. It is probed with a linearizable read; if that fails or is late, all members
    are probed, and the first to respond takes over. gRPC's keep-alive cannot do this: etcd allows one ping in
@@ -24,7 +24,7 @@ from wetware.kv.etcd.member import Member, NotSentError
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
-    from wetware.kv.etcd.address import EtcdPlace
+    from wetware.kv.etcd.address import EtcdAddress
 
 __all__ = ["Connection"]
 
@@ -49,12 +49,12 @@ class Connection:
     """The connection to an etcd cluster.
 
     Args:
-        place: the cluster's address.
+        address: the cluster's address.
         probe: makes a linearizable read at a member, and returns the Raft term.
     """
 
-    def __init__(self, place: EtcdPlace, probe: Callable[[Member], Awaitable[int]]) -> None:
-        self._members = [Member(endpoint, place) for endpoint in place.endpoints]
+    def __init__(self, address: EtcdAddress, probe: Callable[[Member], Awaitable[int]]) -> None:
+        self._members = [Member(endpoint, address) for endpoint in address.endpoints]
         self._probe = probe
         self._current: Member | None = None
         self._healthy = False
@@ -86,7 +86,7 @@ class Connection:
 
     # --- calls
     async def call(self, request: Callable[[Member], Awaitable[T]], *, idempotent: bool = True) -> T:
-        """Make a request at a healthy member (rule 3). Raises `BrokenError` if there is none in time."""
+        """Make a request at a healthy member (invariant 3). Raises `BrokenError` if there is none in time."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + CALL_TIMEOUT_SECONDS
         while True:
@@ -122,7 +122,7 @@ class Connection:
             self._pending.pop(timeout, None)
 
     def interrupt(self) -> None:
-        """Interrupt all pending calls (rule 2)."""
+        """Interrupt all pending calls (invariant 2)."""
         now = asyncio.get_running_loop().time()
         for timeout, grace in self._pending.items():
             if not timeout.expired():

@@ -1,6 +1,6 @@
 """The `Engine` interface on etcd.
 
-Rules that hold here:
+Invariants:
 
 1. All keys are below `wetware/NAMESPACE/`, so an etcd user needs rights to that prefix only.
 2. A lease's number is the version of a write of its own, and is also its id in etcd. So numbers grow.
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
     from wetware.kv.core.transaction import Event, Item, Lease, Transaction
-    from wetware.kv.etcd.address import EtcdPlace
+    from wetware.kv.etcd.address import EtcdAddress
     from wetware.kv.etcd.member import Member
     from wetware.kv.etcd.numbering import Numbering
 
@@ -48,7 +48,7 @@ class EtcdEngine:
     """A store in etcd; an `Engine`.
 
     Args:
-        place: the address of the etcd cluster.
+        address: the address of the etcd cluster.
         ns: the namespace of the wetware cluster.
 
     Attributes:
@@ -56,11 +56,11 @@ class EtcdEngine:
         compactor: limits etcd's history.
     """
 
-    def __init__(self, place: EtcdPlace, ns: str) -> None:
-        self.keys = EtcdKeyspace(place, ns)
+    def __init__(self, address: EtcdAddress, ns: str) -> None:
+        self.keys = EtcdKeyspace(address, ns)
         self._watches = Watches(self.keys)
         self._held: dict[int, asyncio.Task[None]] = {}
-        self.compactor = Compactor(self.keys, place.retention)
+        self.compactor = Compactor(self.keys, address.retention)
         self._compacting = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
     async def close(self) -> None:

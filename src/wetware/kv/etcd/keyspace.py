@@ -18,7 +18,7 @@ from wetware.kv.etcd.numbering import MARKER, Numbering, index_key, look_up
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from wetware.kv.etcd.address import EtcdPlace
+    from wetware.kv.etcd.address import EtcdAddress
     from wetware.kv.etcd.member import Member
 
 __all__ = ["NUMBERING_TTL_SECONDS", "EtcdKeyspace"]
@@ -37,9 +37,9 @@ class EtcdKeyspace:
         highest_revision: the highest revision that etcd has reported.
     """
 
-    def __init__(self, place: EtcdPlace, ns: str) -> None:
+    def __init__(self, address: EtcdAddress, ns: str) -> None:
         self.rpc: Any = libraries()[1]
-        self.connection = Connection(place, self._read_marker)
+        self.connection = Connection(address, self._read_marker)
         self.numbering = Numbering()
         self.highest_revision = 0
         self._root = f"wetware/{ns}/".encode()
@@ -82,7 +82,7 @@ class EtcdKeyspace:
 
     # --- transactions
     async def txn(self, *, idempotent: bool = True, **parts: Any) -> Any:
-        """Run a transaction, whatever the marker says."""
+        """Run a transaction without comparing the marker."""
         request = self.rpc.TxnRequest(**parts)
         return await self.connection.call(
             lambda member: member.kv.Txn(request, metadata=member.metadata), idempotent=idempotent

@@ -12,7 +12,7 @@ from wetware.kv.core.transaction import CompactedError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.kv.etcd.address import EtcdPlace
+    from wetware.kv.etcd.address import EtcdAddress
 
 __all__ = ["LeaseExistsError", "Member", "NotSentError", "check_setup", "libraries"]
 
@@ -50,9 +50,9 @@ def libraries() -> tuple[Any, Any]:
     return grpc, aetcd.rpc
 
 
-def check_setup(place: EtcdPlace) -> None:
+def check_setup(address: EtcdAddress) -> None:
     """Raise `LocalError` if a TLS file is unreadable or the client library is missing."""
-    for path in filter(None, place.tls or ()):
+    for path in filter(None, address.tls or ()):
         _read(path)
     libraries()
 
@@ -64,9 +64,9 @@ class Member:
         metadata: the gRPC metadata that each request must carry.
     """
 
-    def __init__(self, endpoint: str, place: EtcdPlace) -> None:
+    def __init__(self, endpoint: str, address: EtcdAddress) -> None:
         self.endpoint = endpoint
-        self._place = place
+        self._address = address
         self._grpc, self._rpc = libraries()
         self._token = ""
         self._logging_in = asyncio.Lock()
@@ -75,10 +75,10 @@ class Member:
     def open(self) -> None:
         """Create a new channel; the caller closes the previous one. Certificates are read again."""
         target = f"dns:///{self.endpoint}"
-        if self._place.tls is None:
+        if self._address.tls is None:
             self.channel = self._grpc.aio.insecure_channel(target, options=_OPTIONS)
         else:
-            ca, certificate, key = (_read(path) if path else None for path in self._place.tls)
+            ca, certificate, key = (_read(path) if path else None for path in self._address.tls)
             credentials = self._grpc.ssl_channel_credentials(ca, key, certificate)
             self.channel = self._grpc.aio.secure_channel(target, credentials, options=_OPTIONS)
         self.kv = self._rpc.KVStub(self.channel)
@@ -104,15 +104,15 @@ class Member:
         """
         logins, stale = 0, ""
         while True:
-            if self._place.user is not None and self._token == stale:
-                await self._log_in(stale, *self._place.user)
+            if self._address.user is not None and self._token == stale:
+                await self._log_in(stale, *self._address.user)
             stale = self._token
             try:
                 return await request(self)
             except self._grpc.aio.AioRpcError as error:
                 expired = any(text in (error.details() or "") for text in _LOGIN_EXPIRED)
                 logins += 1
-                if not expired or self._place.user is None or logins > MAX_LOGINS_PER_CALL:
+                if not expired or self._address.user is None or logins > MAX_LOGINS_PER_CALL:
                     raise _translated(error) from None
 
     async def _log_in(self, stale: str, name: str, password: str) -> None:
@@ -126,14 +126,14 @@ class Member:
                 if error.code().name in _UNAVAILABLE:
                     raise NotSentError(error.details()) from None
                 raise LocalError(
-                    f"etcd at {self.endpoint} does not let {name!r} in: {error.details()}"
+                    f"etcd at {self.endpoint} rejected the login of {name!r}: {error.details()}"
                 ) from None
 
 
 def _translated(error: Any) -> WetwareError:
     code, details = error.code().name, error.details() or ""
     if code == "NOT_FOUND" and "lease" in details:
-        return RemoteError("the lease has ended: what it held may belong to another holder by now")
+        return RemoteError("the lease has ended: its keys may now belong to another holder")
     if "lease already exists" in details:
         return LeaseExistsError(details)
     if "has been compacted" in details:

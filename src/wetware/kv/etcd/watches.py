@@ -1,6 +1,6 @@
 """Watches of a store in etcd.
 
-Rules that hold here:
+Invariants:
 
 1. A call of `events` continues the stream that served the previous call, which saves a round trip.
 2. etcd splits large responses into fragments, so a watch far behind takes little memory. The events of one
