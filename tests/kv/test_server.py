@@ -130,7 +130,7 @@ async def test_leases_of_an_account_are_bounded(service, monkeypatch):
 
 async def test_pending_write_fails_when_the_quorum_is_lost(monkeypatch):
     class Lost:
-        def begin(self, _transaction, context, render):
+        def begin(self, _transaction, context, render, _latency):
             return DeferredAnswer(context, None, render)
 
         async def get(self, keys):
