@@ -94,7 +94,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A replica has failed, or its data was set aside. See `ww kv status`.
+          summary: A replica has failed or was set aside, or a node is missing from the policy. See `ww kv status`.
 
   - name: wetware-node
     rules:

@@ -47,6 +47,16 @@ async def test_clock_skew_is_reported(health, monkeypatch, offset):
     assert (state, found.startswith("the clock of this machine")) == ("wrong", offset < 0)
 
 
+async def test_node_that_is_missing_from_the_policy_is_reported_with_its_full_id(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada='grant = "all"') as cluster:
+        missing = cluster.node_keys.pop().peer
+        cluster.clusters[0].use_policy(cluster.policy())
+        health = ClusterHealth(Fleet((await cluster.login("ada")).client, [], 60.0))
+        await health.refresh()
+        state, found, _ = await CLUSTER_CHECKS["store"](health)
+    assert (state, f'[accounts."{missing}"]' in found) == ("wrong", True)
+
+
 async def test_node_without_a_version_is_shown_as_older(health):
     health.fleet.rows.append(NodeRow("12D3KooWelderly", 1, "host"))
     state, found, _ = await CLUSTER_CHECKS["node versions"](health)

@@ -135,7 +135,8 @@ class ClusterHealth:
     def store_problems(self, status: Status) -> list[dict[str, Any]]:
         """Return the problems in a status of the key-value store."""
         title = "The key-value store needs attention"
-        found = [problem("store", title, self.with_names(text), "store") for text in status.problems]
+        # Peer ids are not replaced here, because remedies contain policy entries to copy.
+        found = [problem("store", title, text, "store") for text in status.problems]
         voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
         lost = [self.name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
         if lost:

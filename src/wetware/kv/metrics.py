@@ -19,13 +19,15 @@ __all__ = ["store_metrics"]
 
 def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric]:
     """Return the write latency and, if this node has a replica, the state of the Raft group."""
+    operations = store.service.operations
+    warnings = [] if operations is None else operations.report()["problems"]
     metrics = [
         Metric(
             "store_write_duration_seconds",
             "Latency of the writes that this node has completed.",
             store.service.write_seconds,
         ),
-        Metric("store_warnings", "Failures and set-aside data of the replica.", len(store.own.problems())),
+        Metric("store_warnings", "Warnings of `ww kv status` about this node.", len(warnings)),
     ]
     engine = store.own.engine
     if engine is None:

@@ -104,6 +104,7 @@ export function overview(route, state) {
   return [
     heading([], total || questions.length ? "Needs attention" : "Nothing needs attention"),
     state.mode === "local" && muted("No node runs here. Start one with ", code("ww start"), ", then restart ", code("ww ui"), " to see the cluster."),
+    state.totals === null && !state.counts.monitor && muted("Jobs, services and functions are not checked: this account lacks the grant ", code("jobs"), "."),
     total > 0 && problemList(first),
     total > first.length && h("p", null, link(`${number(total - first.length)} more`, ["problems"])),
     questions.length > 0 && section("Waiting for your approval",
