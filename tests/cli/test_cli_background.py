@@ -56,6 +56,7 @@ def test_detached_nodes_can_be_listed_stopped_and_their_logs_read(fleet, detache
     several = fleet.ww("stop", code=2)
     assert b"2 nodes run on this machine" in several.stderr
     until(lambda: len(fleet.ask("ls")["nodes"]) == 2)
+    assert b"at least 4 characters" in fleet.ww("stop", one["peer"][8:11], code=2).stderr
     assert fleet.ask("stop", "anna") == {"stopped": [one["peer"]]}
     events = [
         json.loads(line) for line in fleet.ww("logs", "--node", one["peer"], code=0).stdout.splitlines()

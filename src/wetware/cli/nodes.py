@@ -186,11 +186,11 @@ class NoNodeError(CommandError):
     """No node in the cluster has the given name."""
 
 
-def find_node(name: str, rows: Iterable[NodeRow]) -> NodeRow:
+def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> NodeRow:
     """Find the node that a name refers to.
 
     The name can be a full peer id, a prefix of the part after 12D3KooW, a prefix of the server number, a host
-    name, or the node's `name` metadata.
+    name, or the node's `name` metadata. A prefix must have at least `min_prefix` characters.
 
     Raises:
         NoNodeError: no node matches.
@@ -204,6 +204,8 @@ def find_node(name: str, rows: Iterable[NodeRow]) -> NodeRow:
     by_prefix = [row for row in rows if row.tail.startswith(name) or f"{row.server:016x}".startswith(name)]
     if name.startswith(COMMON):
         by_prefix = [row for row in rows if row.peer.startswith(name)]
+    if len(name) < min_prefix:
+        by_prefix = []
     for found in (named, by_prefix):
         if len(found) == 1:
             return found[0]
@@ -218,7 +220,8 @@ def find_node(name: str, rows: Iterable[NodeRow]) -> NodeRow:
     raise NoNodeError(
         f"no node of the cluster is called {name!r}",
         exit_code=ExitCode.USAGE,
-        hint="`ww ls` lists the nodes; identify one by its host, its meta name, or a prefix of its id",
+        hint="`ww ls` lists the nodes; identify one by its host, its meta name, or a prefix of its id"
+        + (f" of at least {min_prefix} characters" if min_prefix > 1 else ""),
     )
 
 

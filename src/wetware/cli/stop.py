@@ -30,6 +30,8 @@ __all__ = ["Stopped", "stop"]
 
 _POLL_INTERVAL_SECONDS = 0.05
 """How often to check whether the nodes have exited."""
+_MIN_PREFIX_LENGTH = 4
+"""Without a minimum, `ww stop b` for a node that is down would stop any node whose id starts with "b"."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +106,10 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
     found = {}
     for name in names:
         by_prefix = [row for row in rows if row.tail.startswith(name) or row.peer.startswith(name)]
-        row = by_prefix[0] if len(by_prefix) == 1 else find_node(name, _rows_of_cluster(ns) or rows)
+        if len(by_prefix) == 1 and len(name) >= _MIN_PREFIX_LENGTH:
+            row = by_prefix[0]
+        else:
+            row = find_node(name, _rows_of_cluster(ns) or rows, min_prefix=_MIN_PREFIX_LENGTH)
         if row.peer not in here:
             raise CommandError(
                 f"{name} runs on another machine, {row.host}, or for another user",
