@@ -271,7 +271,7 @@ def test_snapshot_with_the_wrong_length_is_detected():
     name = next(name for name in fs.names() if name.endswith(".snapshot"))
     for contents in (fs.contents(name)[:-1], fs.contents(name) + b"x"):
         fs.put(name, contents)
-        with pytest.raises(CorruptLogError, match="another length"):
+        with pytest.raises(CorruptLogError, match="length differs"):
             opened(fs)
 
 

@@ -29,7 +29,7 @@ def test_full_disk_stops_appends_and_keeps_data():
     log.save(entries=[entry(6, size=4000)])
     before = held(log)
     fs.capacity = fs.used + 50
-    with pytest.raises(DiskFullError, match="make room, then open the log again") as caught:
+    with pytest.raises(DiskFullError, match="free some, then open the log again") as caught:
         log.save(entries=[entry(7)])
     assert isinstance(caught.value, BrokenError)
     assert caught.value.__cause__.errno == errno.ENOSPC

@@ -61,7 +61,7 @@ def test_size_and_number_are_bounded_and_a_newer_one_replaces_the_older():
         incoming(max_size=1000).begin(head())
     arriving = incoming()
     first, second = arriving.begin(head(2)), arriving.begin(head(3))
-    with pytest.raises(OverloadedError, match="arrive already"):
+    with pytest.raises(OverloadedError, match="already being received"):
         arriving.begin(head(4))
     again = arriving.begin(head(2))
     assert (first.closed, second.closed, again.closed) == (True, False, False)

@@ -1,1 +1,1 @@
-"""Consensus: a core without I/O, a durable log, a node over Cap'n Proto."""
+"""Raft consensus: an I/O-free core, a durable log, and a node that runs over Cap'n Proto."""

@@ -1,19 +1,19 @@
-"""Client sessions: a command that is proposed twice takes effect once.
+"""Client sessions, which deduplicate commands so that a retry takes effect only once.
 
-A client that hears no answer must ask again, perhaps another node, and cannot know whether its first attempt
-is in the log. So every command carries a session and a number, and each replica remembers, as part of the
-replicated state, its answer to each (Raft thesis, section 6.3).
+A client that gets no response must retry, possibly on another node, without knowing whether its first attempt
+is in the log. So every command carries a session id and a sequence number, and each replica records the
+result as part of the replicated state (Raft thesis, section 6.3).
 
-Rules that hold here:
+Invariants:
 
-1. No I/O, no clock, no chance: the log alone decides the outcome of a command, so it is the same everywhere,
-   and a snapshot carries it on.
-2. A command is executed at most once for its session and number; asked again, it gets the recorded answer.
-3. A command whose answer is no longer known is never executed: the session was closed or displaced
-   (`EXPIRED`), or the client itself said that it has the answer (`STALE`).
-4. Everything is bounded: the number of sessions (the one unused for longest in the log's order gives way),
-   and the answers kept for each (a command further ahead is refused, and may be sent again later).
-5. Commands of one session may come in any order; each is decided by itself.
+1. There is no I/O, clock or randomness. The log alone decides a command's outcome, so it is the same on every
+   replica, and snapshots preserve it.
+2. A command is executed at most once per session and sequence number. A retry gets the recorded result.
+3. A command whose result is no longer known is never executed: its session was closed or evicted (`EXPIRED`),
+   or the client has acknowledged the result (`STALE`).
+4. The number of sessions is bounded, with least-recently-used eviction in log order. So are the results per
+   session: a command beyond that is refused, and can be retried later.
+5. The commands of one session may arrive in any order.
 
 Tests: `tests/raft/test_sessions.py`, and every history of the simulator.
 """
@@ -40,7 +40,7 @@ __all__ = [
 ]
 
 _OPEN, _COMMAND, _CLOSE = 1, 2, 3
-_MAX_NONCE = 64
+_MAX_NONCE_BYTES = 64
 _COMMAND_HEAD = struct.Struct("<BQQQ")
 _CLOSE_HEAD = struct.Struct("<BQ")
 _TABLE_HEAD = struct.Struct("<I")
@@ -52,25 +52,25 @@ class Verdict(enum.Enum):
     """The outcome of an entry."""
 
     OPENED = "opened"
-    """A session began: its id is the entry's index, and the answer the nonce that it was asked for with."""
+    """A session was opened. Its id is the entry's index, and the result is the request's nonce."""
     CLOSED = "closed"
-    """The session is gone, or was not there."""
+    """The session was closed, or did not exist."""
     DONE = "done"
-    """The command was executed, now or before; the answer is the machine's."""
+    """The command was executed, now or earlier. The result is the state machine's."""
     FAILED = "failed"
-    """The command was executed, now or before, and the machine refused it; the answer is its reason."""
+    """The state machine refused the command, now or earlier. The result is its reason."""
     EXPIRED = "expired"
-    """Not executed: there is no such session (any more). Whether it was executed before is not known."""
+    """Not executed, because the session does not exist. It is unknown whether it was executed earlier."""
     STALE = "stale"
-    """Not executed again: the client has said that it has the answer."""
+    """Not executed again, because the client has acknowledged the result."""
     REFUSED = "refused"
-    """Not executed: too many answers of this session wait to be taken. May be sent again."""
+    """Not executed, because the session has too many unacknowledged results. It can be retried."""
     MALFORMED = "malformed"
-    """Not executed: the bytes are no command."""
+    """Not executed, because the bytes are not a command."""
 
 
 class Answer(NamedTuple):
-    """The answer to the proposer of the entry, if it waits at this node."""
+    """The result of an entry, for its proposer if that is waiting on this node."""
 
     verdict: Verdict
     session: int = 0
@@ -79,7 +79,7 @@ class Answer(NamedTuple):
 
 
 class Execute(NamedTuple):
-    """A command that the machine has to execute now; `Sessions.record` takes its outcome."""
+    """A command that the state machine must execute now. Pass its outcome to `Sessions.record`."""
 
     session: int
     sequence: int
@@ -89,7 +89,7 @@ class Execute(NamedTuple):
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class _Session:
-    """The state of one client: its answers to numbers above `done`. It has received those up to `done`."""
+    """One client's state: the results for sequence numbers above `done`, which it has acknowledged."""
 
     done: int = 0
     results: dict[int, tuple[bool, bytes]] = field(default_factory=dict)
@@ -99,8 +99,8 @@ class Sessions:
     """The replicated table of sessions.
 
     Args:
-        max_sessions: the number of clients that are remembered.
-        max_results: how many answers are kept for each: a client may have this many commands under way.
+        max_sessions: the number of sessions to retain.
+        max_results: the number of results to retain per session, which limits a client's in-flight commands.
             Both must be the same on all replicas.
     """
 
@@ -109,22 +109,22 @@ class Sessions:
             raise LocalError("max_sessions and max_results must be at least 1")
         self._max_sessions = max_sessions
         self._max_results = max_results
-        self._table: dict[int, _Session] = {}  # the one used last stands last
+        self._table: dict[int, _Session] = {}  # least recently used first
 
     def __len__(self) -> int:
         return len(self._table)
 
     def decide(self, index: int, data: bytes) -> Execute | Answer:
-        """The meaning of a committed entry with this data: a command to execute, or an answer.
+        """Interpret a committed entry. Return a command to execute, or the answer if there is nothing to run.
 
         Args:
             index: the entry's index.
-            data: the entry's data, as `open_session`, `ClientSession.encode` or `close_session` made it.
+            data: the entry's data, from `open_session`, `ClientSession.encode` or `close_session`.
         """
         kind = data[0] if data else 0
         if kind == _COMMAND and len(data) >= _COMMAND_HEAD.size:
             return self._decide_command(data)
-        if kind == _OPEN and len(data) <= 1 + _MAX_NONCE:
+        if kind == _OPEN and len(data) <= 1 + _MAX_NONCE_BYTES:
             self._table[index] = _Session()
             if len(self._table) > self._max_sessions:
                 del self._table[next(iter(self._table))]
@@ -140,7 +140,7 @@ class Sessions:
         session = self._table.pop(number, None)
         if session is None:
             return Answer(Verdict.EXPIRED, number, sequence)
-        self._table[number] = session  # now the one used last
+        self._table[number] = session  # now the most recently used
         if done > session.done:
             session.done = done
             for old in [known for known in session.results if known <= done]:
@@ -153,22 +153,24 @@ class Sessions:
             return Answer(Verdict.DONE if ok else Verdict.FAILED, number, sequence, result)
         if len(session.results) >= self._max_results:
             return Answer(Verdict.REFUSED, number, sequence)
-        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEAD.size :]))  # half the time
+        # twice as fast as Execute()
+        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEAD.size :]))
 
     def record(self, execute: Execute, result: bytes, *, ok: bool = True) -> Answer:
-        """Remember the outcome of a command; nothing else may be decided in between.
+        """Record a command's outcome. Call this before the next `decide`.
 
         Args:
-            execute: the command that `decide` has given.
-            result: the machine's answer, or its reason for refusing.
-            ok: whether the command was executed. A refusal must be the same on every replica.
+            execute: the command that `decide` returned.
+            result: the state machine's result, or its reason for refusing.
+            ok: whether the command succeeded. A refusal must be the same on every replica.
         """
         self._table[execute.session].results[execute.sequence] = (ok, result)
         verdict = Verdict.DONE if ok else Verdict.FAILED
-        return tuple.__new__(Answer, (verdict, execute.session, execute.sequence, result))  # half the time
+        # twice as fast as Answer()
+        return tuple.__new__(Answer, (verdict, execute.session, execute.sequence, result))
 
     def snapshot(self) -> bytes:
-        """The whole table, in its order of use; the same wherever the same entries were applied."""
+        """Serialize the table in order of use. The bytes are identical on replicas at the same index."""
         parts = [_TABLE_HEAD.pack(len(self._table))]
         for number, session in self._table.items():
             parts.append(_SESSION_HEAD.pack(number, session.done, len(session.results)))
@@ -180,7 +182,7 @@ class Sessions:
         """Restore the table from the bytes of `snapshot`.
 
         Raises:
-            RemoteError: the bytes are no table; nothing has changed.
+            RemoteError: the bytes are malformed. Nothing was changed.
         """
         table: dict[int, _Session] = {}
         try:
@@ -204,36 +206,35 @@ class Sessions:
 
 
 def open_session(nonce: bytes = b"") -> bytes:
-    """The data of an entry that begins a session. Proposed twice it begins two, of which one stays unused.
+    """Encode an entry that opens a session. If proposed twice, it opens two, and one stays unused.
 
     Args:
-        nonce: up to 64 bytes that come back with the answer, so that whoever asked knows it wherever it is
-            applied.
+        nonce: up to 64 bytes that are returned in the result, so that the proposer can recognise it.
     """
-    if len(nonce) > _MAX_NONCE:
-        raise LocalError(f"a nonce has at most {_MAX_NONCE} bytes, not {len(nonce)}")
+    if len(nonce) > _MAX_NONCE_BYTES:
+        raise LocalError(f"a nonce has at most {_MAX_NONCE_BYTES} bytes, not {len(nonce)}")
     return bytes([_OPEN]) + nonce
 
 
 def encode_command(session: int, sequence: int, done: int, command: bytes) -> bytes:
-    """The data of an entry for a command.
+    """Encode an entry for a command.
 
     Args:
-        session: the id of the session.
-        sequence: the number of the command in the session.
-        done: the client has the answers to all numbers up to this one.
-        command: the command for the machine.
+        session: the session id.
+        sequence: the command's sequence number in the session.
+        done: acknowledges the results of all sequence numbers up to this one.
+        command: the command for the state machine.
     """
     return _COMMAND_HEAD.pack(_COMMAND, session, sequence, done) + command
 
 
 def close_session(session: int) -> bytes:
-    """The data of an entry that ends a session."""
+    """Encode an entry that closes a session."""
     return _CLOSE_HEAD.pack(_CLOSE, session)
 
 
 class ClientSession:
-    """The client's half: gives numbers to commands, and says what it has the answers of.
+    """The client's side of a session, which assigns sequence numbers and tracks acknowledgements.
 
     Args:
         session: the id that came with `Verdict.OPENED`.
@@ -251,16 +252,16 @@ class ClientSession:
         return self._done
 
     def next(self) -> int:
-        """A number for a new command."""
+        """Return the sequence number for a new command."""
         self._last += 1
         return self._last
 
     def encode(self, sequence: int, command: bytes) -> bytes:
-        """The data of an entry for a command; the same number for every attempt."""
+        """Encode an entry for a command. Use the same sequence number for every attempt."""
         return encode_command(self.session, sequence, self._done, command)
 
     def answered(self, sequence: int) -> None:
-        """The answer to a number has come: it will never be asked for again."""
+        """Record that a command's result has arrived, so that it will never be retried."""
         self._answered.add(sequence)
         while self._done + 1 in self._answered:
             self._done += 1

@@ -1,4 +1,7 @@
-"""The durable log of a group member: segments, snapshots, recovery. Standard library only; runs in guests."""
+"""The durable Raft log: segments, snapshots and recovery.
+
+Uses only the standard library, so guests can run it.
+"""
 
 from wetware.raft.log.durable import DurableLog, LogConfig
 from wetware.raft.log.errors import CorruptLogError, DiskError, DiskFullError, LogFullError, LogLockedError

@@ -1,22 +1,20 @@
-"""The durable log, which the core reads as its `Storage` and which every step of consensus is written to.
+"""The durable log: the core's `Storage`, to which every consensus step is written.
 
-Rules that hold here:
+Invariants:
 
-1. `save` returns once everything that it was given is on the disk; if it raises, nothing of that was
-   acknowledged. One call is one write and one sync, and after a crash it is there whole or not at all.
-2. A commit index alone is not worth a sync: it is kept in memory and written with whatever comes next. But
-   one that commits a membership change is: a member that went by it and forgot could need the votes of nodes
-   that were removed, and are gone.
-3. What has been acknowledged is never silently lost: damage is found at the next opening, or at the read,
-   and refused.
-4. One writer at a time.
-5. What the log holds is decided by its records in their order and by nothing else (`replay`): an entry
-   replaces those at its index and above; a restored snapshot replaces all; a snapshot taken here replaces
-   none.
+1. `save` returns only when everything that it was given is on disk. If it raises, none of it was
+   acknowledged. Each call is one write and one sync, and is atomic across a crash.
+2. A new commit index alone is not worth a sync, so it is kept in memory and written with the next batch. The
+   exception is one that commits a membership change: a member that applied the change and then forgot it
+   could need the votes of nodes that were removed and no longer exist.
+3. Acknowledged data is never silently lost. Damage is detected on opening or on reading, and raises an error.
+4. There is one writer at a time.
+5. The log's content is determined only by its records, in order (`replay`). An entry replaces those at its
+   index and above, a restored snapshot replaces all entries, and a locally taken snapshot replaces none.
 
-Tests: `tests/raft/test_log_durable.py` (as a storage, against `MemoryStorage`), `test_log_crash.py` (a crash
-at every operation), `test_log_damage.py` (a flip of every bit, cuts, missing files), `test_log_disk.py`
-(full and failing disks).
+Tests: `tests/raft/test_log_durable.py` (against `MemoryStorage`), `test_log_crash.py` (a crash at every
+operation), `test_log_damage.py` (bit flips, truncation, missing files), `test_log_disk.py` (full and failing
+disks).
 """
 
 from __future__ import annotations
@@ -60,13 +58,14 @@ _ENTRY_TYPES = {int(kind): kind for kind in EntryType}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogConfig:
-    """The sizes of a log, in bytes.
+    """The size limits of a log, in bytes.
 
     Attributes:
-        segment_size: a file is ended when the next batch would make it larger. Compaction frees whole files.
-        total_size: the limit on segments and snapshot together; entries that would exceed it are refused.
-            Zero: no limit.
-        cache_size: the bytes of the newest entries that are kept in memory.
+        segment_size: a new segment file is started when the next batch would exceed this. Compaction frees
+            whole segments.
+        total_size: the limit on the segments and the snapshot together; 0 for none. Entries that would exceed
+            it are refused.
+        cache_size: how much of the newest entries is cached in memory.
     """
 
     segment_size: int = 16 << 20
@@ -82,9 +81,9 @@ class LogConfig:
 
 @dataclass(slots=True)
 class Step:
-    """The content of one `save`: `prepare` makes it, `flush` writes it, `adopt` puts it into force.
+    """The content of one `save`: `prepare` builds it, `flush` writes it, and `adopt` makes it visible.
 
-    Its fields are the log's business. `places` and `ref` say where things stand once they are durable.
+    The fields are internal to the log. `places` and `ref` give the on-disk locations after the flush.
     """
 
     hard_state: HardState
@@ -93,17 +92,17 @@ class Step:
     snapshot: Snapshot | None = None
     restores: bool = False
     places: Sequence[Place] = ()
-    ref: SnapshotRef | None = None  # known before `flush` where the snapshot was written before
-    leftover: DiskError | None = None  # a superfluous file could not be removed
+    ref: SnapshotRef | None = None  # set before `flush` if the snapshot file was already written
+    leftover: DiskError | None = None  # set if an obsolete file could not be removed
 
 
 class DurableLog:
-    """A group member's log in a directory. Made by `open`; it is a `Storage` for the core.
+    """A Raft member's log in a directory, which implements the core's `Storage`. Create it with `open`.
 
-    Not for several tasks at once, but for one thing: `flush` may run in a thread while the core reads.
+    It is not safe for concurrent use, except that `flush` may run in a thread while the core reads.
 
     Attributes:
-        cut: bytes of a torn, never acknowledged tail that the last opening dropped.
+        cut: the size in bytes of the torn, unacknowledged tail that was dropped on opening.
     """
 
     def __init__(self, fs: FileSystem, lock: Lock, config: LogConfig, found: Replayed) -> None:
@@ -114,7 +113,7 @@ class DurableLog:
         self._index = found.index
         self._hard_state = self._stored_hard_state = found.hard_state
         self._snapshot = found.snapshot
-        self._loaded = found.loaded  # for the member that begins with it: reading it takes a second a GiB
+        self._loaded = found.loaded  # cached for startup: reading it takes about a second per GiB
         self._conf_state = EMPTY_CONF_STATE if found.loaded is None else found.loaded.conf_state
         self._next_snapshot = found.next_snapshot
         self._closed = False
@@ -124,12 +123,12 @@ class DurableLog:
 
     @classmethod
     def open(cls, where: str | os.PathLike[str] | FileSystem, config: LogConfig | None = None) -> Self:
-        """Open the log in a directory, or begin one in an empty directory.
+        """Open the log in a directory, or create one if the directory is empty.
 
         Raises:
-            CorruptLogError: acknowledged data is damaged or missing; nothing was changed.
+            CorruptLogError: acknowledged data is damaged or missing. Nothing was changed.
             DiskError: the disk failed.
-            LogLockedError: another writer has the log.
+            LogLockedError: another writer has the log open.
         """
         config = config or LogConfig()
         try:
@@ -148,7 +147,7 @@ class DurableLog:
         """Write the commit index if it was not written yet; release the files and the lock."""
         if not self._closed:
             if self._hard_state != self._stored_hard_state:
-                with contextlib.suppress(DiskError, LogLockedError):  # it was not worth a sync
+                with contextlib.suppress(DiskError, LogLockedError):  # losing the commit index is safe
                     self.flush(Step(self._hard_state, [hard_state_record(self._hard_state)]))
             self._closed = True
             self._segments.close()
@@ -162,44 +161,44 @@ class DurableLog:
     ) -> None:
         self.close()
 
-    # what the core reads
+    # reading: the `Storage` interface
 
     def initial_state(self) -> tuple[HardState, ConfState]:
-        """As `Storage.initial_state`: the membership is the snapshot's."""
+        """Return the hard state, and the snapshot's membership."""
         return self._hard_state, self._conf_state
 
     def first_index(self) -> int:
-        """As `Storage.first_index`."""
+        """See `Storage.first_index`."""
         return self._index.first
 
     def last_index(self) -> int:
-        """As `Storage.last_index`."""
+        """See `Storage.last_index`."""
         return self._index.last
 
     def term(self, index: int) -> int:
-        """As `Storage.term`."""
+        """See `Storage.term`."""
         if index < self._index.before:
             raise CompactedError(
-                f"index {index} was compacted away; the log begins behind {self._index.before}"
+                f"index {index} was compacted away; the log starts after {self._index.before}"
             )
         if index > self._index.last:
-            raise UnavailableError(f"index {index} lies behind the last, {self._index.last}")
+            raise UnavailableError(f"index {index} is past the last entry, {self._index.last}")
         return self._index.term(index)
 
     def entries(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
-        """As `Storage.entries`.
+        """See `Storage.entries`.
 
         Raises:
             CompactedError: `low` was compacted away.
-            UnavailableError: `high - 1` lies behind the last entry.
-            CorruptLogError: an entry read from the disk is not the one written.
-            DiskError: the disk could not read it.
+            UnavailableError: `high - 1` is past the last entry.
+            CorruptLogError: an entry on disk fails its checksum.
+            DiskError: the read failed.
         """
         index = self._index
         if low <= index.before:
-            raise CompactedError(f"index {low} was compacted away; the log begins behind {index.before}")
+            raise CompactedError(f"index {low} was compacted away; the log starts after {index.before}")
         if high > index.last + 1:
-            raise UnavailableError(f"index {high - 1} lies behind the last, {index.last}")
+            raise UnavailableError(f"index {high - 1} is past the last entry, {index.last}")
         self._check_open()
         found: list[Entry] = []
         size = 0
@@ -216,11 +215,11 @@ class DurableLog:
         return Entry(record.term, record.index, _ENTRY_TYPES[record.type], record.payload)
 
     def snapshot(self) -> Snapshot:
-        """The snapshot in force, read from the disk; an empty one at index 0 where there is none.
+        """Read the current snapshot from disk. If there is none, return an empty one at index 0.
 
         Raises:
             CorruptLogError: the snapshot is damaged.
-            DiskError: the disk could not read it.
+            DiskError: the read failed.
         """
         self._check_open()
         if self._snapshot is None:
@@ -232,7 +231,7 @@ class DurableLog:
 
     @property
     def snapshot_index(self) -> int:
-        """The last entry that the snapshot in force covers; 0 where there is none."""
+        """The last index that the current snapshot covers, or 0 if there is none."""
         return 0 if self._snapshot is None else self._snapshot.index
 
     @property
@@ -242,10 +241,10 @@ class DurableLog:
 
     @property
     def size(self) -> int:
-        """Bytes in segments and snapshot."""
+        """The total bytes of the segments and the snapshot."""
         return self._segments.size + (0 if self._snapshot is None else self._snapshot.size)
 
-    # what each step writes
+    # writing
 
     def save(
         self,
@@ -253,22 +252,20 @@ class DurableLog:
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> None:
-        """Make one step durable: a snapshot from the leader, then the entries behind it, and the hard state.
+        """Persist one step atomically: a snapshot from the leader, the entries after it, and the hard state.
 
-        The core's `must_sync` need not be heeded: where the commit index is the only news, nothing is
-        written.
+        Callers can ignore the core's `must_sync`: if only the commit index has changed, nothing is written.
 
         Args:
-            hard_state: the new one; None where it has not changed.
-            entries: consecutive ones; those at their indexes and above are dropped.
+            hard_state: the new hard state; None if it has not changed.
+            entries: consecutive entries. They replace any at their indexes and above.
             snapshot: replaces the whole log.
 
         Raises:
-            LocalError: the entries would leave a gap; nothing was written.
-            SnapshotOutOfDateError: the snapshot in force is as recent; nothing was written.
-            LogFullError: the configured size is reached; nothing was written, and after a compaction it will
-                be.
-            DiskError: nothing of this is acknowledged, and the log takes no more appends.
+            LocalError: the entries would leave a gap. Nothing was written.
+            SnapshotOutOfDateError: the current snapshot is at least as recent. Nothing was written.
+            LogFullError: the configured size is reached. Nothing was written; compact and retry.
+            DiskError: nothing of this step is acknowledged, and the log accepts no more appends.
             LogLockedError: another writer has taken over.
         """
         step = self.prepare(hard_state, entries, snapshot)
@@ -281,22 +278,22 @@ class DurableLog:
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> Step:
-        """The first third of `save`: check, without effect.
+        """Validate a step without changing anything. This is the first of the three phases of `save`.
 
-        `save` in three thirds lets a program that must not block run the middle one in a thread::
+        The phases let a program that must not block run the second one in a thread::
 
             step = log.prepare(hard_state, entries, snapshot)
             await asyncio.to_thread(log.flush, step)
             log.adopt(step)
 
-        Nothing else may be saved, compacted or taken a snapshot of in between; the core may read.
+        No other save, compaction or snapshot may happen in between, but the core may read.
         """
         self._check_open()
         before, last = self._index.before, self._index.last
         if snapshot is not None:
             if snapshot.index <= self.snapshot_index:
                 raise SnapshotOutOfDateError(
-                    f"a snapshot at {snapshot.index} came where one at {self.snapshot_index} is held already"
+                    f"the snapshot at {snapshot.index} is not newer than the one at {self.snapshot_index}"
                 )
             before = last = snapshot.index
         if entries and entries[0].index <= before:
@@ -309,13 +306,13 @@ class DurableLog:
                 )
         state = self._hard_state if hard_state is None else hard_state
         if state.term:
-            # with asynchronous writes a snapshot may have been taken ahead of the commit index that is queued
+            # With asynchronous writes, a snapshot may have been taken beyond the queued commit index.
             covered = before if snapshot else self.snapshot_index
             if covered > state.commit:
                 state = state._replace(commit=covered)
         end = entries[-1].index if entries else last
         if state.commit > end:
-            raise LocalError(f"commit index {state.commit} lies behind the last entry, {end}")
+            raise LocalError(f"commit index {state.commit} is past the last entry, {end}")
         records = self._hard_state_records(state, alone=not entries and snapshot is None)
         records += [Record(Kind.ENTRY, entry.type, entry.term, entry.index, entry.data) for entry in entries]
         if entries:
@@ -323,7 +320,7 @@ class DurableLog:
         return Step(state, records, entries, snapshot, restores=snapshot is not None)
 
     def worth_writing(self, hard_state: HardState) -> bool:
-        """Whether a hard state is worth a write of its own (rule 2)."""
+        """Return whether a hard state needs a write of its own (invariant 2)."""
         return bool(self._hard_state_records(hard_state, alone=True))
 
     def _hard_state_records(self, state: HardState, *, alone: bool) -> list[Record]:
@@ -341,7 +338,7 @@ class DurableLog:
         used = self.size + sum(RECORD_SIZE + len(record.payload) for record in records)
         if used > allowed:
             raise LogFullError(
-                f"the log would grow to {used} bytes where {allowed} are allowed: take a snapshot and "
+                f"the log would grow to {used} bytes (maximum {allowed}): take a snapshot and "
                 f"compact it, or raise total_size",
                 limit="total_size",
                 used=used,
@@ -349,12 +346,12 @@ class DurableLog:
             )
 
     def flush(self, step: Step) -> None:
-        """The middle third of `save`: the disk's work. See `save` for what it raises."""
+        """Write a step to disk. This is the second phase of `save`, and raises the same errors."""
         self._check_open()
         try:
             self._lock.check()
         except OSError as error:
-            raise disk_error("looking whether this is the only writer", error) from error
+            raise disk_error("checking the writer lock", error) from error
         records = step.records
         if step.snapshot is not None:
             self._segments.check()
@@ -367,7 +364,7 @@ class DurableLog:
         if records:
             step.places = self._segments.append(records, self._preamble)
         if step.ref is not None and self._snapshot is not None:
-            try:  # here, since it takes a tenth of a second for a GiB
+            try:  # done in this phase because it takes 0.1 s per GiB
                 snapshots.remove_others(self._fs, [self._snapshot.name], step.ref)
             except DiskError as error:
                 step.leftover = error
@@ -383,10 +380,10 @@ class DurableLog:
         return records
 
     def adopt(self, step: Step) -> None:
-        """The last third of `save`: from here on, the core sees the step.
+        """Make a flushed step visible to the core. This is the third phase of `save`.
 
         Raises:
-            DiskError: a superfluous file could not be removed. The step itself is durable.
+            DiskError: an obsolete file could not be removed. The step itself is durable.
         """
         self._hard_state = step.hard_state
         if step.places:
@@ -395,7 +392,7 @@ class DurableLog:
             self._snapshot, self._conf_state = step.ref, step.snapshot.conf_state
             if step.restores:
                 self._index = EntryIndex(step.ref.index, step.ref.term, cache_size=self._config.cache_size)
-        places = step.places[len(step.places) - len(step.entries) :]  # the entries stand last in their batch
+        places = step.places[len(step.places) - len(step.entries) :]  # the entries come last in their batch
         for entry, place in zip(step.entries, places, strict=True):
             self._index.append(entry.index, entry.term, entry.type, len(entry.data), place, entry=entry)
         if step.restores:
@@ -403,21 +400,21 @@ class DurableLog:
         if step.leftover is not None:
             raise step.leftover
 
-    # snapshots taken here, and compaction
+    # local snapshots and compaction
 
     def create_snapshot(self, index: int, conf_state: ConfState, data: bytes) -> Snapshot:
-        """Make the state machine's state after `index` durable; the entries stay until `compact`.
+        """Persist the state machine's state as of `index`. The entries stay until `compact`.
 
         Args:
             index: an applied index.
-            conf_state: the membership there.
-            data: the state.
+            conf_state: the membership at that index.
+            data: the serialized state.
 
         Raises:
-            SnapshotOutOfDateError: the one in force is as recent.
+            SnapshotOutOfDateError: the current snapshot is at least as recent.
             CompactedError: `index` was compacted away.
-            UnavailableError: `index` lies behind the last entry.
-            DiskError: the snapshot is not there; the one before it still is.
+            UnavailableError: `index` is past the last entry.
+            DiskError: the snapshot was not written. The previous one is intact.
         """
         file = self.begin_snapshot(index, conf_state)
         file.write(data)
@@ -428,25 +425,27 @@ class DurableLog:
         return file.snapshot._replace(data=data)
 
     def begin_snapshot(self, index: int, conf_state: ConfState) -> SnapshotFile:
-        """The file for the state after `index`, to be written while the log is used; then `prepare_snapshot`.
+        """Create the file for a snapshot at `index`.
+
+        Write it while the log is in use, then `prepare_snapshot`.
 
         Raises:
-            SnapshotOutOfDateError, CompactedError, UnavailableError: as `create_snapshot`.
+            SnapshotOutOfDateError, CompactedError, UnavailableError: as for `create_snapshot`.
         """
         self._check_open()
         self._check_newer(index)
         return self._new_snapshot(Snapshot(index, self.term(index), conf_state))
 
     def prepare_snapshot(self, file: SnapshotFile) -> Step:
-        """The step that puts a finished file into force; go on as after `prepare`.
+        """Return the step that makes a finished file the current snapshot. Continue as after `prepare`.
 
         Raises:
-            SnapshotOutOfDateError: the leader's own has come meanwhile.
+            SnapshotOutOfDateError: a newer snapshot has arrived from the leader meanwhile.
         """
         self._check_open()
         index = file.snapshot.index
         self._check_newer(index)
-        # an applied entry is committed, even if the commit index has not come here yet
+        # An applied entry is committed, even if the log has not been given that commit index yet.
         state = self._hard_state._replace(commit=max(self._hard_state.commit, index))
         records = self._hard_state_records(state, alone=False)
         return Step(state, records, snapshot=file.snapshot, ref=file.ref)
@@ -456,12 +455,12 @@ class DurableLog:
             raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is held already")
 
     def compact(self, index: int) -> None:
-        """Drop the entries up to and including `index`, and the files that nothing needs any more.
+        """Drop the entries up to and including `index`, and remove the files that are no longer needed.
 
         Raises:
-            CompactedError: the entries are gone already.
+            CompactedError: the entries were already dropped.
             LocalError: no snapshot covers the entries.
-            DiskError: a file could not be removed; the log is sound.
+            DiskError: a file could not be removed. The log is intact.
         """
         self._check_open()
         if index <= self._index.before:

@@ -1,6 +1,6 @@
-"""The errors of a log on disk; each type asks the caller for something different.
+"""The errors of a durable log. Each type needs a different response from the caller.
 
-A message here may name a file of this machine: show it to the operator, never send it to a peer.
+These messages may contain local paths, so show them to the operator but never send them to a peer.
 """
 
 from __future__ import annotations
@@ -11,16 +11,15 @@ __all__ = ["CorruptLogError", "DiskError", "DiskFullError", "LogFullError", "Log
 
 
 class CorruptLogError(BrokenError):
-    """Bytes that had been acknowledged are damaged or missing; the log is refused, nothing was changed.
+    """Acknowledged data is damaged or missing. The log was not opened, and nothing was changed.
 
-    A member with such a log has lost votes or entries that others count on. It must not take part again
-    under its
-    identity: remove it from the group, empty the directory, and join it anew.
+    A member with such a log has lost votes or entries that others rely on, so it must not rejoin under the
+    same id. Remove it from the group, empty the directory, and add it as a new member.
 
     Attributes:
-        file: the name of the damaged file within the log's directory.
-        offset: the position in the file at which the first damaged byte may be.
-        reason: the check that has failed there.
+        file: the name of the damaged file in the log's directory.
+        offset: the earliest position at which the damage may start.
+        reason: the check that failed.
     """
 
     def __init__(self, file: str, offset: int, reason: str) -> None:
@@ -34,17 +33,16 @@ class CorruptLogError(BrokenError):
 
 
 class DiskError(BrokenError):
-    """The disk failed a write or a sync; this log takes no more appends.
+    """A write or sync failed, and the log accepts no more appends.
 
-    After a failed sync nobody knows what reached the disk, and a second sync may report success for data the
-    kernel has dropped (Rebello et al., "Can Applications Recover from fsync Failures?", 2020): only opening
-    the log again, which reads what is really there, is safe. Everything acknowledged before is still
-    readable.
+    After a failed sync it is unknown what reached the disk, and a second sync may report success for data
+    that the kernel has dropped (Rebello et al., "Can Applications Recover from fsync Failures?", 2020). The
+    only safe recovery is to reopen the log. Everything acknowledged earlier is still readable.
     """
 
 
 class DiskFullError(DiskError):
-    """No space is left on the device: make room, then open the log again."""
+    """No space is left on the device. Free some, then reopen the log."""
 
 
 class LogFullError(LimitError):

@@ -1,16 +1,15 @@
-"""The interface of a file system as a log needs it, and its implementation by the operating system.
+"""The file system interface that the log needs, and its implementation on the operating system.
 
-Rules that hold here:
+Invariants:
 
-1. One `FileSystem` is one flat directory; a name never contains a separator.
-2. A write is at an explicit offset and whole: it writes everything or raises.
-3. Nothing is durable before `sync`: contents need the file's, names need the directory's. The first `sync`
-   of a directory also makes its own name durable, in its parent and so on upwards.
-4. Only what exists in a WASI guest is required; everything better has a fallback (`fdatasync`, `flock`,
-   `fallocate`).
-5. Errors leave as `OSError`: what a failed write means is the log's to say, not the file's.
+1. A `FileSystem` is one flat directory. Names never contain a separator.
+2. Writes have an explicit offset, and either write everything or raise.
+3. Nothing is durable before `sync`: the file's for contents, and the directory's for names. A directory's
+   first `sync` also makes its own name and those of its ancestors durable.
+4. Only what a WASI guest has is required. `fdatasync`, `flock` and `fallocate` have fallbacks.
+5. Errors are raised as `OSError`. The log decides what a failed write means.
 
-The tests put a file system in this place that loses, tears and flips (`wetware.raft.testing.disk`).
+Tests substitute a file system that loses, tears and corrupts writes (`wetware.raft.testing.disk`).
 """
 
 from __future__ import annotations
@@ -24,12 +23,12 @@ from wetware.raft.log.errors import LogLockedError
 
 try:
     import fcntl
-except ImportError:  # WASI and Windows have none; `_Fence` stands in for its locks
+except ImportError:  # on WASI and Windows, `_Fence` replaces its locks
     _FLOCK = False
     _FULL_SYNC: int | None = None
 else:
     _FLOCK = True
-    _FULL_SYNC = getattr(fcntl, "F_FULLFSYNC", None)  # macOS: its fsync does not reach the platter
+    _FULL_SYNC = getattr(fcntl, "F_FULLFSYNC", None)  # on macOS, fsync does not flush the drive's cache
 
 __all__ = ["File", "FileSystem", "Lock", "OsFileSystem"]
 
@@ -41,67 +40,67 @@ class File(Protocol):
     """One open file."""
 
     def read_at(self, offset: int, size: int) -> bytes:
-        """Up to `size` bytes from `offset`; fewer only where the file ends."""
+        """Read up to `size` bytes at `offset`; fewer only at the end of the file."""
 
     def write_at(self, offset: int, data: bytes | bytearray | memoryview) -> None:
         """Write all of `data` at `offset`, or raise `OSError`."""
 
     def reserve(self, size: int) -> None:
-        """Make the file at least `size` bytes long, the new ones zero, where that makes syncs cheaper."""
+        """Preallocate the file to at least `size` bytes, zero-filled, if that makes syncs cheaper."""
 
     def truncate(self, size: int) -> None:
-        """Cut the file to `size` bytes."""
+        """Truncate the file to `size` bytes."""
 
     def sync(self) -> None:
         """Return once contents and length are on the disk."""
 
     def size(self) -> int:
-        """The file's length in bytes."""
+        """Return the file's length in bytes."""
 
     def close(self) -> None:
-        """Close the file without a sync. Closing twice is harmless."""
+        """Close the file without a sync. Idempotent."""
 
 
 class Lock(Protocol):
     """The right to write to a directory."""
 
     def check(self) -> None:
-        """Raise `LogLockedError` where another writer has taken over."""
+        """Raise `LogLockedError` if another writer has taken over."""
 
     def release(self) -> None:
-        """Give the right back. Releasing twice is harmless."""
+        """Release the lock. Idempotent."""
 
 
 class FileSystem(Protocol):
     """One flat directory."""
 
     def names(self) -> list[str]:
-        """The names in the directory, sorted."""
+        """Return the sorted names in the directory."""
 
     def create(self, name: str) -> File:
-        """Create an empty file for its owner only, in place of any file of this name."""
+        """Create an empty file that only its owner can access, replacing any file of this name."""
 
     def open(self, name: str) -> File:
-        """An existing file, for reading and writing."""
+        """Open an existing file for reading and writing."""
 
     def rename(self, old: str, new: str) -> None:
         """Rename a file, atomically replacing any file of the new name."""
 
     def remove(self, name: str) -> None:
-        """Remove a name; `FileNotFoundError` where there is none."""
+        """Remove a file. Raises `FileNotFoundError` if there is none."""
 
     def sync(self) -> None:
         """Return once the names in the directory, and its own, are on the disk."""
 
     def lock(self) -> Lock:
-        """Take the lock of the directory's writer; `LogLockedError` where another writer has it."""
+        """Take the directory's writer lock. Raises `LogLockedError` if another writer has it."""
 
     def token(self, size: int) -> bytes:
-        """`size` bytes that no earlier call, here or elsewhere, has returned."""
+        """Return `size` bytes that are globally unique."""
 
 
 class OsFile:
-    """A file of the operating system; as `File` says."""
+    """A `File` of the operating system."""
 
     def __init__(self, path: Path, flags: int = 0) -> None:
         self._fd = os.open(
@@ -147,8 +146,8 @@ class OsFile:
             return os.write(self._fd, data)
 
     def reserve(self, size: int) -> None:
-        # measured on ext4: a sync after an append into reserved space takes 76 µs, after one that grows the
-        # file 115 µs
+        # Measured on ext4: a sync takes 76 µs after an append into preallocated space, and 115 µs after one
+        # that grows the file.
         if hasattr(os, "posix_fallocate"):
             try:
                 os.posix_fallocate(self._fd, 0, size)
@@ -174,12 +173,12 @@ class OsFile:
             os.close(fd)
 
 
-# the errors of a file system without this function, as opposed to one on which it has failed
+# These errors mean that the file system lacks the operation, not that it failed.
 _UNSUPPORTED = {errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENODEV}
 
 
 def _sync(fd: int) -> None:
-    """Write contents to the disk, with the length that is needed to find them; not the time stamps."""
+    """Flush a file's contents and length to disk, but not necessarily its timestamps."""
     if _FULL_SYNC is not None:
         try:
             fcntl.fcntl(fd, _FULL_SYNC)
@@ -195,7 +194,7 @@ def _sync(fd: int) -> None:
 
 
 class OsFileSystem:
-    """A directory of the operating system, created where it is missing (mode 0700; its files get 0600)."""
+    """An operating-system directory, created if it is missing (mode 0700; its files get 0600)."""
 
     def __init__(self, directory: str | os.PathLike[str]) -> None:
         self.directory = Path(directory)
@@ -203,27 +202,27 @@ class OsFileSystem:
         self._name_is_durable = False
 
     def names(self) -> list[str]:
-        """As `FileSystem.names`."""
+        """See `FileSystem.names`."""
         return sorted(os.listdir(self.directory))  # noqa: PTH208 - names are wanted, not paths
 
     def create(self, name: str) -> OsFile:
-        """As `FileSystem.create`."""
+        """See `FileSystem.create`."""
         return OsFile(self.directory / name, os.O_CREAT | os.O_TRUNC)
 
     def open(self, name: str) -> OsFile:
-        """As `FileSystem.open`."""
+        """See `FileSystem.open`."""
         return OsFile(self.directory / name)
 
     def rename(self, old: str, new: str) -> None:
-        """As `FileSystem.rename`."""
+        """See `FileSystem.rename`."""
         (self.directory / old).replace(self.directory / new)
 
     def remove(self, name: str) -> None:
-        """As `FileSystem.remove`."""
+        """See `FileSystem.remove`."""
         (self.directory / name).unlink()
 
     def sync(self) -> None:
-        """As `FileSystem.sync`."""
+        """See `FileSystem.sync`."""
         if not self._name_is_durable:
             for parent in _parents(self.directory):
                 _sync_directory(parent)
@@ -231,21 +230,21 @@ class OsFileSystem:
         _sync_directory(self.directory)
 
     def lock(self) -> Lock:
-        """As `FileSystem.lock`."""
+        """See `FileSystem.lock`."""
         file = OsFile(self.directory / LOCK_NAME, os.O_CREAT)
         if _flock(file, self.directory):
             return _Flock(file)
         return _Fence(file, self.token(TOKEN_SIZE))
 
     def token(self, size: int) -> bytes:
-        """As `FileSystem.token`."""
+        """See `FileSystem.token`."""
         return os.urandom(size)
 
 
 def _parents(directory: Path) -> list[Path]:
-    """The directories above this one on the same file system, outermost first.
+    """Return this directory's ancestors on the same file system, outermost first.
 
-    Any of them may be new, whether this process made it, an earlier one that was killed, or the user.
+    Any of them may be newly created and not yet durable: by this process, a killed one, or the user.
     """
     found: list[Path] = []
     try:
@@ -256,7 +255,7 @@ def _parents(directory: Path) -> list[Path]:
                 break
             found.append(parent)
     except OSError:
-        pass  # a guest cannot see what is above the directories that it was given
+        pass  # a guest cannot see above its granted directories
     return found[::-1]
 
 
@@ -264,11 +263,11 @@ def _sync_directory(directory: Path) -> None:
     try:
         fd = os.open(directory, os.O_RDONLY | getattr(os, "O_DIRECTORY", 0))
     except PermissionError:
-        return  # Windows opens no directories, and makes names durable by itself; others may not be readable
+        return  # Windows cannot open directories and needs no sync; elsewhere it may be unreadable
     try:
         os.fsync(fd)
     except OSError as error:
-        # EBADF, EISDIR: WASI hosts that open a directory and cannot sync it; nothing more can be done there
+        # EBADF and EISDIR come from WASI hosts that cannot sync a directory. There is no alternative.
         if error.errno not in _UNSUPPORTED | {errno.EBADF, errno.EISDIR}:
             raise
     finally:
@@ -276,7 +275,7 @@ def _sync_directory(directory: Path) -> None:
 
 
 def _flock(file: OsFile, directory: Path) -> bool:
-    """Whether the lock was taken; False where this system or this mount has no such locks."""
+    """Take the lock and return True, or return False if this system or mount does not support `flock`."""
     if not _FLOCK:
         return False
     try:
@@ -300,17 +299,17 @@ class _Flock:
         self._file = file
 
     def check(self) -> None:
-        """No effect: the kernel keeps the lock."""
+        """Do nothing: the kernel enforces the lock."""
 
     def release(self) -> None:
         self._file.close()
 
 
 class _Fence:
-    """Without `flock`: the newest opener wins, and the one before it finds out at its next append.
+    """A fallback without `flock`: the newest opener wins, and the previous one notices at its next append.
 
-    A file that merely exists would outlive a crash and need a human to remove it. Between check and write is
-    a window in which two writers may still overlap: where `flock` exists it is used instead.
+    A plain lock file would outlive a crash and need manual removal. Two writers can still overlap between the
+    check and the write, so `flock` is preferred wherever it exists.
     """
 
     def __init__(self, file: OsFile, token: bytes) -> None:

@@ -1,7 +1,7 @@
-"""The index of the log: the place of each entry, and the newest entries themselves. No I/O.
+"""The in-memory index of the log: each entry's location, and a cache of the newest entries. No I/O.
 
-An entry costs 20 bytes here whatever its size; the newest ones are kept whole up to a number of bytes, since
-those are what followers, and the state machine, ask for. Older ones are read from the disk.
+The index costs 20 bytes per entry. The newest entries are cached up to a size limit, since those are what
+followers and the state machine request. Older ones are read from disk.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ _OFFSET_BITS = 32
 
 
 class EntryIndex:
-    """The index of the entries that are in force.
+    """The index of the log's current entries.
 
     Attributes:
-        before: the index of the entry before the first one.
-        before_term: the term of that entry.
+        before: the index just before the first entry.
+        before_term: the term at that index.
     """
 
     def __init__(self, before: int, before_term: int, *, cache_size: int) -> None:
@@ -38,39 +38,39 @@ class EntryIndex:
 
     @property
     def first(self) -> int:
-        """Index of the first entry held, or that would be."""
+        """The index of the first entry, or of the next one if the log is empty."""
         return self.before + 1
 
     @property
     def last(self) -> int:
-        """Index of the last entry held, or `before`."""
+        """The index of the last entry, or `before` if the log is empty."""
         return self.before + len(self._terms)
 
     def term(self, index: int) -> int:
-        """The term of an entry from `before` to `last`."""
+        """Return the term at an index from `before` to `last`."""
         return self.before_term if index == self.before else self._terms[index - self.before - 1]
 
     def size(self, index: int) -> int:
-        """The length of an entry's data in bytes."""
+        """Return the length of an entry's data in bytes."""
         return self._sizes[index - self.before - 1]
 
     def place(self, index: int) -> Place:
-        """Where an entry stands."""
+        """Return an entry's location on disk."""
         packed = self._places[index - self.before - 1]
         return Place(packed >> _OFFSET_BITS, packed & ((1 << _OFFSET_BITS) - 1))
 
     def cached(self, index: int) -> Entry | None:
-        """An entry that is in memory, as the newest ones are; None for another one."""
+        """Return an entry from the cache, or None if it is not cached."""
         return self._cache.get(index)
 
     def holds_change(self, after: int, through: int) -> bool:
-        """Whether there is a membership change among the entries after one index and up to another."""
+        """Return whether any entry in the range (`after`, `through`] is a membership change."""
         return bisect_right(self._changes, through) > bisect_right(self._changes, after)
 
     def append(
         self, index: int, term: int, kind: int, size: int, place: Place, *, entry: Entry | None = None
     ) -> None:
-        """Note an entry; those at its index and above are gone. `index` is from `first` to `last + 1`."""
+        """Add an entry, replacing those at its index and above. `index` is from `first` to `last + 1`."""
         if index <= self.last:
             self.truncate(index)
         self._terms.append(term)
@@ -96,7 +96,7 @@ class EntryIndex:
         del self._changes[bisect_left(self._changes, index) :]
 
     def drop_through(self, index: int) -> None:
-        """Forget the entries up to and including `index`, which is held; its term stays known."""
+        """Forget the entries up to and including `index`, which must exist. Its term is retained."""
         self.before_term = self.term(index)
         for gone in range(max(self.first, self.last + 1 - len(self._cache)), index + 1):
             self._uncache(gone)

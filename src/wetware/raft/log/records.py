@@ -1,14 +1,13 @@
 """The encoding of a log: records, the header of a segment, and acknowledgements. No I/O.
 
-Rules that hold here:
+Invariants:
 
-1. A *batch* is what one step of consensus wants durable at once. It is one write followed by one sync, and
-   is taken whole or not at all: its last record says so.
-2. A batch is written only after the one before it is durable. So a sound record of a *later* batch proves
-   that everything before it had been acknowledged, whatever it looks like now.
-3. A record is sound by itself (its checksum is seeded with the segment's salt and its own offset) and in its
-   place (it names the checksum of the record before it). Bytes from an earlier life of the file satisfy
-   neither.
+1. A *batch* is what one consensus step persists. It is one write followed by one sync, and is atomic: it
+   counts only if its last record, which is flagged, is present.
+2. A batch is written only after the previous one is durable. So a valid record of a *later* batch proves
+   that everything before it was acknowledged, even if it is damaged now.
+3. A record's checksum is seeded with the segment's salt and the record's offset, and each record contains
+   the checksum of the previous one. Stale bytes from earlier writes satisfy neither check.
 4. Everything is little-endian. Numbers of consensus (terms, indexes, ids) have 64 bits.
 
 A record::
@@ -17,8 +16,8 @@ A record::
     | salt   | crc    | prev   | length | batch  |kind|type|last| term   | index  | payload (length bytes)
 
     crc   CRC-32 over everything from `prev` to the payload's end, seeded with (salt + offset) mod 2³²
-    prev  the crc of the record before this one; that of the previous segment's last record in a segment's
-    first batch the batch's number in its segment, from 0
+    prev  the crc of the previous record, which may be the last one of the previous segment
+    batch the batch's number in its segment, from 0
     last  1 in a batch's last record, else 0
 
 Tests: `tests/raft/test_log_records.py`.
@@ -75,22 +74,22 @@ class Kind(IntEnum):
 
 
 class Record(NamedTuple):
-    """A record that is to be written."""
+    """A record to be written."""
 
     kind: int
     type: int
     term: int
-    index: int  # type: ignore[assignment]  # hides tuple.index, which nobody wants of a record
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which is unused
     payload: bytes
 
 
 class Stored(NamedTuple):
-    """A record found sound, and where."""
+    """A valid record read from disk, with its location."""
 
     kind: int
     type: int
     term: int
-    index: int  # type: ignore[assignment]  # hides tuple.index, which nobody wants of a record
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which is unused
     payload: bytes
     offset: int
     crc: int
@@ -102,7 +101,7 @@ class Stored(NamedTuple):
 def encode_batch(
     records: Sequence[Record], *, salt: int, offset: int, prev: int, batch: int
 ) -> tuple[bytearray, list[int], int]:
-    """The bytes of a batch for `offset`, the offset of each record, and the checksum of the last."""
+    """Encode a batch for `offset`. Return its bytes, each record's offset, and the last checksum."""
     out = bytearray()
     offsets = []
     final = len(records) - 1
@@ -121,7 +120,7 @@ def encode_batch(
 
 
 def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> Stored | None:
-    """The record at `data[at]`, which stands at `offset` of its segment; None where there is no sound one."""
+    """Parse the record at `data[at]`, whose segment offset is `offset`. Return None if it is invalid."""
     if at + RECORD_SIZE > len(data):
         return None
     found, crc, prev, length, batch, kind, type_, last, term, index = _RECORD.unpack_from(data, at)
@@ -140,9 +139,9 @@ def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> Stored 
 def read_batch(
     data: memoryview, offset: int, *, salt: int, prev: int, batch: int
 ) -> tuple[list[Stored], int]:
-    """The whole batch number `batch` at `offset`, and its end.
+    """Parse batch number `batch` at `offset`. Return its records and its end offset.
 
-    Where the batch is missing or not whole: no records, and the offset of the first missing one.
+    If the batch is missing or incomplete, return no records, and the offset of the first missing one.
     """
     records = []
     while True:
@@ -157,7 +156,7 @@ def read_batch(
 
 
 def is_later_batch(data: bytes, offset: int, *, salt: int, batch: int) -> bool:
-    """Whether a sound record of a batch after number `batch` stands anywhere from `offset` on (rule 2)."""
+    """Return whether a valid record of a later batch exists at or after `offset` (invariant 2)."""
     view = memoryview(data)
     needle = _CRC.pack(salt)
     while (offset := data.find(needle, offset)) >= 0:
@@ -172,10 +171,10 @@ class SegmentHeader(NamedTuple):
     """The first bytes of a segment.
 
     Attributes:
-        log_id: 16 bytes that all files of one log share, so that those of another are not taken.
-        sequence: the segment's number, from 1, without gaps.
-        salt: 32 bits that no other segment is likely to have.
-        prev: the checksum of the last record of the segment before; 0 in the first.
+        log_id: 16 bytes that all files of one log share, so that files of another log are rejected.
+        sequence: the segment's number; consecutive from 1.
+        salt: 32 random bits for this segment.
+        prev: the checksum of the previous segment's last record; 0 in the first segment.
     """
 
     log_id: bytes
@@ -184,13 +183,13 @@ class SegmentHeader(NamedTuple):
     prev: int
 
     def encode(self) -> bytes:
-        """The `HEADER_SIZE` bytes."""
+        """Encode the header as `HEADER_SIZE` bytes."""
         body = _HEADER.pack(_HEADER_MAGIC, self.log_id, self.sequence, self.salt, self.prev)
         return body + _CRC.pack(crc32(body))
 
     @classmethod
     def decode(cls, data: bytes | memoryview) -> SegmentHeader | None:
-        """The header that `data` begins with; None where there is no sound one."""
+        """Parse the header at the start of `data`. Return None if it is invalid."""
         if len(data) < HEADER_SIZE:
             return None
         body = data[: _HEADER.size]
@@ -201,15 +200,15 @@ class SegmentHeader(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """An acknowledgement: the log was durable up to here when this was written.
+    """A high-water mark: the log was durable up to this position when the mark was written.
 
-    It is written after each sync, without one of its own, in two places by turns, so that a torn one leaves
-    the other. It may be old and never claims too much: a log that is shorter than its mark has lost
-    acknowledged data.
+    It is written after each sync, but not synced itself. It alternates between two slots, so that a torn
+    write leaves the other intact. It may be stale but never claims too much, so a log that is shorter than
+    its mark has lost acknowledged data.
 
     Attributes:
         sequence: the segment's number.
-        offset: the end of the batch in it.
+        offset: the end of the batch in the segment.
         batch: the batch's number in the segment.
         crc: the checksum of the batch's last record.
     """
@@ -220,13 +219,13 @@ class Mark(NamedTuple):
     crc: int
 
     def encode(self, log_id: bytes) -> bytes:
-        """The `MARK_SIZE` bytes."""
+        """Encode the mark as `MARK_SIZE` bytes."""
         body = _MARK.pack(*self)
         return body + _CRC.pack(crc32(body, crc32(log_id)))
 
     @classmethod
     def decode(cls, data: bytes, log_id: bytes) -> Mark | None:
-        """The mark in `data`; None where there is no sound one of this log."""
+        """Parse a mark. Return None if it is invalid or belongs to another log."""
         if len(data) < MARK_SIZE:
             return None
         body = data[: _MARK.size]

@@ -1,15 +1,14 @@
-"""Recovery: reading segments after a crash, and telling torn tails from damage.
+"""Crash recovery: reads the segments, and distinguishes a torn tail from corruption.
 
-Rules that hold here:
+Invariants:
 
-1. A tail that does not read well is cut only where nothing shows that it was acknowledged: no sound record of
-   a later batch (`records`, rule 2), no later segment, and no mark beyond it. Else the log is refused.
-2. Nothing is changed before everything has been read and found sound.
-3. What is kept behind the last mark is written and synced once more before it counts: after a failed sync the
-   kernel shows pages that the disk may not have, and a second sync alone would not write them.
-4. What cannot be told apart is said here: a *last* batch that was acknowledged, whose mark a power failure
-   took with it, and which is damaged besides, looks torn. Whatever the machine wrote back (within seconds) is
-   covered by the mark.
+1. An unreadable tail is truncated only if nothing shows that it was acknowledged: no valid record of a later
+   batch (`records`, invariant 2), no later segment, and no mark beyond it. Otherwise the log is corrupt.
+2. Nothing is modified until everything has been read and validated.
+3. Data after the last mark is rewritten and synced before it counts. After a failed sync, the page cache can
+   show data that is not on disk, and a second sync alone would not write it.
+4. One case is ambiguous: an acknowledged *last* batch that is corrupt, and whose mark was also lost in a
+   power failure, looks torn. The kernel writes the mark back within seconds, which closes this window.
 
 Tests: `tests/raft/test_log_crash.py`, `tests/raft/test_log_damage.py`.
 """
@@ -39,15 +38,15 @@ __all__ = ["Recovery"]
 
 
 class Recovery:
-    """One reading of a log's segments.
+    """One recovery pass over a log's segments.
 
     Args:
         fs: the directory.
-        sequences: the numbers of the segments to read, ascending, without gaps, not empty.
+        sequences: the consecutive, ascending numbers of the segments to read; not empty.
 
     Attributes:
-        log_id: the id that all files of this log share; known once the first batch was read.
-        cut: the bytes of an unacknowledged tail that were dropped; known after `settle`.
+        log_id: the id that all files of this log share; set once the first batch has been read.
+        cut: the size of the unacknowledged tail that was dropped; set by `settle`.
     """
 
     def __init__(self, fs: FileSystem, sequences: Sequence[int]) -> None:
@@ -65,7 +64,7 @@ class Recovery:
         self._newest_data = b""
 
     def batches(self) -> Iterator[tuple[int, list[Stored]]]:
-        """Each batch with its segment's number, oldest first. Read them all before `settle`.
+        """Yield each batch with its segment's number, oldest first. Consume them all before `settle`.
 
         Raises:
             CorruptLogError: acknowledged data is damaged or missing.
@@ -85,7 +84,7 @@ class Recovery:
         try:
             file = self._fs.open(MARK_NAME)
         except FileNotFoundError:
-            return  # the file's name had not become durable; marks are evidence, and hold no data
+            return  # the file's name never became durable; that is safe, as marks hold no data
         try:
             slots = [file.read_at(position, MARK_SIZE) for position in (0, MARK_SIZE)]
         finally:
@@ -101,7 +100,7 @@ class Recovery:
         name = segment_name(sequence)
         header = SegmentHeader.decode(data)
         if header is None:
-            raise CorruptLogError(name, 0, "its header is not sound")
+            raise CorruptLogError(name, 0, "its header is invalid")
         if sequence == self._sequences[0]:
             self.log_id = header.log_id
             self._read_mark()
@@ -119,13 +118,13 @@ class Recovery:
             yield sequence, records
             prev = records[-1].crc
             if mark is not None and batch == mark.batch and end == mark.offset and prev == mark.crc:
-                mark = None  # seen
+                mark = None  # the marked batch is present
             offset, batch = end, batch + 1
         if sequence != self._newest:
             if offset != len(data):
-                raise CorruptLogError(name, end, "a record is not sound, and later files follow")
+                raise CorruptLogError(name, end, "a record is invalid, and later files follow")
         elif batch == 0 or is_later_batch(data, offset, salt=header.salt, batch=batch):
-            raise CorruptLogError(name, end, "a record is not sound, and acknowledged ones follow it")
+            raise CorruptLogError(name, end, "a record is invalid, and acknowledged ones follow it")
         if mark is not None:
             raise CorruptLogError(name, end, "the log ends before what was acknowledged")
         self._salts[sequence] = header.salt
@@ -133,7 +132,7 @@ class Recovery:
         self._prev, self._batch = prev, batch
 
     def settle(self, *, segment_size: int) -> Segments:
-        """Cut a torn tail, make the rest durable, and return the segments for further appends.
+        """Truncate a torn tail, make the rest durable, and return the segments for further appends.
 
         Raises:
             OSError: the disk failed.

@@ -1,7 +1,7 @@
-"""Replay: from the files of a directory to the state that they hold.
+"""Rebuilds a log's state from the files in its directory.
 
-Files that nothing needs (a compaction was interrupted, a snapshot was never named, a file was being written)
-are removed only after everything that counts has been read and found sound.
+Leftover files (from an interrupted compaction, an unreferenced snapshot or an unfinished write) are removed
+only after everything else has been read and validated.
 
 Tests: `tests/raft/test_log_crash.py`, `tests/raft/test_log_damage.py`.
 """
@@ -37,27 +37,27 @@ __all__ = ["Replayed", "hard_state_record", "replay", "snapshot_record"]
 
 
 def hard_state_record(state: HardState) -> Record:
-    """The record of a hard state."""
+    """Return the record for a hard state."""
     return Record(Kind.HARD_STATE, 0, state.term, state.commit, state.vote.to_bytes(8, "little"))
 
 
 def snapshot_record(kind: Kind, ref: SnapshotRef) -> Record:
-    """The record that names a snapshot."""
+    """Return the record that references a snapshot."""
     return Record(kind, 0, ref.term, ref.index, ref.encode())
 
 
 @dataclass(slots=True)
 class Replayed:
-    """The state in a directory, ready for further appends.
+    """The recovered state of a log, ready for further appends.
 
     Attributes:
         segments: the segment files.
-        index: the index of the entries in force.
+        index: the index of the current entries.
         hard_state: the last hard state that was written.
-        snapshot: the snapshot in force, which was found sound; None where there is none.
-        loaded: that snapshot.
-        cut: the bytes of a torn tail that were dropped.
-        next_snapshot: the number for the next snapshot's file.
+        snapshot: the reference to the current, validated snapshot; None if there is none.
+        loaded: that snapshot's content.
+        cut: the size of the torn tail that was dropped.
+        next_snapshot: the number for the next snapshot file.
     """
 
     segments: Segments
@@ -70,10 +70,10 @@ class Replayed:
 
 
 def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> Replayed:
-    """Read a log, or begin one where there is none.
+    """Read a log, or create one if there is none.
 
     Raises:
-        CorruptLogError: acknowledged data is damaged or missing; nothing was changed.
+        CorruptLogError: acknowledged data is damaged or missing. Nothing was changed.
         DiskError: the disk failed.
     """
     try:
@@ -81,7 +81,7 @@ def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> Replayed:
         numbers = _sequences(names)
         if numbers:
             return _read(fs, names, numbers, segment_size, cache_size)
-        return _begin(fs, names, segment_size, cache_size)
+        return _create(fs, names, segment_size, cache_size)
     except OSError as error:
         raise disk_error("opening the log", error) from error
 
@@ -93,15 +93,15 @@ def _sequences(names: Sequence[str]) -> list[int]:
             try:
                 numbers.append(int(name[: -len(SEGMENT_SUFFIX)], 16))
             except ValueError:
-                raise CorruptLogError(name, 0, "no log file has such a name") from None
+                raise CorruptLogError(name, 0, "this is not a valid segment name") from None
     return sorted(numbers)
 
 
-def _begin(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int) -> Replayed:
+def _create(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int) -> Replayed:
     if any(name.endswith(SNAPSHOT_SUFFIX) for name in names):
         raise CorruptLogError(segment_name(1), 0, "there is a snapshot, and every log file is missing")
     if MARK_NAME in names:
-        # the mark is written once the first segment is durable; an empty one is left by a crash just before
+        # The mark is written once the first segment is durable. An empty one means a crash before that.
         mark = fs.open(MARK_NAME)
         try:
             if mark.size():
@@ -117,14 +117,13 @@ def _begin(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: 
 def _read(
     fs: FileSystem, names: Sequence[str], numbers: Sequence[int], segment_size: int, cache_size: int
 ) -> Replayed:
-    # a compaction removes the oldest files, and a crash may keep any of these removals from lasting: what
-    # counts is the run that ends with the newest; it either has all that is needed, or `_finish` finds what
-    # is missing
+    # Compaction removes the oldest files, and a crash may undo any of those removals. So use only the
+    # consecutive run that ends with the newest segment. If that lacks anything, `finish` detects it.
     start = len(numbers) - 1
     while start and numbers[start - 1] == numbers[start] - 1:
         start -= 1
     recovery = Recovery(fs, numbers[start:])
-    machine = _Machine(cache_size)
+    machine = _Replayer(cache_size)
     for sequence, batch in recovery.batches():
         for record in batch:
             machine.take(sequence, record)
@@ -141,15 +140,15 @@ def _read(
     return Replayed(segments, index, machine.hard_state, ref, snapshot, recovery.cut, following)
 
 
-class _Machine:
-    """Applies the records in their order; `finish` checks that nothing is missing."""
+class _Replayer:
+    """Applies the records in order. `finish` checks that nothing is missing."""
 
     def __init__(self, cache_size: int) -> None:
         self.index: EntryIndex | None = None
         self.hard_state = EMPTY_HARD_STATE
         self.snapshot: SnapshotRef | None = None
         self._cache_size = cache_size
-        self._founded = False  # whether the term before the first entry is known
+        self._base_known = False  # whether the term before the first entry is known
 
     def take(self, sequence: int, record: Stored) -> None:
         match record.kind:
@@ -164,7 +163,7 @@ class _Machine:
             case Kind.RESTORE:
                 self.snapshot = SnapshotRef.decode(record.payload, record.index, record.term)
                 self.index = EntryIndex(record.index, record.term, cache_size=self._cache_size)
-                self._founded = True
+                self._base_known = True
             case _:
                 raise CorruptLogError(
                     segment_name(sequence),
@@ -174,10 +173,10 @@ class _Machine:
 
     def _take_entry(self, sequence: int, record: Stored) -> None:
         index = self.index
-        if index is None or (not self._founded and record.index <= index.before):
-            # the first that is kept, or one that replaces it: what is before it was compacted away
+        if index is None or (not self._base_known and record.index <= index.before):
+            # This is the first retained entry, or replaces it. Earlier ones were compacted away.
             index = self.index = EntryIndex(record.index - 1, 0, cache_size=self._cache_size)
-            self._founded = record.index == 1
+            self._base_known = record.index == 1
         if not index.first <= record.index <= index.last + 1:
             raise CorruptLogError(
                 segment_name(sequence),
@@ -188,7 +187,7 @@ class _Machine:
         index.append(record.index, record.term, record.type, len(record.payload), place)
 
     def finish(self, sequence: int) -> EntryIndex:
-        """The entries in force, now that all records have been taken.
+        """Validate and return the index of the entries, after all records have been applied.
 
         Raises:
             CorruptLogError: there is a gap, or the log contradicts its snapshot or its commit index.
@@ -201,16 +200,16 @@ class _Machine:
             raise CorruptLogError(
                 segment_name(sequence),
                 0,
-                f"entries {index.first} to {index.last} are there, the snapshot covers {covered}: files miss",
+                f"entries {index.first} to {index.last} exist, the snapshot is at {covered}: missing files",
             )
-        if not self._founded:
+        if not self._base_known:
             if index.before == covered:
                 index.before_term = term
             else:
-                index.drop_through(index.first)  # its term is what is known of the place before the next
+                index.drop_through(index.first)  # the term before it is unknown, so it serves as the base
         if covered >= index.before and index.term(covered) != term:
             raise CorruptLogError(
-                segment_name(sequence), 0, f"entry {covered} has another term than its snapshot"
+                segment_name(sequence), 0, f"entry {covered} has a different term than its snapshot"
             )
         if self.hard_state.commit > index.last:
             raise CorruptLogError(

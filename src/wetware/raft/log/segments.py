@@ -1,15 +1,15 @@
-"""The segment files of a log: appended to, ended and begun, dropped.
+"""The segment files of a log: appending, rotation and removal.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing is acknowledged before its sync has succeeded. After any failed write or sync no further append is
-   taken.
-2. A segment appears under its name only when its header and preamble are durable (written aside, synced,
-   renamed, directory synced), and only after the one before it is cut to its length and durable.
-3. Every segment's preamble repeats the hard state and the snapshot in force, so that dropping the ones before
-   it loses nothing.
+1. Nothing is acknowledged until its sync has succeeded. After any failed write or sync, no further append is
+   accepted.
+2. A segment appears under its name only when its header and preamble are durable (write a temporary file,
+   sync, rename, sync the directory), and only after the previous one is truncated and durable.
+3. Every segment's preamble repeats the current hard state and snapshot reference, so that removing earlier
+   segments loses nothing.
 
-`recovery` reads them again after a crash.
+`recovery` reads the segments after a crash.
 
 Tests: `tests/raft/test_log_crash.py`, `tests/raft/test_log_disk.py`.
 """
@@ -54,43 +54,43 @@ MARK_NAME = "acknowledged"
 SEGMENT_SUFFIX = ".segment"
 NEW_SUFFIX = ".new"
 ID_SIZE = 16
-_RESERVE = 1 << 20
-_MAX_BATCH = 1 << 30
+_PREALLOCATE_BYTES = 1 << 20
+_MAX_BATCH_BYTES = 1 << 30
 
 
 class Place(NamedTuple):
-    """Where a record stands."""
+    """The location of a record: its segment's number and its offset."""
 
     sequence: int
     offset: int
 
 
 def segment_name(sequence: int) -> str:
-    """The file name of a segment."""
+    """Return the file name of a segment."""
     return f"{sequence:016x}{SEGMENT_SUFFIX}"
 
 
 def disk_error(doing: str, error: OSError) -> DiskError:
-    """The `DiskError` for an error of the operating system."""
+    """Convert an operating-system error to a `DiskError`."""
     if error.errno in {errno.ENOSPC, getattr(errno, "EDQUOT", errno.ENOSPC)}:
-        return DiskFullError(f"no space left on the device while {doing}: make room, then open the log again")
+        return DiskFullError(f"no space left on the device while {doing}: free some, then open the log again")
     return DiskError(f"{error.strerror or error} while {doing}: check the disk, then open the log again")
 
 
 @dataclass(slots=True)
 class Tail:
-    """The end of the log: the segments, and the place of the next batch.
+    """The write position of the log, and the sizes of its segments.
 
     Attributes:
         log_id: the id that all files of this log share.
-        mark_file: the file to which acknowledgements are written.
+        mark_file: the file to which marks are written.
         file: the newest segment; None while there is none to write to.
-        salts: the salt of each segment, by its number, ascending.
-        ends: the end of the content of each segment, in bytes.
+        salts: the salt of each segment, by ascending number.
+        ends: the length of each segment's content, in bytes.
         prev: the checksum of the last record.
         batch: the number of the next batch in the newest segment.
-        reserved: the length of the newest segment on the disk, in bytes.
-        marks: the number of marks that were written; even ones go into the first place.
+        reserved: the preallocated length of the newest segment, in bytes.
+        marks: the number of marks written. Even ones go into the first slot.
     """
 
     log_id: bytes
@@ -110,12 +110,12 @@ class Tail:
 
 
 class Segments:
-    """The segment files of one log; one caller at a time appends or drops.
+    """The segment files of one log. Only one caller at a time may append or drop.
 
     Args:
         fs: the directory.
         tail: the existing segments.
-        segment_size: the size in bytes beyond which a batch begins a new file.
+        segment_size: the size in bytes beyond which a batch starts a new file.
     """
 
     def __init__(self, fs: FileSystem, tail: Tail, *, segment_size: int) -> None:
@@ -127,7 +127,7 @@ class Segments:
 
     @classmethod
     def create(cls, fs: FileSystem, preamble: Sequence[Record], *, segment_size: int) -> Segments:
-        """A new log's first segment."""
+        """Create the first segment of a new log."""
         mark_file = fs.create(MARK_NAME)
         segments = cls(fs, Tail(fs.token(ID_SIZE), mark_file), segment_size=segment_size)
         try:
@@ -138,7 +138,7 @@ class Segments:
         segments.acknowledge()
         return segments
 
-    # what is there
+    # reading
 
     @property
     def log_id(self) -> bytes:
@@ -156,11 +156,11 @@ class Segments:
         return self._tail.newest
 
     def read(self, place: Place, payload: int) -> Stored:
-        """The record at a place whose payload has a known size.
+        """Read the record at `place`, whose payload has `payload` bytes.
 
         Raises:
-            CorruptLogError: the record there is not the one that was written.
-            DiskError: the disk could not read it.
+            CorruptLogError: the record fails its checksum.
+            DiskError: the read failed.
         """
         sequence, offset = place
         name = segment_name(sequence)
@@ -189,7 +189,7 @@ class Segments:
     # appending
 
     def check(self) -> None:
-        """Raise the error that has ended appending, if there was one."""
+        """Raise the error that stopped appending, if there was one."""
         if self._failed is not None:
             raise type(self._failed)(f"the log takes no more appends since this failure: {self._failed}")
 
@@ -206,12 +206,12 @@ class Segments:
         """
         self.check()
         size = sum([RECORD_SIZE + len(record.payload) for record in records])
-        if size > _MAX_BATCH:
+        if size > _MAX_BATCH_BYTES:
             raise LimitError(
                 f"a batch of {size} bytes is too large to write at once: save fewer entries",
                 limit="batch",
                 used=size,
-                allowed=_MAX_BATCH,
+                allowed=_MAX_BATCH_BYTES,
             )
         tail = self._tail
         newest = tail.newest
@@ -245,7 +245,7 @@ class Segments:
         return offsets
 
     def _reserve(self, file: File, end: int) -> None:
-        size = max(end, min(self._segment_size, end + _RESERVE))
+        size = max(end, min(self._segment_size, end + _PREALLOCATE_BYTES))
         try:
             file.reserve(size)
         except OSError as error:
@@ -257,7 +257,7 @@ class Segments:
     def acknowledge(self) -> None:
         """Write the mark.
 
-        All that it covers is durable already, so its failure only prevents further appends.
+        Everything that it covers is already durable, so a failure only prevents further appends.
         """
         tail = self._tail
         newest = tail.newest
@@ -271,6 +271,7 @@ class Segments:
     def _seal(self) -> None:
         tail = self._tail
         assert tail.file is not None, "a log that has not failed has a newest segment"
+        # Drop the preallocated zeros: recovery treats trailing bytes in an older segment as damage.
         tail.file.truncate(tail.ends[tail.newest])
         tail.file.sync()
         tail.file.close()
@@ -286,6 +287,8 @@ class Segments:
         try:
             file.write_at(0, header + data)
             file.sync()
+            # Rename only after the sync, or a crash could leave a segment with a torn header, which recovery
+            # would report as corruption.
             self._fs.rename(name + NEW_SUFFIX, name)
             self._fs.sync()
         except OSError:
@@ -318,7 +321,7 @@ class Segments:
             raise disk_error("removing old log files", error) from error
 
     def close(self) -> None:
-        """Let go of the files; the mark is synced, so that the next opening need not guess about the tail."""
+        """Close the files. The mark is synced, so that the next recovery can verify the tail."""
         self._close_reader()
         tail = self._tail
         if self._failed is None:

@@ -1,18 +1,16 @@
-"""Snapshot files: the state machine's state at one index, beside the log.
+"""Snapshot files: the state machine's state at one index, stored next to the log.
 
-Rules that hold here:
+Invariants:
 
-1. A file appears under its name only when it is whole and durable (written aside, synced, renamed, directory
-   synced). It is synced while it grows, so that no sync of the log beside it waits for all of it.
-2. Every snapshot has a number of its own, and only the one that the log names counts. A file that no record
-   names was never acknowledged and is removed at the next opening.
-3. The log's record holds the file's length and checksum, so that neither a damaged nor a foreign file is
-   taken.
+1. A file appears under its name only when it is complete and durable (write a temporary file, sync, rename,
+   sync the directory). It is also synced as it grows, so that a sync of the log never waits for all of it.
+2. Every snapshot has a unique number, and only the one that the log references counts. An unreferenced file
+   was never acknowledged, and is removed on the next opening.
+3. The log's record has the file's length and checksum, so a damaged or foreign file is rejected.
 
 A file::
 
-    magic (8) | log id (16) | term (8) | index (8) | length of the membership (4) | membership | data | crc
-    (4)
+    magic (8) | log id (16) | term (8) | index (8) | membership length (4) | membership | data | crc (4)
 
 Tests: `tests/raft/test_log_snapshots.py`.
 """
@@ -42,7 +40,7 @@ _MAGIC = b"wwsnap\x00\x01"
 _CRC = struct.Struct("<I")
 _COUNTS = struct.Struct("<IIIIB")
 _REF = struct.Struct("<QQI")
-_SYNC_EVERY: Final = 16 << 20
+_SYNC_INTERVAL_BYTES: Final = 16 << 20
 
 
 class SnapshotRef(NamedTuple):
@@ -59,7 +57,7 @@ class SnapshotRef(NamedTuple):
     sequence: int
     size: int
     crc: int
-    index: int  # type: ignore[assignment]  # hides tuple.index, which nobody wants of a reference
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which is unused
     term: int
 
     @property
@@ -68,25 +66,25 @@ class SnapshotRef(NamedTuple):
         return f"{self.sequence:016x}{SNAPSHOT_SUFFIX}"
 
     def encode(self) -> bytes:
-        """The payload of the log's record; index and term are the record's own."""
+        """Encode the payload of the log's record. The index and term are in the record's header."""
         return _REF.pack(self.sequence, self.size, self.crc)
 
     @classmethod
     def decode(cls, payload: bytes, index: int, term: int) -> SnapshotRef:
-        """The reference in a record with this payload, index and term."""
+        """Decode the reference from a record's payload, index and term."""
         sequence, size, crc = _REF.unpack(payload)
         return cls(sequence, size, crc, index, term)
 
 
 def encode_conf_state(state: ConfState) -> bytes:
-    """Membership: four counts, the flag, then the ids."""
+    """Encode a membership: four counts, the auto-leave flag, then the ids."""
     groups = state[:4]
     ids = [node_id for group in groups for node_id in group]
     return _COUNTS.pack(*map(len, groups), state.auto_leave) + struct.pack(f"<{len(ids)}Q", *ids)
 
 
 def decode_conf_state(data: bytes) -> ConfState:
-    """The membership that `encode_conf_state` wrote."""
+    """Decode a membership written by `encode_conf_state`."""
     voters, outgoing, learners, learners_next, auto_leave = _COUNTS.unpack_from(data)
     total = voters + outgoing + learners + learners_next
     ids = iter(struct.unpack_from(f"<{total}Q", data, _COUNTS.size))
@@ -98,13 +96,13 @@ def decode_conf_state(data: bytes) -> ConfState:
 
 
 class SnapshotFile:
-    """A snapshot that is being written, piece by piece; it counts once the log names it.
+    """A snapshot that is being written in chunks. It takes effect once the log references it.
 
     Args:
         fs: the directory of the log.
-        log_id: the identity of the log.
+        log_id: the id of the log.
         sequence: the number of the file.
-        snapshot: the snapshot's index, term and membership; its data is written by `write`.
+        snapshot: the snapshot's index, term and membership. Its data is passed to `write`.
     """
 
     def __init__(self, fs: FileSystem, log_id: bytes, sequence: int, snapshot: Snapshot) -> None:
@@ -117,17 +115,17 @@ class SnapshotFile:
         self._synced = 0
 
     def write(self, data: bytes | memoryview) -> None:
-        """Write the next piece of the state.
+        """Write the next chunk of the state.
 
         Raises:
-            DiskError: the snapshot was given up; nothing of the log has changed.
+            DiskError: the snapshot was abandoned. The log is unchanged.
         """
         try:
             if self._file is None:
                 self._file = self._fs.create(self.ref.name + NEW_SUFFIX)
                 self._append(self._file, self._head)
             self._append(self._file, data)
-            if self.ref.size - self._synced >= _SYNC_EVERY:
+            if self.ref.size - self._synced >= _SYNC_INTERVAL_BYTES:
                 self._file.sync()
                 self._synced = self.ref.size
         except OSError as error:
@@ -139,8 +137,8 @@ class SnapshotFile:
         self.ref = self.ref._replace(size=self.ref.size + len(data), crc=crc32(data, self.ref.crc))
 
     def finish(self) -> SnapshotRef:
-        """Make the snapshot durable under its name. Raises as `write`."""
-        self.write(b"")  # there is a file, even where the state is empty
+        """Make the snapshot durable under its final name. Raises like `write`."""
+        self.write(b"")  # creates the file even if the state is empty
         assert self._file is not None, "it was written to"
         try:
             self._file.write_at(self.ref.size, _CRC.pack(self.ref.crc))
@@ -155,7 +153,7 @@ class SnapshotFile:
         return self.ref
 
     def abandon(self) -> None:
-        """Remove the file, which no log names."""
+        """Remove the file, which the log does not reference."""
         self._close()
         for name in (self.ref.name + NEW_SUFFIX, self.ref.name):
             with contextlib.suppress(OSError):  # best effort: the next opening removes it too
@@ -168,11 +166,11 @@ class SnapshotFile:
 
 
 def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
-    """The snapshot that the log names.
+    """Read and verify the snapshot that the log references.
 
     Raises:
-        CorruptLogError: the file is missing, damaged, or another one.
-        DiskError: the disk could not read it.
+        CorruptLogError: the file is missing, damaged, or not the referenced one.
+        DiskError: the read failed.
     """
     try:
         file = fs.open(ref.name)
@@ -184,7 +182,7 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
         size = file.size()
         if size != ref.size:
             raise CorruptLogError(
-                ref.name, min(size, ref.size), f"it has another length than the {ref.size} bytes written"
+                ref.name, min(size, ref.size), f"its length differs from the {ref.size} bytes written"
             )
         head = file.read_at(0, _HEAD.size)
         magic, owner, term, index, length = _HEAD.unpack(head)
@@ -198,9 +196,9 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
         file.close()
     crc = crc32(data, crc32(membership, crc32(head)))
     if crc != ref.crc or end != _CRC.pack(crc):
-        raise CorruptLogError(ref.name, 0, "its checksum does not hold")
+        raise CorruptLogError(ref.name, 0, "its checksum does not match")
     if magic != _MAGIC or owner != log_id or (index, term) != (ref.index, ref.term):
-        raise CorruptLogError(ref.name, 0, "it is another snapshot than the one that the log names")
+        raise CorruptLogError(ref.name, 0, "it is not the snapshot that the log references")
     return Snapshot(index, term, decode_conf_state(membership), data)
 
 
@@ -219,10 +217,10 @@ def remove_others(fs: FileSystem, names: Sequence[str], keep: SnapshotRef | None
 
 
 def next_sequence(names: Sequence[str]) -> int:
-    """A number that no snapshot in a directory has.
+    """Return an unused snapshot number.
 
-    Numbers are not used twice, not even that of a snapshot whose record failed: the record may yet turn out
-    to be on the disk, and must then find its own file or none.
+    Numbers are never reused, even if writing the snapshot's record failed. That record may still turn out to
+    be on disk, and must then find its own file or none.
     """
     return max(map(_number, names), default=0) + 1
 
@@ -232,4 +230,4 @@ def _number(name: str) -> int:
     try:
         return int(stem, 16) if stem != name else 0
     except ValueError:
-        return 0  # the file is not one of this log
+        return 0  # not a file of this log

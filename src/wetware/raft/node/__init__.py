@@ -1,6 +1,6 @@
-"""A group member that runs, over capabilities: `RaftNode`; and what its users need beside it.
+"""`RaftNode`, a running Raft member that talks over capabilities, and the types that its users need.
 
-    async def find(member):                       # a capability for an id: the user's own directory
+    async def find(member):                       # user-supplied lookup: id -> capability
         return (await vat.connect_unix(f"/run/raft/{member}.sock")).bootstrap(Raft)
 
     log = DurableLog.open("/var/lib/raft")
@@ -8,8 +8,8 @@
         await vat.listen_unix("/run/raft/1.sock")
         await node.put(b"key", b"value")
 
-A second member starts with an empty log and without founders, and is added: `await node.add(2)`, or by
-whoever holds a capability of a member: `await member.add(node=second.capability)`.
+A second member starts with an empty log and without founders, and is added with `await node.add(2)`, or
+through any member's capability: `await member.add(node=second.capability)`.
 """
 
 from wetware.raft.node.capability import RaftNode

@@ -1,10 +1,10 @@
-"""Applies committed entries in a task where the state machine waits, such as for a disk of its own.
+"""Applies committed entries, using a task if the state machine is asynchronous.
 
-Rules that hold here:
+Invariants:
 
-1. One run of `Member.applying` at a time. One that does not wait costs no task.
-2. What the machine raises is given back to the run, which deals with it (`core.replica`); only the end of the
-   member ends a run.
+1. Only one run of `Member.applying` is active at a time. A run that never awaits needs no task.
+2. Exceptions from the state machine are thrown back into the run, which handles them (`core.replica`). A run
+   is aborted only when the member ends.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ __all__ = ["Applier"]
 
 
 class Applier:
-    """Has a member apply committed entries.
+    """Drives a member's application of committed entries.
 
     Args:
         member: the member.
-        spawn: begins a task of the member.
+        spawn: starts a task of the member.
         wake: called when entries were applied.
-        ended: whether the member has ended.
+        ended: returns whether the member has ended.
 
     Attributes:
-        busy: whether the state machine is at work.
+        busy: whether an asynchronous run is in progress.
     """
 
     def __init__(
@@ -48,16 +48,16 @@ class Applier:
         self.busy = False
 
     def begin(self) -> None:
-        """Apply the waiting entries."""
+        """Apply the pending entries."""
         applying = self._member.applying()
         try:
             waits = next(applying)
         except StopIteration:
             return
         self.busy = True
-        self._spawn(partial(self._go_on, applying, waits))
+        self._spawn(partial(self._continue, applying, waits))
 
-    async def _go_on(self, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]) -> None:
+    async def _continue(self, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]) -> None:
         try:
             while True:
                 try:

@@ -1,11 +1,10 @@
-"""Members as capabilities: `server` has their methods, `port` the way from one to the other.
+"""Raft members as capabilities. `server` has their methods, and `port` the connection between two.
 
-Rules that hold here:
+Invariants:
 
-1. Peers are found by the user's look-up function, and, where that finds nobody, among the capabilities that
-   came with an `add`. Whom the function finds is who the member is: look-ups must not be left to
-   unauthenticated peers.
-2. What it has to say to a peer travels with the answer to what the peer has sent, if the peer takes it so
+1. Peers are found by the user's lookup function or, failing that, among the capabilities passed to `add`. The
+   lookup establishes a member's identity, so it must not rely on unauthenticated peers.
+2. Messages to a peer are piggybacked on the response to that peer's call, if it supports that
    (`tests/raft/test_node_answers.py`).
 """
 
@@ -38,26 +37,26 @@ __all__ = ["Lookup", "RaftNode"]
 log: Final = logging.getLogger("wetware.raft")
 
 Lookup = "Callable[[int], Awaitable[Raft | None]]"
-"""A function that finds the member with an id. None, a null capability and an error mean that it cannot."""
+"""A function that finds a member by id. None, a null capability and an exception all mean "not found"."""
 
-_FIND_FOR_LIST: Final = 2.0
-"""Seconds for which a listing of members looks for an unknown one."""
-_MAX_KNOWN: Final = 256
+_LIST_LOOKUP_TIMEOUT_SECONDS: Final = 2.0
+"""How long a listing of members waits for each lookup."""
+_MAX_KNOWN_PEERS: Final = 256
 
 
 class RaftNode(Node):
-    """A member of a group whose members are capabilities.
+    """A Raft member whose peers are capabilities.
 
     Args:
-        node_id: the id of the member: positive, below 2**64 - 2, never used by another member of the group.
-        lookup: finds other members by their ids.
-        machine: the state machine in its initial state; None: an `ItemMap`.
-        store: the log: a `DurableLog`, or a `MemoryLog`, which is the default. The node closes it.
-        founders: the voters of a new group, the same in each of them; nothing for a member that joins one.
-        options: the settings of the member.
+        node_id: the member's id: positive, below 2**64 - 2, and never used by another member of the group.
+        lookup: finds other members by id.
+        machine: the state machine in its initial state; by default an `ItemMap`.
+        store: the log: a `DurableLog`, or by default a `MemoryLog`. The node closes it.
+        founders: the voters of a new group, identical on each of them; empty when joining a group.
+        options: the member's settings.
 
     Attributes:
-        capability: the capability for operators, and for peers that are trusted not to speak as others.
+        capability: the capability for operators, and for peers that are trusted not to impersonate others.
         client: the capability for programs.
     """
 
@@ -90,26 +89,26 @@ class RaftNode(Node):
         return runner
 
     def peer(self, node_id: int) -> Raft_Server:
-        """The capability for one peer whose id is known for certain.
+        """Return the capability for one authenticated peer.
 
-        Through it that member cannot speak as another one; of the others it is shown what programs see.
+        Through it, that member cannot impersonate another, and sees the others only as a client does.
         """
         return PeerServer(self, node_id)
 
     def learn(self, node_id: int, raft: Raft) -> None:
-        """Remember the capability of a node, for when the look-up does not find it."""
+        """Remember a node's capability, as a fallback for the lookup."""
         if raft and node_id != self.id:
             self._known.pop(node_id, None)
             self._known[node_id] = raft
-            if len(self._known) > _MAX_KNOWN:
+            if len(self._known) > _MAX_KNOWN_PEERS:
                 del self._known[next(iter(self._known))]
 
     def known(self, node_id: int) -> Raft | None:
-        """The capability that `learn` was given for a member."""
+        """Return the capability that `learn` was given for a member, or None."""
         return self._known.get(node_id)
 
     async def find(self, node_id: int) -> Raft:
-        """The capability of a member.
+        """Look up a member's capability.
 
         Raises:
             BrokenError: the member was not found.
@@ -126,15 +125,14 @@ class RaftNode(Node):
         return found
 
     def taken(self, sender: int, call: Context) -> None:
-        """Answer the call of a batch later: with the messages for its sender, or at the next tick.
+        """Defer the response to a batch until there are messages for its sender, or until the next tick.
 
-        Peers wait for the answer only to see that this member lives, and to send no more than it takes; to
-        answer each batch by itself would cost as much as the batch. What this member has to say travels with
-        the answer, which saves a call.
+        Peers use the response only for liveness and flow control, and responding to each batch separately
+        would cost as much as the batch. Piggybacking this member's messages on it saves a call.
 
         Args:
-            sender: the member that has sent the batch and takes messages with the answer; zero for none.
-            call: the call with the batch; its handler returns `LATER`.
+            sender: the member that sent the batch, if it accepts messages in the response; else 0.
+            call: the call that carried the batch. Its handler returns `LATER`.
         """
         batches = self._batches.get(sender)
         if batches is None:
@@ -160,7 +158,7 @@ class RaftNode(Node):
 
         def reply(batch: bytes) -> None:
             answer(cast("Content", outcome(Raft.SendResults.Builder, {"answer": batch})))
-            self.runner.turns.flush()  # as `PeerPort.send`: it is on its way when this returns
+            self.runner.turns.flush()  # like `PeerPort.send`, it must be sent before returning
 
         return reply
 
@@ -176,14 +174,14 @@ class RaftNode(Node):
         )
 
     def _answered(self, peer: int, batch: memoryview) -> None:
-        """A peer has sent messages with an answer."""
+        """Handle messages that a peer piggybacked on a response."""
         try:
             self.receive(batch, peer)
         except WetwareError as error:
-            log.info("what member %d answered was not taken: %s", peer, error)
+            log.info("rejected the messages in the response of member %d: %s", peer, error)
 
     async def members(self) -> dict[int, Raft | PeerServer | None]:
-        """All members with their capabilities; None for one that cannot be found now."""
+        """Return each member's capability by id, or None for one that cannot be found now."""
         state = self.member.conf_state
         ids = sorted({*state.voters, *state.voters_outgoing, *state.learners})
         return dict(zip(ids, await asyncio.gather(*map(self._find_for_list, ids)), strict=True))
@@ -192,7 +190,7 @@ class RaftNode(Node):
         if node_id == self.id:
             return self.capability
         try:
-            async with asyncio.timeout(_FIND_FOR_LIST):
+            async with asyncio.timeout(_LIST_LOOKUP_TIMEOUT_SECONDS):
                 return await self.find(node_id)
-        except Exception:  # noqa: BLE001 - the look-up is the user's; whoever asked sees who is missing
+        except Exception:  # noqa: BLE001 - the lookup is user code; the caller sees who is missing
             return None

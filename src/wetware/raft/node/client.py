@@ -1,11 +1,10 @@
-"""A client of a group: each of its commands takes effect once, whichever members die meanwhile.
+"""A Raft client whose commands take effect exactly once, even if members fail.
 
-Rules that hold here:
+Invariants:
 
-1. A command keeps its session and number through all attempts, so that however often it is asked, and of
-   whom, it takes effect once (`sessions`).
-2. A member that does not answer, or says that it cannot, is left for the next one; one that answers is kept.
-3. A refusal of the state machine is an answer. What ends a request otherwise is its deadline.
+1. A command keeps its session and sequence number across retries, so the group deduplicates it (`sessions`).
+2. The client fails over to the next member if one times out or returns an error, and otherwise stays with it.
+3. A refusal by the state machine is a final answer. Everything else is retried until the deadline.
 
 Tests: `tests/raft/test_node_rpc.py`, `test_node_processes.py`.
 """
@@ -36,17 +35,17 @@ __all__ = ["RaftClient"]
 
 T = TypeVar("T")
 
-_FIRST_PAUSE = 0.02
-_LAST_PAUSE = 0.5
+_MIN_BACKOFF_SECONDS = 0.02
+_MAX_BACKOFF_SECONDS = 0.5
 
 
 class RaftClient:
-    """A client; close it when it is done, so that the group forgets its session.
+    """A client of a Raft group. Close it when done, so that the group can drop its session.
 
     Args:
-        members: functions that find one member each; called again when a member is lost.
-        timeout: seconds that a request may take where it names no deadline of its own.
-        attempt: seconds that one member may take before the next is asked.
+        members: one connect function per member, called again after that member is lost.
+        timeout: the default timeout of a request, in seconds.
+        attempt: how long to wait for one member before trying the next, in seconds.
     """
 
     def __init__(
@@ -67,15 +66,15 @@ class RaftClient:
         self._opening = asyncio.Lock()
 
     async def put(self, key: bytes, value: bytes, *, timeout: float | None = None) -> bytes:
-        """Hand an item to the state machine, once.
+        """Apply an item to the state machine exactly once.
 
         Returns:
-            The state machine's answer.
+            The state machine's result.
 
         Raises:
             RefusedByMachineError: the state machine refused it.
-            OutcomeUnknownError: the deadline passed; whether it takes effect is not known.
-            SessionExpiredError: the group forgot this client meanwhile; the same is not known.
+            OutcomeUnknownError: the deadline passed, and the item may or may not take effect.
+            SessionExpiredError: the group dropped this client's session, so the outcome is unknown.
         """
         attempts = 0
         session = await self._open(timeout)
@@ -119,10 +118,10 @@ class RaftClient:
         )
 
     async def get(self, key: bytes, *, timeout: float | None = None) -> bytes | None:
-        """The state machine's answer for a key, linearizable.
+        """Return the state machine's value for a key, with a linearizable read.
 
         Raises:
-            ReadTimeoutError: no member answered in time.
+            ReadTimeoutError: no member responded in time.
         """
 
         async def ask(raft: Raft) -> tuple[bool, bytes]:
@@ -143,7 +142,7 @@ class RaftClient:
                 async with asyncio.timeout(self._attempt):
                     await self._raft.close_session(session=session.session)
             except (WetwareError, TimeoutError):
-                pass  # the group forgets it when others need the room
+                pass  # the group evicts the session when it needs the space
 
     async def _open(self, timeout: float | None) -> ClientSession:
         async with self._opening:
@@ -161,8 +160,8 @@ class RaftClient:
             return self._session
 
     async def _until_answered(self, ask: Callable[[Raft], Awaitable[T | None]], timeout: float | None) -> T:
-        """Ask one member after the other until one answers; None is no answer."""
-        pause = _FIRST_PAUSE
+        """Call `ask` on one member after another until it returns something other than None."""
+        pause = _MIN_BACKOFF_SECONDS
         async with asyncio.timeout(self._timeout if timeout is None else timeout):
             while True:
                 raft = self._raft
@@ -178,4 +177,4 @@ class RaftClient:
                         self._raft = None
                         self._at = (self._at + 1) % len(self._members)
                 await asyncio.sleep(pause)
-                pause = min(2 * pause, _LAST_PAUSE)
+                pause = min(2 * pause, _MAX_BACKOFF_SECONDS)

@@ -1,14 +1,13 @@
-"""Answers to calls whose outcome an event brings, without a task that waits for it.
+"""Responds to RPC calls from an event, without a task that waits for it.
 
-Rules that hold here:
+A member can have thousands of calls in flight that each end with one event, such as an item being applied. A
+task per call would cost as much as all the consensus work for it.
 
-1. Every caller is answered once; a caller that has gone meanwhile costs nothing.
-2. Errors reach the caller as from any handler: a kind and one line (`exceptions`, rule 3).
-3. Callers that are answered together do not depend on each other: one that gives up or goes takes nothing
-   from the others.
+Invariants:
 
-A member has thousands of calls under way whose end is one event: an item is applied, some batches were
-taken. A task for each of them costs as much as all that consensus does for it.
+1. Every caller gets one response. A caller that has disconnected costs nothing.
+2. Errors reach the caller as from any handler: a type and one line (see `exceptions`).
+3. Callers that are answered together are independent: if one cancels, the others are unaffected.
 
 Tests: `tests/raft/test_node_rpc.py`.
 """
@@ -30,17 +29,17 @@ if TYPE_CHECKING:
 
 __all__ = ["AnswerBatch", "DeferredAnswer"]
 
-_NOTHING: Final = MessageBuilder()
-"""Results of all defaults; never written to."""
+_EMPTY_RESULTS: Final = MessageBuilder()
+"""Shared default results, which are never modified."""
 
 
 class DeferredAnswer:
-    """One call whose answer is to come; a token of a request, as a future is (`Running`).
+    """A call that will be answered later. Like a future, it can be a request's token (`Running`).
 
     Args:
         context: the call, whose handler returns `LATER`.
-        kind: the builder of the method's results.
-        results: gives the fields of the results for the outcome of the request; None: all defaults.
+        kind: the builder class of the method's results.
+        results: converts the request's outcome to the fields of the results, or to None for the defaults.
     """
 
     __slots__ = ("_context", "_kind", "_results")
@@ -56,7 +55,7 @@ class DeferredAnswer:
         self._results = results
 
     def done(self) -> bool:
-        """Whether the call was answered, or cancelled by its caller."""
+        """Return whether the call was answered or cancelled."""
         return self._context.done
 
     def set_result(self, value: Any) -> None:
@@ -66,16 +65,16 @@ class DeferredAnswer:
         except WetwareError as error:
             self.set_exception(error)
         else:
-            content = _NOTHING if fields is None else cast("Content", outcome(self._kind, fields))
+            content = _EMPTY_RESULTS if fields is None else cast("Content", outcome(self._kind, fields))
             self._context.finish(content, None)
 
     def set_exception(self, error: WetwareError) -> None:
-        """The request has failed."""
+        """Answer the call with an error."""
         self._context.finish(None, call_error(*for_peer(error)))
 
 
 class AnswerBatch:
-    """Several calls that are answered at once: the first with something, the others with nothing.
+    """Several calls that are answered together: the first with content, the others with empty results.
 
     Their handlers return `LATER`.
     """
@@ -100,5 +99,5 @@ class AnswerBatch:
     def answer(self, content: Content | None = None) -> None:
         """Answer all calls."""
         for context in self._calls:
-            context.finish(content or _NOTHING, None)
+            context.finish(content or _EMPTY_RESULTS, None)
             content = None

@@ -1,6 +1,7 @@
-"""The errors of a member, with their remedies; the types say whose fault each was.
+"""The errors of a Raft member.
 
-A `DroppedError` of the core (`NoLeaderError`, `OverloadedError`, `RefusedError`) means that nothing was done.
+A `DroppedError` from the core (`NoLeaderError`, `OverloadedError`, `RefusedError`) means that nothing was
+done.
 """
 
 from __future__ import annotations
@@ -22,19 +23,19 @@ __all__ = [
 
 
 class OutcomeUnknownError(AnyOutcomeUnknownError):
-    """The deadline passed, or the member stopped, while a command was in the log: it may take effect or not.
+    """The deadline passed, or the member stopped, after a command was proposed. It may still take effect.
 
-    Only a client session can find out: the same session and number asked again takes effect once
+    To retry safely, use a client session: the same session and sequence number take effect only once
     (`wetware.raft.node.client`).
     """
 
 
 class CannotApplyError(InternalError):
-    """A state machine raises this for an entry that other members can apply: its member stops."""
+    """Raised by a state machine for an entry that only other members can apply. It stops this member."""
 
 
 class RefusedByMachineError(LocalError):
-    """The state machine refused the command, on every member alike; the text is its reason."""
+    """The state machine refused the command, on every member. The message is its reason."""
 
 
 class ReadTimeoutError(BrokenError):
@@ -42,9 +43,9 @@ class ReadTimeoutError(BrokenError):
 
 
 class MembershipTimeoutError(BrokenError):
-    """The deadline passed before the membership change was in force.
+    """The deadline passed before the membership change took effect.
 
-    A member that was to join and could not is taken out again.
+    A new member that failed to catch up is removed again.
     """
 
 
@@ -57,8 +58,11 @@ class RemovedError(ClosedError):
 
 
 class NodeFailedError(BrokenError):
-    """This member cannot go on, for example since its disk failed; the others can. Restart it."""
+    """This member has failed, for example because of its disk, and must be restarted.
+
+    Others are unaffected.
+    """
 
 
 class SessionExpiredError(RemoteError):
-    """The group does not know the session (any more): whether the command took effect cannot be told."""
+    """The group does not know the session, so it is unknown whether the command took effect."""

@@ -1,16 +1,16 @@
-"""The task that sends the waiting messages to one peer.
+"""The task that sends queued messages to one peer.
 
-Rules that hold here:
+Invariants:
 
-1. One task for each peer, so that one that is slow, hangs or cannot be found delays no other.
-2. What waits for a peer that is there is sent at once, in the turn in which it came to wait; the task is for
-   looking up, for waiting, and for what goes wrong.
-3. A few calls are under way at a time; a peer that leaves one unanswered for `send_timeout` counts as gone.
-4. What was not delivered is reported, not kept: consensus sends again what is still needed.
-5. A peer that is gone is looked up anew: at once, then after pauses that double up to a second. What was
-   found and is gone at once was not there (test_what_is_found_dead_is_not_found).
+1. Each peer has its own task, so one that is slow, hangs or cannot be found delays no other.
+2. Messages for a connected peer are sent immediately, without waking the task. The task handles lookups, a
+   full window, and errors.
+3. At most `window` calls are in flight. A peer that leaves one unanswered for `send_timeout` counts as lost.
+4. Undelivered messages are reported and dropped. Raft resends whatever is still needed.
+5. A lost peer is looked up again: immediately, then with exponential backoff up to a second. A connection
+   that drops right after the lookup counts as a failed lookup.
 
-The named test is in `tests/raft/test_node_link.py`.
+Tested in `tests/raft/test_node_link.py`.
 """
 
 from __future__ import annotations
@@ -34,21 +34,21 @@ __all__ = ["Link"]
 
 log: Final = logging.getLogger("wetware.raft")
 
-_FIRST_PAUSE: Final = 0.05
-_LAST_PAUSE: Final = 1.0
+_MIN_BACKOFF_SECONDS: Final = 0.05
+_MAX_BACKOFF_SECONDS: Final = 1.0
 
 
 class Link:
-    """The connection to one peer, which is kept up.
+    """The connection to one peer, which reconnects automatically.
 
     Args:
-        peer: the id of the peer.
+        peer: the peer's id.
         connect: finds the peer.
         mail: the queues with its messages.
-        options: the settings of the member.
-        disconnected: called when the peer has gone and cannot be found.
-        reply: gives a function that sends a batch as the answer to a call of the peer; None where no call
-            waits. A batch that is lost on this way is lost as on any other.
+        options: the member's settings.
+        disconnected: called when the peer is lost and cannot be found again.
+        reply: returns a function that piggybacks a batch on the response to one of the peer's calls, or None
+            if no call is pending. Such a batch can be lost like any other.
     """
 
     def __init__(
@@ -71,13 +71,13 @@ class Link:
         self._port: PeerPort | None = None
         self._watch: asyncio.Task[None] | None = None
         self._calls: deque[Sending] = deque()
-        self._pause = _FIRST_PAUSE
+        self._pause = _MIN_BACKOFF_SECONDS
         self._since = 0.0  # the time at which the port was found
         self._busy = False
         self._error: WetwareError | None = None
 
     def wake(self) -> None:
-        """Send the waiting messages, or have the task do it."""
+        """Send the queued messages, or wake the task to do it."""
         outbox = self._outbound.outboxes.get(self.peer)
         if outbox and (reply := self._reply(self.peer)) is not None:
             reply(encode_batch(outbox.take(self._options.max_batch_bytes)))
@@ -85,7 +85,7 @@ class Link:
             self._waiting.set()
 
     def _post(self, port: PeerPort) -> bool:
-        """Send while the window has room; False: the task has something to do."""
+        """Send while the window allows. Return False if the task must take over."""
         outbox, calls, options = self._outbound.outboxes.get(self.peer), self._calls, self._options
         while calls and calls[0].done:
             if calls[0].error is not None:
@@ -100,7 +100,7 @@ class Link:
         return len(calls) < options.window
 
     async def port(self) -> PeerPort:
-        """The port of the peer, which is looked up if need be.
+        """Return the peer's port, looking it up if necessary.
 
         Raises:
             BrokenError: the peer cannot be found.
@@ -127,7 +127,7 @@ class Link:
             return self._port
 
     async def _watching(self, port: PeerPort) -> None:
-        """Notice at once when the peer goes."""
+        """Wait until the port closes, then reconnect or report the peer as disconnected."""
         try:
             await port.gone()
         except WetwareError:
@@ -141,7 +141,7 @@ class Link:
         self._drop()
         if just_found:
             self._error = BrokenError(f"member {self.peer} was gone when it was found")
-            self._waiting.set()  # lets the task pause before it tries again: no waiting message would arrive
+            self._waiting.set()  # makes the task back off and retry, even if no message is queued
             self._disconnected(self.peer)
             return
         try:
@@ -150,7 +150,7 @@ class Link:
             self._disconnected(self.peer)
 
     def _just_found(self) -> bool:
-        return asyncio.get_running_loop().time() < self._since + _FIRST_PAUSE
+        return asyncio.get_running_loop().time() < self._since + _MIN_BACKOFF_SECONDS
 
     async def run(self) -> None:
         """Send until cancelled."""
@@ -162,7 +162,7 @@ class Link:
                 try:
                     await self._send()
                     if not self._just_found():
-                        self._pause = _FIRST_PAUSE
+                        self._pause = _MIN_BACKOFF_SECONDS
                 except WetwareError as error:
                     await self._failed(error)
                 finally:
@@ -173,7 +173,7 @@ class Link:
             self._drop()
 
     async def _send(self) -> None:
-        """Send everything that waits, and wait for answers until the window has room.
+        """Send all queued messages, waiting for responses whenever the window is full.
 
         Raises:
             WetwareError: a message was lost.
@@ -192,7 +192,7 @@ class Link:
                 except TimeoutError:
                     raise BrokenError(f"member {self.peer} does not answer") from None
                 continue
-            port = await self.port()  # needed also without messages, since the port tells when the peer goes
+            port = await self.port()  # connect even without messages, since the port reports the peer's loss
             if not self._outbound.outboxes.get(self.peer) or self._post(port):
                 return
 
@@ -214,7 +214,7 @@ class Link:
         else:
             log.warning("member %d did not take a message: %s", self.peer, error)
         await asyncio.sleep(self._pause)
-        self._pause = min(2 * self._pause, _LAST_PAUSE)
+        self._pause = min(2 * self._pause, _MAX_BACKOFF_SECONDS)
 
     def _drop(self) -> None:
         port, self._port = self._port, None

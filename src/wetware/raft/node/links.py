@@ -1,10 +1,10 @@
 """The links from one member to all the others.
 
-Rules that hold here:
+Invariants:
 
-1. A link is made when something is sent to a peer for the first time, and has a task of its own (`link`).
-2. A peer that is no member any more is forgotten once nothing waits for it.
-3. A snapshot is sent beside everything else, by a task of its own.
+1. A link is created on the first message to a peer, and has its own task (`link`).
+2. A peer that is no longer a member is forgotten once its queue is empty.
+3. Each snapshot is sent by a separate task, so that it delays no other message.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ class Links:
 
     Args:
         member: the member whose messages are sent.
-        connect: finds the port of the member with an id.
-        options: the settings of the member.
-        reply: gives a function that sends a batch as an answer; see `Link`.
-        spawn: begins a task of the member.
-        disconnected: called with a peer that has gone and cannot be found.
-        snapshot_sent: called with a peer, and whether a snapshot has reached it.
+        connect: finds a member's port by id.
+        options: the member's settings.
+        reply: returns a function that piggybacks a batch on a response; see `Link`.
+        spawn: starts a task of the member.
+        disconnected: called with a peer that is lost and cannot be found again.
+        snapshot_sent: called with a peer, and whether a snapshot reached it.
     """
 
     def __init__(
@@ -68,7 +68,7 @@ class Links:
         return peer in self._links
 
     def link(self, peer: int) -> Link:
-        """The link to a peer."""
+        """Return the link to a peer, creating it if necessary."""
         known = self._links.get(peer)
         if known is None:
             made = Link(
@@ -78,7 +78,7 @@ class Links:
         return known[0]
 
     def send(self) -> None:
-        """Send the waiting messages and snapshots."""
+        """Send the queued messages and snapshots."""
         mail = self._member.outbound
         if mail.snapshots:
             for message in mail.take_snapshots():
@@ -88,7 +88,7 @@ class Links:
                 self.link(peer).wake()
 
     def forget_nonmembers(self) -> None:
-        """Drop the links to peers that are no members any more, once no message waits for them."""
+        """Drop the links to former members whose queues are empty."""
         member = self._member
         for peer in member.outbound.nonmembers(member.conf_state):
             if peer != member.core.lead and not member.outbound.outboxes[peer]:

@@ -1,7 +1,6 @@
-"""The thread in which a durable log is written, so that a slow disk never stops the loop.
+"""The thread that writes a durable log, so that a slow disk never blocks the event loop.
 
-It has a queue of its own, and one call back into the loop for each write: about half of the cost of an
-executor.
+It has its own queue and makes one callback per write, which costs about half as much as an executor.
 """
 
 from __future__ import annotations
@@ -22,11 +21,11 @@ __all__ = ["LogThread"]
 
 
 class LogThread:
-    """A thread that does one work after the other.
+    """A thread that runs write jobs in order.
 
     Args:
         loop: the event loop on which `done` is called.
-        done: called with a finished write, the seconds that it took, and its error if it failed.
+        done: called with each finished job, its duration in seconds, and its error or None.
         name: the name of the thread.
     """
 
@@ -43,7 +42,7 @@ class LogThread:
         self._thread.start()
 
     def submit(self, job: WriteJob) -> None:
-        """Do a write after those that were submitted before."""
+        """Queue a write."""
         self._queue.put(job)
 
     def _run(self) -> None:
@@ -58,6 +57,6 @@ class LogThread:
                 self._loop.call_soon_threadsafe(self._done, job, time.perf_counter() - began, error)
 
     def close(self) -> None:
-        """Do the submitted writes, and end; waits for that."""
+        """Wait for the queued writes to finish, and stop the thread."""
         self._queue.put(None)
         self._thread.join()

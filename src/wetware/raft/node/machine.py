@@ -1,19 +1,19 @@
-"""The interface of the replicated state machine, and the machine that is used by default.
+"""The interface of replicated state machines, and the default implementation.
 
-Rules that hold for every state machine:
+Every state machine must follow these rules:
 
-1. What `apply` does and answers, and whether it raises, depends on the items applied before and on nothing
-   else: not on time, chance, files, or the member that it runs on.
-2. An item that it refuses is refused by raising; its state must be as well defined afterwards as after a
-   success. The exception's text reaches whoever put the item if it is a `WetwareError`, else only its type.
-3. `get` and `items` change nothing. Between two steps of an `apply` that is a coroutine they must show the
-   state before it or after it.
-4. An item that this member alone cannot apply, since a newer version has written it, say, is answered by
-   raising `CannotApplyError`, which ends the member.
-5. `restore(snapshot())` gives the same state on any member. `restore(b"")` gives the beginning.
-6. A large machine answers `snapshot` with an iterator of pieces. All of them tell of the state at the time of
-   the call, though items are applied between two pieces. If it has a method `restore_from(data, start)`, that
-   is called in place of `restore`, and saves a copy of the state.
+1. `apply` is deterministic. Its effect, result and exceptions depend only on the items applied before, and
+   not on time, randomness, files, or the member that it runs on.
+2. It refuses an item by raising, and its state must then be as well defined as after a success. The proposer
+   gets the message of a `WetwareError`, but only the type of any other exception.
+3. `get` and `items` change nothing. While an asynchronous `apply` is suspended, they must show the state
+   either before or after it.
+4. If only this member cannot apply an item, for example because a newer version wrote it, `apply` raises
+   `CannotApplyError`, which stops the member.
+5. `restore(snapshot())` gives the same state on any member. `restore(b"")` gives the initial state.
+6. A large state machine returns an iterator of chunks from `snapshot`. All chunks must reflect the state at
+   the time of the call, although items are applied in between. If it has a method `restore_from(data,
+   start)`, that is called instead of `restore`, which avoids copying the data.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ class StateMachine(Protocol):
     """A deterministic state machine; each method but `items` may be a coroutine."""
 
     def apply(self, item: Item) -> bytes | Awaitable[bytes | None] | None:
-        """Apply a committed item, and return the answer to its proposer."""
+        """Apply a committed item, and return the result for its proposer."""
         ...
 
     def get(self, key: bytes) -> bytes | Awaitable[bytes | None] | None:
-        """Answer a question; None: there is nothing."""
+        """Return the value for a key, or None if there is none."""
         ...
 
     def items(self) -> Iterable[tuple[bytes, bytes]]:
@@ -48,7 +48,7 @@ class StateMachine(Protocol):
         ...
 
     def snapshot(self) -> bytes | Iterator[bytes] | Awaitable[bytes]:
-        """The whole state (rule 6)."""
+        """Serialize the whole state (rule 6)."""
         ...
 
     def restore(self, data: bytes) -> Awaitable[None] | None:
@@ -57,10 +57,10 @@ class StateMachine(Protocol):
 
 
 class ItemMap:
-    """Keys with values: an item replaces the value of its key.
+    """A key-value map, in which each item replaces the value of its key.
 
     Attributes:
-        values: the state; not to be changed but by `apply`.
+        values: the state. Only `apply` may change it.
     """
 
     def __init__(self) -> None:
@@ -89,18 +89,18 @@ class ItemMap:
         """See `StateMachine.restore`.
 
         Raises:
-            RemoteError: the bytes are no snapshot of this machine.
+            RemoteError: the bytes are not a snapshot of this state machine.
         """
         values = {}
         at = 0
         while at < len(data):
             if at + _SIZES.size > len(data):
-                raise RemoteError("a snapshot of items ends within one")
+                raise RemoteError("a snapshot of items is truncated")
             key_size, value_size = _SIZES.unpack_from(data, at)
             at += _SIZES.size
             middle, end = at + key_size, at + key_size + value_size
             if end > len(data):
-                raise RemoteError("a snapshot of items ends within one")
+                raise RemoteError("a snapshot of items is truncated")
             values[data[at:middle]] = data[middle:end]
             at = end
         self.values = values

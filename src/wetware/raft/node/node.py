@@ -1,14 +1,14 @@
-"""A member of a group, with the requests that it takes.
+"""A running Raft member and the requests that it accepts.
 
-Rules that hold here:
+Invariants:
 
-1. Every request has a deadline, and ends by it with an answer or a typed error that says whether anything
-   was done.
-2. Any member may be asked anything: commands and reads find the leader through consensus, membership changes
-   are handed to the leader, which takes them one after the other, and asked again of the next one.
-3. What may be repeated without harm is repeated here; a command is, within its session.
+1. Every request has a deadline. By then it returns a result, or raises an error whose type says whether
+   anything was done.
+2. Any member accepts any request. Commands and reads reach the leader through Raft. Membership changes are
+   forwarded to the leader, which handles them one at a time, and are retried with the next leader.
+3. Whatever is safe to retry is retried here. Sessions make commands safe to retry.
 
-Tests: `tests/raft/test_node.py` (ports in memory), `test_node_rpc.py`, `test_node_processes.py`.
+Tests: `tests/raft/test_node.py` (in-memory ports), `test_node_rpc.py`, `test_node_processes.py`.
 """
 
 # ruff: noqa: ASYNC109 - the deadlines are known to the group, which says what came of a request
@@ -38,10 +38,10 @@ __all__ = ["Node", "result_of"]
 
 
 def result_of(answer: Answer) -> bytes:
-    """The state machine's answer to a put.
+    """Return the state machine's result for a put.
 
     Raises:
-        RefusedByMachineError: the state machine has raised.
+        RefusedByMachineError: the state machine raised.
     """
     if answer.verdict is Verdict.FAILED:
         raise RefusedByMachineError(answer.result.decode("utf-8", "replace"))
@@ -49,42 +49,42 @@ def result_of(answer: Answer) -> bytes:
 
 
 class Node(Receiving):
-    """A member of a group, reached through ports; see `Running` for how it is made."""
+    """A Raft member that reaches its peers through ports. See `Running` for the arguments."""
 
     async def put(self, key: bytes, value: bytes, *, timeout: float | None = None) -> bytes:
-        """Hand an item to the state machine of every member; it takes effect once.
+        """Apply an item to every member's state machine, exactly once.
 
         Args:
-            key: the key of the item.
-            value: the value of the item.
-            timeout: seconds; None: as in the options.
+            key: the item's key.
+            value: the item's value.
+            timeout: the timeout in seconds; by default that of the options.
 
         Returns:
-            The state machine's answer, once the item is committed and applied here.
+            The state machine's result, once the item is committed and applied here.
 
         Raises:
             RefusedByMachineError: the state machine raised.
-            OutcomeUnknownError: the deadline passed while it may be in the log.
-            DroppedError: it was certainly not executed: no leader was found in time, or too much waits.
-            StoppedError, RemovedError, NodeFailedError: this member cannot do it; nothing was done.
+            OutcomeUnknownError: the deadline passed, and the item may be in the log.
+            DroppedError: it was certainly not executed: no leader was found in time, or too much is pending.
+            StoppedError, RemovedError, NodeFailedError: this member is unavailable. Nothing was done.
         """
         item = Item(key, value)
         answer: Answer = await self._request(lambda token, at: self.member.put(token, item, at), timeout)
         return result_of(answer)
 
     def ask_put(self, token: Token, key: bytes, value: bytes) -> None:
-        """As `put`; the token is told the answer, of which `result_of` gives the rest."""
+        """Like `put`, but set the `Answer` on a token. Pass that to `result_of`."""
         self._check_running()
         self.member.put(token, tuple.__new__(Item, (key, value)), self._loop.time() + self.options.timeout)
         self._wake()
 
     async def open_session(self, *, timeout: float | None = None) -> int:
-        """Open a session for a client; the id. For what it raises see `put`."""
+        """Open a client session and return its id. Raises like `put`."""
         answer: Answer = await self._request(self.member.proposals.open, timeout)
         return answer.session
 
     async def close_session(self, session: int, *, timeout: float | None = None) -> None:
-        """Close a client's session. For what it raises see `put`."""
+        """Close a client session. Raises like `put`."""
         await self._request(lambda token, at: self.member.proposals.close(token, session, at), timeout)
 
     async def put_session(
@@ -97,10 +97,10 @@ class Node(Receiving):
         *,
         timeout: float | None = None,
     ) -> Answer:
-        """As `put`, for a number of a client's session; asked again it takes effect once.
+        """Like `put`, but in a client's session. Retries with the same sequence number take effect once.
 
         Returns:
-            The verdict, and the state machine's answer or its reason for refusing.
+            The verdict, and the state machine's result or its reason for refusing.
         """
         item = Item(key, value)
         answer: Answer = await self._request(
@@ -112,27 +112,27 @@ class Node(Receiving):
     def ask_put_session(
         self, token: Token, session: int, sequence: int, acknowledged: int, key: bytes, value: bytes
     ) -> None:
-        """As `put_session`; the token is told the answer."""
+        """Like `put_session`, but set the `Answer` on a token."""
         item = Item(key, value)
         self.request(
             lambda token, at: self.member.put_session(token, session, sequence, acknowledged, item, at), token
         )
 
     async def get(self, key: bytes, *, timeout: float | None = None) -> bytes | None:
-        """The state machine's value for a key, from a state during the call (linearizable).
+        """Return the state machine's value for a key, with a linearizable read.
 
         Raises:
-            ReadTimeoutError: no leader confirmed it in time.
-            OverloadedError, StoppedError, RemovedError, NodeFailedError: as `put`.
+            ReadTimeoutError: no leader confirmed the read in time.
+            OverloadedError, StoppedError, RemovedError, NodeFailedError: as for `put`.
         """
         await self.barrier(timeout=timeout)
         value: Any = self.machine.get(key)
         if hasattr(value, "__await__"):
             value = await value
-        return value  # type: ignore[no-any-return]  # the machine's word
+        return value  # type: ignore[no-any-return]  # as the state machine returned it
 
     async def items(self, *, timeout: float | None = None) -> list[Item]:
-        """The items that the state machine lists, as `get`."""
+        """Return all items of the state machine, with a linearizable read. Raises like `get`."""
         await self.barrier(timeout=timeout)
         return [Item(key, value) for key, value in self.machine.items()]
 
@@ -141,26 +141,26 @@ class Node(Receiving):
         await self._request(self.member.read, timeout)
 
     def status(self) -> MemberStatus:
-        """The state of the group as this member knows it."""
+        """Return the state of the group as this member knows it."""
         return self.member.status()
 
     # --- membership
 
     async def add(self, node_id: int, *, voter: bool = True, timeout: float | None = None) -> None:
-        """Make a node that has started empty a member; any number of them may be added at a time.
+        """Add a node that was started with an empty log. Any number can be added concurrently.
 
         Raises:
-            MembershipTimeoutError: the change was not in force in time; a newcomer is removed again.
-            ConfChangeError: a later request wants the opposite.
-            StoppedError, RemovedError, NodeFailedError: this member cannot do it.
+            MembershipTimeoutError: the change did not take effect in time. A new member is removed again.
+            ConfChangeError: a later request for the same node overrode this one.
+            StoppedError, RemovedError, NodeFailedError: this member is unavailable.
         """
         await self.change(node_id, Goal.VOTER if voter else Goal.LEARNER, timeout=timeout)
 
     async def remove(self, node_id: int, *, timeout: float | None = None) -> None:
-        """Take a member out of the group, dead or alive; a leader hands over first.
+        """Remove a member, dead or alive. If it is the leader, it transfers leadership first.
 
         Raises:
-            ConfChangeError: the node is the last voter. Others as `add`.
+            ConfChangeError: the node is the last voter. Other errors are as for `add`.
         """
         await self.change(node_id, Goal.GONE, timeout=timeout)
 
@@ -197,7 +197,7 @@ class Node(Receiving):
                 await self._leader_change(min(left, self.options.tick))
 
     async def change_here(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
-        """Do `change` if this member leads; False where it does not, or does not any more."""
+        """Perform `change` if this member is the leader. Return False if it is not, or steps down."""
         if not self.member.leads():
             return False
         if goal is Goal.GONE and node_id == self.id:
@@ -209,17 +209,17 @@ class Node(Receiving):
         return result is not LOST_LEADERSHIP
 
     async def transfer(self, to: int = NOBODY, *, timeout: float | None = None) -> int:
-        """Hand leadership to a voter.
+        """Transfer leadership to a voter.
 
         Args:
-            to: the voter; zero: the one with the longest log, or this member if another one leads.
-            timeout: seconds.
+            to: the voter. With 0, a leader picks the one with the longest log, and a follower picks itself.
+            timeout: the timeout in seconds.
 
         Returns:
             The leader after the transfer.
 
         Raises:
-            BrokenError: the voter did not become leader in time (a `ReadTimeoutError`: no leader was found).
+            BrokenError: the voter did not become leader in time (`ReadTimeoutError` if no leader was found).
         """
         self._check_running()
         member = self.member
@@ -228,7 +228,8 @@ class Node(Receiving):
             raise LocalError("there is no other voter")
         deadline = self._deadline(timeout)
         if not member.leads():
-            await self.barrier(timeout=timeout)  # a leader that was deposed before the call does not count
+            # otherwise a deposed leader could be mistaken for the current one
+            await self.barrier(timeout=timeout)
         while member.core.lead != target:
             left = deadline - self._loop.time()
             self._check_running()

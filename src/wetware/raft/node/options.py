@@ -1,9 +1,9 @@
-"""The settings of a member: times, limits and policies, with the defaults of a cluster in one site.
+"""A member's timeouts, limits and policies. The defaults suit a cluster in one data centre.
 
-The default times give a failover within a second: a follower waits 0.45 to 0.85 seconds for a word from
-its leader (drawn anew each term), elections take a few round trips and one write to the disk. Leaders speak
-every 0.1 seconds. A member that was kept from running counts only one tick for the whole pause, so a busy
-machine does not make it suspect its leader.
+The defaults give failover within a second. Leaders send heartbeats every 0.1 seconds, a follower's election
+timeout is 0.45 to 0.85 seconds (chosen randomly each term), and an election takes a few round trips and one
+disk write. A member that was stalled counts the whole stall as one tick, so that a busy machine does not make
+it suspect its leader.
 """
 
 from __future__ import annotations
@@ -24,34 +24,35 @@ class Options:
 
     Attributes:
         tick: the length of a tick in seconds.
-        election_tick: ticks without a word from a leader before a follower may campaign; see `core.Config`.
-        heartbeat_tick: ticks between a leader's heartbeats.
-        read_mode: how a leader makes sure that it still leads; see `core.ReadMode`. With `LEASE`, all ticks
-            of a pause are counted.
-        timeout: seconds that a request may take where it names no deadline of its own.
-        max_waiting: commands, and reads, that may wait at this member.
-        max_waiting_bytes: bytes that waiting commands may have together.
-        max_command_size: bytes of one command.
-        max_batch_bytes: bytes proposed in one step, and sent in one call.
-        max_sessions: client sessions that the group remembers. The same on all members.
-        max_results: answers that are kept for each session. The same on all members.
-        outbox_messages: messages that may wait for one peer.
-        outbox_bytes: bytes that may wait for one peer.
-        window: calls that may be under way to one peer.
-        send_timeout: seconds that a peer may take to answer a call, or to be found, before the way to it is
-            looked up anew.
-        chunk_size: bytes of a snapshot that are sent in one call.
-        max_snapshot_size: bytes of a snapshot that is taken from a leader.
-        snapshot_bytes: a snapshot is taken, and the log compacted, when it has grown by this much, or by the
-            size of the last snapshot if that is more.
-        keep_entries: entries that a compaction leaves for followers that are a little behind.
-        catch_up_gap: entries that a newcomer may lack when it becomes a voter.
-        remove_dead_after: seconds of silence after which a leader removes a member; zero: never.
-        min_voters: the fewest voters that the removal of dead members leaves.
-        inflight_bytes: bytes of appends under way to one follower.
-        thrifty: thrifty replication: a leader sends each entry at once only to as many voters as a majority
-            needs, and to the others in batches, some hundredths of a second later (`core.thrifty`). `spares`
-            is the former name.
+        election_tick: the ticks without a message from a leader before a follower may campaign; see
+            `core.Config`.
+        heartbeat_tick: the ticks between a leader's heartbeats.
+        read_mode: how a leader confirms its leadership for reads; see `core.ReadMode`. With `LEASE`, all
+            ticks of a stall are counted.
+        timeout: the default timeout of a request, in seconds.
+        max_waiting: the maximum number of pending commands, and of pending reads.
+        max_waiting_bytes: the maximum total size of pending commands.
+        max_command_size: the maximum size of one command in bytes.
+        max_batch_bytes: the maximum bytes proposed in one step, and sent in one call.
+        max_sessions: the number of client sessions that the group retains. Must match on all members.
+        max_results: the number of results retained per session. Must match on all members.
+        outbox_messages: the maximum number of queued messages per peer.
+        outbox_bytes: the maximum number of queued bytes per peer.
+        window: the maximum number of in-flight calls per peer.
+        send_timeout: the seconds that a peer has to answer a call, or to be found, before it is looked up
+            again.
+        chunk_size: the bytes of a snapshot that are sent in one call.
+        max_snapshot_size: the maximum size of a snapshot accepted from a leader.
+        snapshot_bytes: a snapshot is taken, and the log compacted, when the log has grown by this much, or by
+            the size of the last snapshot if that is larger.
+        keep_entries: the entries that compaction retains for followers that are slightly behind.
+        catch_up_gap: how many entries a new member may be behind when it becomes a voter.
+        remove_dead_after: the seconds of silence after which a leader removes a member; 0 for never.
+        min_voters: the removal of dead members leaves at least this many voters.
+        inflight_bytes: the maximum bytes of in-flight appends per follower.
+        thrifty: whether a leader sends each entry immediately only to as many voters as a majority needs, and
+            to the others in batches, a few hundredths of a second later (`core.thrifty`). `spares` is the
+            former name.
     """
 
     tick: float = 0.05
@@ -101,7 +102,7 @@ class Options:
             raise LocalError("keep_entries, catch_up_gap and remove_dead_after must not be negative")
 
     def config(self, node_id: int, applied: int) -> Config:
-        """The core's settings.
+        """Return the consensus core's settings.
 
         Raises:
             LocalError: they contradict each other.
@@ -122,5 +123,5 @@ class Options:
 
     @property
     def election_seconds(self) -> float:
-        """The shortest time without a leader's word after which a follower may campaign."""
+        """The minimum election timeout in seconds."""
         return self.tick * self.election_tick

@@ -1,9 +1,9 @@
-"""The port to a peer whose capability is known.
+"""A `PeerPort` over a peer's capability.
 
-Rules that hold here:
+Invariants:
 
-1. Messages leave with calls that are written at once; what the peer has to say may come with their answers.
-2. A call that is held open tells when a peer goes (`stopped`), so nobody waits for a timeout to learn it.
+1. Messages are sent in calls that are flushed immediately. The responses may carry the peer's own messages.
+2. A long-running call (`stopped`) detects the loss of the peer, without waiting for a timeout.
 """
 
 # ruff: noqa: ASYNC109 - as in `PeerPort`
@@ -34,11 +34,11 @@ GOALS: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal
 
 
 class _Sent:
-    """A batch under way to a member; see `Sending`.
+    """A batch in flight to a member; see `Sending`.
 
     Args:
         call: the call.
-        answered: is given messages that come with the answer.
+        answered: called with any messages in the response.
     """
 
     __slots__ = ("_answered", "_call", "done", "error")
@@ -61,13 +61,13 @@ class _Sent:
 
 
 class CapabilityPort:
-    """The port to a peer whose capability is known; see `PeerPort`.
+    """A `PeerPort` over a peer's capability.
 
     Args:
-        raft: the capability of the peer.
-        known: finds the capability of a third member that came with an `add`.
-        options: the settings of the member.
-        answered: called with messages that come with an answer.
+        raft: the peer's capability.
+        known: returns the capability of a third member that was passed to `add`.
+        options: the member's settings.
+        answered: called with any messages in a response.
     """
 
     def __init__(
@@ -99,7 +99,7 @@ class CapabilityPort:
             async with asyncio.timeout(self._options.send_timeout):
                 await call
         except TimeoutError:
-            raise BrokenError("the peer takes nothing of the snapshot any more") from None
+            raise BrokenError("the peer has stopped accepting the snapshot") from None
 
     async def change(self, node_id: int, goal: Goal, timeout: float) -> bool:
         """See `PeerPort.change`."""
@@ -113,7 +113,7 @@ class CapabilityPort:
         try:
             await self._raft.stopped()
         except UnimplementedError:
-            await asyncio.Event().wait()  # a member without this method: failing calls show when it goes
+            await asyncio.Event().wait()  # the peer lacks this method, so only failing calls reveal its loss
 
     def close(self) -> None:
-        """See `PeerPort.close`: the capability is let go when nobody uses it."""
+        """Do nothing: the capability is released when it is no longer referenced."""

@@ -1,4 +1,4 @@
-"""The interface of the ways from one member to another; capabilities are one kind (`capability`)."""
+"""The transport interface between members. `capability` implements it over Cap'n Proto."""
 
 # ruff: noqa: ASYNC109 - the deadline crosses to the peer
 
@@ -17,11 +17,11 @@ __all__ = ["Connect", "PeerPort", "Sending", "Token"]
 
 
 class Sending(Protocol):
-    """A batch under way: awaiting it gives nothing, or the error."""
+    """A batch in flight. Awaiting it returns once it is acknowledged, or raises."""
 
     @property
     def done(self) -> bool:
-        """Whether awaiting would not wait."""
+        """Whether the call has completed."""
         ...
 
     @property
@@ -33,10 +33,10 @@ class Sending(Protocol):
 
 
 class Token(Protocol):
-    """The caller that waits for a request: a future, or another object with its methods."""
+    """The receiver of a request's outcome: a future, or another object with its methods."""
 
     def done(self) -> bool:
-        """Whether the caller waits no more."""
+        """Return whether the caller has stopped waiting."""
         ...
 
     def set_result(self, value: Any, /) -> None:
@@ -44,30 +44,30 @@ class Token(Protocol):
         ...
 
     def set_exception(self, error: WetwareError, /) -> None:
-        """The request has failed."""
+        """Give the request's error to the caller."""
         ...
 
 
 class PeerPort(Protocol):
-    """The port to one peer.
+    """The transport to one peer.
 
-    Every method may raise a `BrokenError`: then the peer is looked up anew. Other errors concern what
-    was sent.
+    Any method may raise a `BrokenError`, after which the peer is looked up again. Other errors concern only
+    the data that was sent.
     """
 
     def send(self, batch: bytes) -> Sending:
-        """Send a batch of messages (`codec`); batches arrive in their order, or not at all.
+        """Send a batch of messages (`codec`). Batches arrive in order, or not at all.
 
-        It should be on its way when this returns: the member's disk may have the loop next.
+        The batch should be flushed before this returns, because a disk write may block the loop next.
         """
         ...
 
     async def send_snapshot(self, head: bytes, data: bytes) -> None:
-        """Send a snapshot in chunks, no faster than the peer takes them; returns when it has all."""
+        """Send a snapshot in chunks, with flow control. Return when the peer has all of it."""
         ...
 
     async def change(self, node_id: int, goal: Goal, timeout: float) -> bool:
-        """Ask the peer, as the leader, for a membership change; False: it does not lead."""
+        """Request a membership change from the peer. Return False if it is not the leader."""
         ...
 
     async def gone(self) -> None:
@@ -80,4 +80,4 @@ class PeerPort(Protocol):
 
 
 Connect = "Callable[[int], Awaitable[PeerPort]]"
-"""Finds the way to the member with an id."""
+"""Finds a member's port by id."""

@@ -1,6 +1,6 @@
 """The receiving side of a running member: batches of messages, and snapshots in chunks.
 
-Rules that hold here:
+Invariants:
 
 1. An error in the data of a peer is reported to the peer. An error of this member is not: it ends the member,
    and is reported to the operator (`Running.failure`).
@@ -28,7 +28,7 @@ _MAX_TRANSFERS: Final = 4
 
 
 class Receiving(Running):
-    """A running member with the calls of its peers; see `Running` for the arguments."""
+    """A running member that handles its peers' calls. See `Running` for the arguments."""
 
     def __init__(self, *arguments: Any, **settings: Any) -> None:
         super().__init__(*arguments, **settings)
@@ -37,18 +37,18 @@ class Receiving(Running):
         self._incoming = Incoming(max_size=self.options.max_snapshot_size, max_transfers=_MAX_TRANSFERS)
 
     def receive(self, batch: bytes | memoryview, sender: int | None = None) -> int:
-        """Handle a batch of messages of a peer.
+        """Handle a batch of messages from a peer.
 
         Args:
             batch: the batch, as `codec` encodes it.
-            sender: the member that has sent it, where that is known for certain.
+            sender: the member that sent it, if it is authenticated.
 
         Returns:
-            The id of the sender as the batch names it; zero where it names none.
+            The sender's id according to the batch, or 0 if it names none.
 
         Raises:
-            ProtocolError: the bytes are no batch, or contradict the protocol.
-            OverloadedError: this member does not keep up.
+            ProtocolError: the batch is malformed, or violates the protocol.
+            OverloadedError: this member cannot keep up.
             StoppedError, NodeFailedError: this member has stopped.
         """
         self._check_running()
@@ -59,10 +59,12 @@ class Receiving(Running):
         return messages[0].from_ if messages and messages[0].type not in FORWARDED else NOBODY
 
     def receive_snapshot(self, head: bytes | memoryview, sender: int | None = None) -> Assembly:
-        """Begin to receive a snapshot; the caller writes the data to the returned object.
+        """Start receiving a snapshot. The caller writes the data to the returned object.
 
         Raises:
-            ProtocolError: the head is none. OverloadedError: it is too large. StoppedError: as `receive`.
+            ProtocolError: the header is malformed.
+            OverloadedError: the snapshot is too large.
+            StoppedError: as for `receive`.
         """
         self._check_running()
         return self._incoming.begin(decode_snapshot_head(head, self.id, sender))
@@ -79,11 +81,11 @@ class Receiving(Running):
             self._safely(lambda: self.member.receive([message]))
 
     def _safely(self, work: Callable[[], None]) -> None:
-        """Do the work that a peer's data asks for. An unexpected error ends this member, and stays here.
+        """Run work triggered by a peer. An unexpected error stops this member, and is not sent to the peer.
 
         Raises:
-            ProtocolError, DroppedError: as `work` does.
-            NodeFailedError: this member has failed in it.
+            ProtocolError, DroppedError: as raised by `work`.
+            NodeFailedError: `work` raised anything else.
         """
         try:
             work()
@@ -92,7 +94,7 @@ class Receiving(Running):
             raise
         except (DroppedError, ProtocolError):
             raise
-        except Exception as error:  # noqa: BLE001 - rule 3
+        except Exception as error:  # noqa: BLE001 - invariant 1
             self._fail(error)
             raise NodeFailedError(f"member {self.id} has failed; ask another one") from None
         finally:

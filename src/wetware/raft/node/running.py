@@ -1,15 +1,15 @@
-"""Runs a member (`core.member`) with asyncio.
+"""Runs a member (`core.member`) on asyncio.
 
-Rules that hold here:
+Invariants:
 
-1. A member runs on one event loop; only writes to a durable log may run in a thread (`writer`).
-2. Events of one turn of the loop are processed together: many puts become one proposal, one write, and one
-   message to each peer.
-3. No failure ends the host program. A member that cannot go on stops, gives the reason in `failure`, and
-   fails the requests that wait. An error of the state machine does not even stop the member (`replica`).
+1. A member runs on one event loop. Only writes to a durable log may run in a thread (`writer`).
+2. The events of one loop iteration (a *turn*) are processed together, so many puts become one proposal, one
+   write, and one message per peer.
+3. No failure ends the host program. A member that cannot continue stops, sets `failure`, and fails its
+   pending requests. An error from the state machine does not even stop the member (`replica`).
 4. All tasks belong to the member and end with it.
-5. Under `ReadMode.SAFE`, a pause of the process counts as one tick, however long it was: a member that did
-   not run learned nothing about its leader. With reads by lease every tick counts (`rawnode`, rule 5).
+5. With `ReadMode.SAFE`, a stall of the process counts as one tick however long it was, since a member that
+   did not run learned nothing about its leader. With lease reads, every tick counts (see `rawnode`).
 """
 
 # ruff: noqa: ASYNC109 - the deadlines are known to the group, which says what came of a request
@@ -55,20 +55,20 @@ _TICKS_BETWEEN_CLEANUPS: Final = 20
 
 
 class Running:
-    """A running member; `node` adds the requests that it takes.
+    """A running member. `node` adds the request methods.
 
     Args:
-        node_id: the id of the member: positive, below 2**64 - 2, never used by another member of the group.
-        connect: finds the port of the member with an id.
-        machine: the state machine in its initial state; None: an `ItemMap`.
-        store: the log: a `DurableLog`, or a `MemoryLog`, which is the default. The node closes it.
-        founders: the voters of a new group, the same in each of them; nothing for a member that joins one,
-            which starts empty and is added. Without effect where the log holds something.
-        options: the settings of the member.
+        node_id: the member's id: positive, below 2**64 - 2, and never used by another member of the group.
+        connect: finds a member's port by id.
+        machine: the state machine in its initial state; by default an `ItemMap`.
+        store: the log: a `DurableLog`, or by default a `MemoryLog`. The node closes it.
+        founders: the voters of a new group, identical on each of them; empty for a member that will be added
+            to a group. Ignored if the log is not empty.
+        options: the member's settings.
 
     Attributes:
-        id: the id of the member.
-        failure: the error with which the member has stopped by itself, if it has.
+        id: the member's id.
+        failure: the error that stopped the member, or None.
 
     Raises:
         LocalError: the arguments contradict each other.
@@ -129,13 +129,13 @@ class Running:
         self._store.flush(step)
         self._store.adopt(step)
 
-    # --- life
+    # --- lifecycle
 
     async def start(self) -> None:
-        """Begin to take part in the group.
+        """Start participating in the group.
 
         Raises:
-            LocalError: the member was started before.
+            LocalError: the member was already started.
         """
         if self._main is not None:
             raise LocalError("the member was started already; make another one on the same log after a stop")
@@ -144,7 +144,7 @@ class Running:
         await started.wait()
 
     async def stop(self) -> None:
-        """Take part no longer; a leader hands over first. What waits fails with `StoppedError`."""
+        """Stop, transferring leadership first if necessary. Pending requests fail with `StoppedError`."""
         if self._main is None:
             self._ended = True
             self._stopped.set()
@@ -158,18 +158,18 @@ class Running:
         await asyncio.shield(self._main)
 
     async def _before_stop(self) -> None:
-        """Called before a member stops in good order."""
+        """Hook that is called before a graceful stop."""
 
     async def stopped(self) -> None:
         """Wait until the member has stopped, whatever the reason (`failure`)."""
         await self._stopped.wait()
 
     def pause(self) -> None:
-        """Stand still, as a process that is stopped: messages are lost, requests wait for their deadlines."""
+        """Freeze like a stopped process: messages are lost, and requests wait until their deadlines."""
         self._paused = True
 
     def resume(self) -> None:
-        """Go on."""
+        """Undo `pause`."""
         self._paused = False
         self._wake()
 
@@ -194,7 +194,7 @@ class Running:
                 self._spawn(self._ticking)
                 started.set()
                 if self.member.conf_state.voters == (self.id,):
-                    self.member.core.campaign()  # there is no other voter whose word it could wait for
+                    self.member.core.campaign()  # the only voter need not wait for an election timeout
                 self._stir()
                 await self._stop.wait()
                 self._end()
@@ -203,6 +203,7 @@ class Running:
         finally:
             self._end()
             self._group = None
+            # Join the writer thread first: closing the log under a running write would corrupt its state.
             self._writer.close()
             self.member.log.settle()
             self._store.close()
@@ -215,12 +216,12 @@ class Running:
             self.member.stop()
             self._answer_batches()
             self._give_outcomes()
-            self._tell_leader_waiters()
+            self._wake_leader_waiters()
 
     async def _guarded(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         try:
             await work()
-        except (Exception, SystemExit) as error:  # noqa: BLE001 - rule 3
+        except (Exception, SystemExit) as error:  # noqa: BLE001 - invariant 3
             self._fail(error)
 
     def _fail(self, error: BaseException) -> None:
@@ -228,12 +229,12 @@ class Running:
             return
         self._ended = True
         log.error("member %d cannot go on", self.id, exc_info=error)
-        self.failure = NodeFailedError(f"member {self.id} has failed: {error}; see to that and restart it")
+        self.failure = NodeFailedError(f"member {self.id} has failed: {error}; fix that and restart it")
         self.failure.__cause__ = error
         self.member.fail()
         self._answer_batches()
         self._give_outcomes()
-        self._tell_leader_waiters()
+        self._wake_leader_waiters()
         self._stop.set()
 
     def _spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
@@ -246,21 +247,21 @@ class Running:
     # --- turns
 
     def _wake(self) -> None:
-        """Have the member advance in this turn of the loop, together with the turn's other events."""
+        """Schedule the member to advance, together with the other events of this turn."""
         self._stirred = True
-        self._come_back()
+        self._schedule_turn()
 
     def _turns(self) -> Callable[[Callable[[], None]], object]:
-        """The function that runs another one in a turn of its own."""
+        """Return the function that schedules a callback."""
         return self._loop.call_soon
 
-    def _come_back(self) -> None:
+    def _schedule_turn(self) -> None:
         if not self._scheduled and self._group is not None:
             self._scheduled = True
             self._soon(self._turn)
 
     def _stir(self) -> None:
-        """Have the member advance at once."""
+        """Advance the member immediately."""
         self._stirred = True
         self._turn()
 
@@ -273,28 +274,28 @@ class Running:
             again = not self._paused and self._work()
             if member.leadership is not self._leadership:
                 self._leadership = member.leadership
-                self._tell_leader_waiters()
+                self._wake_leader_waiters()
             self._give_outcomes()
-        except (Exception, SystemExit) as error:  # noqa: BLE001 - rule 3
+        except (Exception, SystemExit) as error:  # noqa: BLE001 - invariant 3
             self._fail(error)
         else:
             if again:
-                self._come_back()
+                self._schedule_turn()
 
     def _work(self) -> bool:
-        """Do the work that is possible in this turn; whether more is left for the next one.
+        """Do this turn's work, and return whether more is left for the next turn.
 
-        Messages leave before the own disk and the state machine take their time, and answers before the next
-        entries are applied: other members and callers wait for them.
+        Messages are sent before the disk and the state machine run, and results are returned before further
+        entries are applied, because other members and callers are waiting for them.
         """
         member = self.member
         for _ in range(_STEPS_PER_TURN):
             if self._stirred:
                 self._stirred = False
                 member.advance(self._loop.time())
-                self._see_due()
+                self._set_alarm()
                 self._links.send()
-            if self._see_writes():
+            if self._drive_writes():
                 self._links.send()  # acknowledgements
                 self._stirred = True
                 if not member.has_applies:
@@ -321,7 +322,7 @@ class Running:
         self._answers_leave()
 
     def _answers_leave(self) -> None:
-        """Called when callers were answered, so that the answers leave without delay."""
+        """Hook that is called after callers were answered, to flush the responses."""
 
     async def _ticking(self) -> None:
         loop, tick = self._loop, self.options.tick
@@ -347,15 +348,15 @@ class Running:
             if not count % _TICKS_BETWEEN_CLEANUPS:
                 self._links.forget_nonmembers()
 
-    def _see_writes(self) -> bool:
-        """Begin the next write, if none is under way; whether a finished one gives the member work."""
+    def _drive_writes(self) -> bool:
+        """Start the next write if none is in progress. Return whether a finished one gave the member work."""
         again, member, writer = False, self.member, self._writer
         while not writer.busy and (job := member.next_write()) is not None:
             if not (job.light or writer.write(job)):
                 break
             again |= member.written(job)
             if job.partial:
-                return True  # the loop's other work goes between two pieces of a snapshot
+                return True  # let the loop run between two chunks of a snapshot
         return again
 
     def _written(self, job: WriteJob, error: Exception | None) -> None:
@@ -366,18 +367,18 @@ class Running:
             return
         try:
             self.member.written(job)
-        except Exception as failure:  # noqa: BLE001 - rule 3
+        except Exception as failure:  # noqa: BLE001 - invariant 3
             self._fail(failure)
         else:
             self._stir()
 
     # --- peers
 
-    def _see_due(self) -> None:
+    def _set_alarm(self) -> None:
         """Set the timer for `Member.due`, since no event will wake the member then."""
         due, alarm = self.member.due, self._alarm
         if due is None or (alarm is not None and alarm.when() <= due):
-            return  # an early alarm does no harm
+            return  # an early alarm is harmless
         if alarm is not None:
             alarm.cancel()
         self._alarm = self._loop.call_at(due, self._is_due)
@@ -386,12 +387,12 @@ class Running:
         self._alarm = None
         self._stir()
 
-    def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - for those that can
-        """A function that sends a batch to a peer as the answer to its call; None where no call waits."""
+    def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
+        """Return a function that piggybacks a batch on the response to a peer's pending call, or None."""
         return None
 
     def _answer_batches(self) -> None:
-        """Answer the batches of peers, several at once: an answer to each would cost as much as the batch."""
+        """Hook that answers the peers' pending batches together, to save responses."""
 
     def _disconnected(self, peer: int) -> None:
         if not (self._paused or self._ended):
@@ -415,7 +416,7 @@ class Running:
         return self._loop.time() + (self.options.timeout if timeout is None else timeout)
 
     def request(self, ask: Callable[[Any, float], None], token: Token, timeout: float | None = None) -> None:
-        """Begin a request of the member; the token gets its outcome."""
+        """Start a request, whose outcome is set on the token."""
         self._check_running()
         ask(token, self._deadline(timeout))
         self._wake()
@@ -427,7 +428,7 @@ class Running:
         return await token
 
     async def _leader_change(self, timeout: float) -> None:
-        """Wait until the leader or the term changes, or some time has passed."""
+        """Wait until the leader or the term changes, or the timeout expires."""
         waiter: asyncio.Future[None] = self._loop.create_future()
         self._leader_waiters.add(waiter)
         try:
@@ -438,7 +439,7 @@ class Running:
             self._leader_waiters.discard(waiter)
         self._check_running()
 
-    def _tell_leader_waiters(self) -> None:
+    def _wake_leader_waiters(self) -> None:
         for waiter in self._leader_waiters:
             if not waiter.done():
                 waiter.set_result(None)

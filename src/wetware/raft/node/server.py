@@ -1,10 +1,8 @@
-"""The capabilities of a member: for its peers and for operators, and for programs.
+"""A member's capabilities: one for peers and operators, and one for programs.
 
-Rules that hold here:
-
-1. A holder of a member's `Raft` capability may speak for its peers and change the group: it is for members
-   and operators. The capability that `RaftNode.peer` gives speaks for one member only. Programs get the
-   `client`: it can put, get and look (`tests/raft/test_node_rpc.py`).
+The holder of a member's `Raft` capability can impersonate its peers and change the group, so it is only for
+members and operators. The capability from `RaftNode.peer` can act as one member only. Programs get `client`,
+which can put, get and query the status (`tests/raft/test_node_rpc.py`).
 """
 
 # ruff: noqa: A002, ARG002 - the schema says what a method gets
@@ -49,7 +47,7 @@ _OUTCOMES: Final = {
 
 
 async def id_of(raft: Raft) -> int:
-    """The id that a member states.
+    """Ask a member for its id.
 
     Raises:
         LocalError: the capability is null.
@@ -60,7 +58,7 @@ async def id_of(raft: Raft) -> int:
 
 
 class _SinkServer(SnapshotSink_Server):
-    """A snapshot that arrives."""
+    """Receives the chunks of one snapshot."""
 
     def __init__(self, node: RaftNode, assembly: Assembly) -> None:
         self._node = node
@@ -89,7 +87,7 @@ def _put_session_results(answer: Answer) -> dict[str, Any]:
 
 
 class ClientServer(Raft_Server):
-    """A member, as programs see it."""
+    """A member's capability for programs."""
 
     def __init__(self, node: RaftNode) -> None:
         self._node = node
@@ -179,11 +177,11 @@ def _not_granted() -> WetwareError:
 
 
 class PeerServer(ClientServer):
-    """A member, as its peers and operators see it.
+    """A member's capability for peers and operators.
 
     Args:
         node: the member.
-        peer: the only member that holds this capability; None: a trusted holder.
+        peer: the only member that holds this capability; None for a trusted holder.
     """
 
     def __init__(self, node: RaftNode, peer: int | None = None) -> None:
@@ -191,7 +189,10 @@ class PeerServer(ClientServer):
         self._peer = peer
 
     async def _members(self) -> dict[int, Any]:
-        """All members. What this one calls the others by speaks in its name: it is not given to a peer."""
+        """Return all members.
+
+        A peer gets client capabilities, since the full ones act in this member's name.
+        """
         members: dict[int, Any] = dict(await self._node.members())
         if self._peer is not None:
             for node_id, raft in members.items():

@@ -1,7 +1,7 @@
-"""The interface of the log that a member uses: the durable one of `wetware.raft.log`, or one in memory.
+"""The log interface that a member uses, implemented by `wetware.raft.log` and by `MemoryLog`.
 
-A write has three parts, of which only the middle one does I/O and may run in a thread: `prepare`, `flush`,
-`adopt` (see `DurableLog.prepare`).
+A write has three phases: `prepare`, `flush` and `adopt` (see `DurableLog.prepare`). Only `flush` does I/O,
+and it may run in a thread.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ __all__ = ["MemoryLog", "SnapshotWriter", "Store"]
 
 
 class SnapshotWriter(Protocol):
-    """A snapshot that is being written; each method does I/O, and raises a `DiskError` where that fails.
+    """A snapshot that is being written. Each method does I/O, and raises a `DiskError` if that fails.
 
     Attributes:
         snapshot: the snapshot without its data.
@@ -30,11 +30,11 @@ class SnapshotWriter(Protocol):
     snapshot: Snapshot
 
     def write(self, data: bytes | memoryview) -> None:
-        """Write the next piece."""
+        """Write the next chunk."""
         ...
 
     def finish(self) -> object:
-        """Make the whole durable."""
+        """Make the snapshot durable."""
         ...
 
     def abandon(self) -> None:
@@ -43,7 +43,7 @@ class SnapshotWriter(Protocol):
 
 
 class Store(Protocol):
-    """A log that a member can live on: what the core reads (see `core.Storage`), and how it is written."""
+    """A member's log: the read methods of `core.Storage`, plus the methods that write."""
 
     def initial_state(self) -> tuple[HardState, ConfState]: ...
     def entries(self, low: int, high: int, max_size: int) -> Sequence[Entry]: ...
@@ -54,7 +54,7 @@ class Store(Protocol):
 
     @property
     def snapshot_index(self) -> int:
-        """The last entry that the snapshot covers; zero where there is none."""
+        """The last index that the snapshot covers, or 0 if there is none."""
         ...
 
     def prepare(
@@ -63,27 +63,27 @@ class Store(Protocol):
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> Any:
-        """Check a write and make its step."""
+        """Validate a write, and return its step."""
         ...
 
     def worth_writing(self, hard_state: HardState) -> bool:
-        """Whether a hard state is worth a write of its own."""
+        """Return whether a hard state needs a write of its own."""
         ...
 
     def begin_snapshot(self, index: int, conf_state: ConfState) -> SnapshotWriter:
-        """Begin a snapshot that is taken here; it is written beside the steps."""
+        """Start a local snapshot, which is written concurrently with other steps."""
         ...
 
     def prepare_snapshot(self, file: Any) -> Any:
-        """Make the step that puts a finished snapshot into force."""
+        """Return the step that makes a finished snapshot the current one."""
         ...
 
     def flush(self, step: Any) -> None:
-        """Make a step durable; in a thread, if there are threads."""
+        """Make a step durable. This may be called in a thread."""
         ...
 
     def adopt(self, step: Any) -> None:
-        """Show a step to the core."""
+        """Make a flushed step visible to the core."""
         ...
 
     def compact(self, index: int) -> None:
@@ -103,7 +103,7 @@ class _Step:
     taken: Snapshot | None = None
 
 
-class _Pieces:
+class _MemorySnapshot:
     """A snapshot in memory; see `SnapshotWriter`."""
 
     def __init__(self, snapshot: Snapshot) -> None:
@@ -121,9 +121,9 @@ class _Pieces:
 
 
 class MemoryLog(MemoryStorage):
-    """A log in memory, for guests and tests: what it holds is lost with the process.
+    """An in-memory log for guests and tests. Its content is lost when the process ends.
 
-    A member that lost its log must never come back under its id: join it anew under another.
+    A member that has lost its log must never rejoin under the same id. Add it as a new member instead.
     """
 
     __slots__ = ()
@@ -146,12 +146,12 @@ class MemoryLog(MemoryStorage):
         """See `Store.worth_writing`."""
         return hard_state[:2] != self.initial_state()[0][:2]
 
-    def begin_snapshot(self, index: int, conf_state: ConfState) -> _Pieces:
+    def begin_snapshot(self, index: int, conf_state: ConfState) -> _MemorySnapshot:
         """See `Store.begin_snapshot`."""
         self._check_newer(index)
-        return _Pieces(Snapshot(index, self.term(index), conf_state))
+        return _MemorySnapshot(Snapshot(index, self.term(index), conf_state))
 
-    def prepare_snapshot(self, file: _Pieces) -> _Step:
+    def prepare_snapshot(self, file: _MemorySnapshot) -> _Step:
         """See `Store.prepare_snapshot`."""
         self._check_newer(file.snapshot.index)
         return _Step(taken=file.snapshot)
@@ -161,7 +161,7 @@ class MemoryLog(MemoryStorage):
             raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is held already")
 
     def flush(self, step: Any) -> None:
-        """No effect: nothing is durable here."""
+        """Do nothing: this log is not durable."""
 
     def adopt(self, step: _Step) -> None:
         """See `Store.adopt`."""
@@ -169,7 +169,7 @@ class MemoryLog(MemoryStorage):
             index, _, conf_state, data = step.taken
             self.create_snapshot(index, conf_state, data)
             state, _ = self.initial_state()
-            # an applied entry is committed, even if the commit index has not come here yet
+            # An applied entry is committed, even if the log has not been given that commit index yet.
             self.set_hard_state(state._replace(commit=max(state.commit, index)))
             return
         if step.hard_state is not None:

@@ -1,10 +1,11 @@
-"""Does a member's writes: in the loop while its disk is fast, otherwise in a thread (`core.write_latency`).
+"""Performs a member's log writes: on the event loop while the disk is fast, otherwise in a thread.
 
-Rules that hold here:
+Invariants:
 
-1. One write at a time.
-2. A store that does no I/O is written to at once, and where there are no threads, so is any other.
-3. A write that takes longer than `SLOW` is logged, also while it has not ended; once in `QUIET` seconds.
+1. There is one write at a time. `core.write_latency` decides where it runs.
+2. An in-memory store is always written inline, as is any store on a platform without threads.
+3. A write that takes longer than `SLOW` seconds is logged, even before it finishes, but at most once per
+   `WARNING_INTERVAL_SECONDS`.
 
 Tests: `tests/raft/test_node_writer.py`.
 """
@@ -30,24 +31,27 @@ __all__ = ["Writer"]
 
 _THREADS: Final = sys.platform not in {"wasi", "emscripten"}
 SLOW: Final = 1.0
-"""Seconds for a small write; a large one has a second more for each `_BYTES_A_SECOND`."""
-_BYTES_A_SECOND: Final = 10 << 20
-QUIET: Final = 60.0
+"""The seconds after which a small write is slow.
+
+A large one gets a second more per `_MIN_BYTES_PER_SECOND`.
+"""
+_MIN_BYTES_PER_SECOND: Final = 10 << 20
+WARNING_INTERVAL_SECONDS: Final = 60.0
 
 log: Final = logging.getLogger("wetware.raft")
 
 
 class Writer:
-    """Does one write to the log after the other.
+    """Performs writes to the log, one at a time.
 
     Args:
-        loop: the event loop of the member.
-        done: called with a write that `write` did not do at once, and its error if it failed.
+        loop: the member's event loop.
+        done: called with each write that ran in the thread, and its error or None.
         name: the name of the thread.
         in_memory: whether the store does no I/O.
 
     Attributes:
-        busy: whether a write is under way.
+        busy: whether a write is in progress.
     """
 
     def __init__(
@@ -64,17 +68,17 @@ class Writer:
         self._thread: LogThread | None = None
         self.busy = False
         self._overdue: asyncio.TimerHandle | None = None
-        self._told = -math.inf
+        self._last_warning = -math.inf
         if _THREADS and not in_memory:
             from wetware.raft.node.log_thread import LogThread  # there are no threads in guests
 
             self._thread = LogThread(loop, self._thread_has_written, name)
 
     def write(self, job: WriteJob) -> bool:
-        """Do a write; False where the thread does it.
+        """Perform a write inline and return True, or hand it to the thread and return False.
 
         Raises:
-            DiskError, CorruptLogError, LogLockedError: the member cannot go on.
+            DiskError, CorruptLogError, LogLockedError: the member cannot continue.
         """
         if self._thread is None:
             job.run()
@@ -85,21 +89,21 @@ class Writer:
             seconds = time.perf_counter() - began
             self._latency.took(seconds)
             if seconds > SLOW:
-                self._tell_slow(SLOW)
+                self._warn_slow(SLOW)
             return True
         self.busy = True
         if job.size < math.inf:
-            seconds = SLOW + job.size // _BYTES_A_SECOND
-            self._overdue = self._loop.call_later(seconds, self._tell_slow, seconds)
+            seconds = SLOW + job.size // _MIN_BYTES_PER_SECOND
+            self._overdue = self._loop.call_later(seconds, self._warn_slow, seconds)
         self._thread.submit(job)
         return False
 
-    def _tell_slow(self, seconds: float) -> None:
-        if (now := self._loop.time()) - self._told >= QUIET:
-            self._told = now
+    def _warn_slow(self, seconds: float) -> None:
+        if (now := self._loop.time()) - self._last_warning >= WARNING_INTERVAL_SECONDS:
+            self._last_warning = now
             log.warning(
                 "the disk is slow: a write to the Raft log takes more than %g s. Nothing is lost, but "
-                "changes wait for it: look what else uses the disk, or move the data to a faster one",
+                "changes wait for it: check what else uses the disk, or move the data to a faster one",
                 seconds,
             )
 

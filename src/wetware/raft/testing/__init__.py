@@ -1,7 +1,7 @@
-"""The tools that the tests of this room are made with, for use in others' tests too.
+"""Test tools for Raft, which other packages' tests can use too.
 
-`simulate` runs a cluster from a seed; `SimulatedDisk` stands in for a file system under a log; `check` says
-whether a history of operations is linearizable.
+`simulate` runs a cluster from a seed, `SimulatedDisk` is a faulty file system for a log, and `check` tests a
+history of operations for linearizability.
 """
 
 from wetware.raft.testing.disk import CrashedError, SimulatedDisk

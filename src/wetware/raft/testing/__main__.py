@@ -10,12 +10,12 @@ from wetware.raft.testing.simulation import STEPS, Simulation, SimulationFailure
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the seeds that the arguments name; the exit status is 1 where one fails."""
+    """Run the given seeds. Return 1 if any fails, else 0."""
     parser = argparse.ArgumentParser(prog="python -m wetware.raft.testing", description=__doc__)
     parser.add_argument("--seed", type=int, default=0, help="the first seed")
     parser.add_argument("--count", type=int, default=1, help="how many seeds")
-    parser.add_argument("--steps", type=int, default=STEPS, help="how long faults go on in each")
-    parser.add_argument("--tell", action="store_true", help="print all that happens")
+    parser.add_argument("--steps", type=int, default=STEPS, help="the number of steps with faults, per seed")
+    parser.add_argument("--tell", action="store_true", help="print every event")
     chosen = parser.parse_args(arguments)
     total: Counter[str] = Counter()
     failures = 0

@@ -1,8 +1,7 @@
-"""Clients of the simulation.
+"""The clients of the simulation.
 
-A client asks for one operation after another, repeats a request to which no answer comes, and records both.
-Some write within a session, over many members; others put items as they are, and what came of a put that was
-not answered is then not known.
+A client performs one operation after another, retries on timeout, and records the history. Some clients write
+in a session, and fail over between members. Others use plain puts, whose outcome is unknown after a timeout.
 """
 
 from __future__ import annotations
@@ -31,13 +30,12 @@ class Request:
     """One attempt of a client.
 
     Attributes:
-        client: whose.
-        attempt: its number; an answer to an earlier one comes too late.
-        key: what it reads or writes.
-        given: the operation, as a `Register` takes it.
-        patience: time until the member's deadline.
-        session: the session's id, the command's number in it, and up to where answers were heard; None: a
-            put without a session, or the opening of one.
+        client: the client.
+        attempt: the attempt's number. Responses to earlier attempts are ignored.
+        key: the key to read or write.
+        given: the operation, as a `Register` input.
+        patience: the time until the member's deadline.
+        session: (session id, sequence number, acknowledged up to); None for a plain put or when opening.
         opens: whether it opens a session.
     """
 
@@ -50,10 +48,10 @@ class Request:
     opens: bool = False
 
     def ask(self, member: Member, token: Callable[[Any], None], deadline: float) -> None:
-        """Ask a member.
+        """Submit the request to a member.
 
         Raises:
-            WetwareError: it refuses.
+            WetwareError: the member refuses it.
         """
         if self.given[0] == "get":
             member.read(token, deadline)
@@ -72,10 +70,10 @@ class Client:
 
     Args:
         world: the simulation.
-        number: its name.
+        number: the client's id.
 
     Attributes:
-        history: what it did, finished or not.
+        history: its operations, whether or not they returned.
     """
 
     def __init__(self, world: Simulation, number: int) -> None:
@@ -95,11 +93,11 @@ class Client:
 
     @property
     def idle(self) -> bool:
-        """Whether it waits for nothing."""
+        """Whether no operation is in progress."""
         return self._given is None
 
     def begin(self) -> None:
-        """Do the next thing, if the last one is done and there is still time for it."""
+        """Start the next operation, unless one is in progress or the run is ending."""
         world = self._world
         if world.ending or self._given is not None:
             return
@@ -119,7 +117,7 @@ class Client:
         self._try()
 
     def _try(self) -> None:
-        """Ask, of the same node as last time if that answered."""
+        """Send an attempt, to the same node as last time if that responded."""
         world = self._world
         self._attempt += 1
         attempt = self._attempt
@@ -145,17 +143,17 @@ class Client:
         if self._in_sessions or self._given[0] == "get":
             self._try()
         else:
-            self._write_down(None, None)
+            self._record(None, None)
 
     def hear(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
-        """An answer arrives."""
+        """Handle a response."""
         if request.attempt != self._attempt or self._given is None:
             return
         if isinstance(answer, OutcomeUnknownError) and not self._in_sessions:
-            self._write_down(None, None)
+            self._record(None, None)
             return
         if isinstance(answer, WetwareError):
-            self._attempt += 1  # nothing was done, or it may be asked again
+            self._attempt += 1  # nothing was done, or a retry is safe
             self._target = 0
             self._world.at(50 + self._world.below(200), self._give_up, self._attempt)
             return
@@ -173,26 +171,26 @@ class Client:
                     self._session.answered(answer.sequence)
                 self._finish(decode_value(answer.result) if self._given[0] == "cas" else None)
             case Verdict.EXPIRED:
-                # what was asked may have happened or not: it stays without an answer for ever
+                # The outcome is unknown, so the operation is recorded without a return.
                 self._world.count["sessions expired"] += 1
                 self._session = None
-                self._write_down(None, None)
+                self._record(None, None)
             case Verdict.REFUSED:
-                pass  # asked again later
+                pass  # retried later
             case _:
                 raise self._world.failure(f"client {self._number} was told {answer}")
 
     def _finish(self, output: str | bool | None) -> None:
-        self._write_down(output, self._world.step)
+        self._record(output, self._world.step)
 
-    def _write_down(self, output: str | bool | None, returned: int | None) -> None:
+    def _record(self, output: str | bool | None, returned: int | None) -> None:
         assert self._given is not None, "there was something asked"
         self.history.append(Operation(self._number, self._key, self._given, output, self._called, returned))
         self._given = None
         self._world.at(1 + self._world.below(self._world.options.think), self.begin)
 
     def unfinished(self) -> list[Operation]:
-        """The operation that still waits for its answer."""
+        """Return the operation that is still in progress, if any."""
         if self._given is None:
             return []
         return [Operation(self._number, self._key, self._given, None, self._called, None)]

@@ -1,17 +1,16 @@
-"""A file system in memory that does to a log what disks do: forget, tear, flip, fill up and fail.
+"""An in-memory file system that fails like real disks: it loses, tears and corrupts writes, and fills up.
 
-Rules that hold here:
+The fault model:
 
-1. A power failure keeps, of what was not synced, anything between nothing and everything: each sector of a
-   file is as some moment since the last sync left it, independent of the others, and so is the file's length.
-   Changes of names last or not, each by itself, until the directory is synced; a rename is never half done.
-2. A killed process loses nothing but its handles and its lock.
-3. A failed sync forgets which bytes were to be written: they can be read until the power fails, and no later
-   sync writes them (as Linux does: Rebello et al., 2020).
-4. Chance comes from the generator that is passed in: the same seed and the same calls give the same damage.
+1. After a power failure, each sector of a file, and its length, independently has its state from some moment
+   since the last sync. Each unsynced directory change independently survives or not, but a rename is atomic.
+2. A killed process loses only its handles and its lock.
+3. A failed sync marks the dirty data as clean. It stays readable until the power fails, but no later sync
+   writes it (as on Linux: Rebello et al., 2020).
+4. All randomness comes from the generator that is passed in, so runs are reproducible.
 
-The model is harsher than the usual file system (which keeps the order of renames and removals) where POSIX
-promises nothing: Pillai et al., "All File Systems Are Not Created Equal" (2014).
+Where POSIX promises nothing, the model is harsher than typical file systems, which preserve the order of
+renames and removals: see Pillai et al., "All File Systems Are Not Created Equal" (2014).
 
 Tests: `tests/raft/test_simulated_disk.py`.
 """
@@ -36,14 +35,14 @@ SECTOR = 512
 
 
 class CrashedError(Exception):
-    """The machine failed in the middle of an operation on its disk; only opening the log again helps."""
+    """The simulated machine crashed during a disk operation. The log must be reopened."""
 
 
 @dataclass(slots=True, eq=False)
 class _Inode:
-    """A file: what a reader sees, what is on the platter, and what lies between, oldest first.
+    """A file: its visible content, its durable content, and the pending changes, oldest first.
 
-    A pending change is (offset, bytes) for a write and (length, None) for a new length.
+    A pending change is (offset, bytes) for a write, or (length, None) for a resize.
     """
 
     current: bytearray = field(default_factory=bytearray)
@@ -56,12 +55,12 @@ class _Inode:
         self.pending.clear()
 
     def lose_power(self, rng: random.Random) -> None:
-        """Leave of this file what a power failure leaves (rule 1)."""
+        """Apply a power failure to this file (rule 1)."""
         moments = len(self.pending)
         if moments:
             lengths = [len(self.durable)]
             touched: set[int] = set()
-            # every state since the last sync, by what changed in it
+            # Compute every state since the last sync, and the sectors that changed.
             states = [bytearray(self.durable)]
             for change in self.pending:
                 touched |= _sectors(states[-1], change)
@@ -96,26 +95,26 @@ def _apply(data: bytearray, change: tuple[int, bytes | None]) -> None:
 
 
 def _sectors(before: bytearray, change: tuple[int, bytes | None]) -> set[int]:
-    """The sectors whose bytes a change alters."""
+    """Return the sectors that a change touches."""
     position, written = change
     end = len(before) if written is None else position + len(written)
     return set(range(position // SECTOR, -(-end // SECTOR)))
 
 
 class SimulatedDisk:
-    """One directory of one machine; a `FileSystem`.
+    """A `FileSystem` for one directory of one simulated machine.
 
     Args:
-        rng: where damage and tokens come from.
-        capacity: bytes that fit in all files together; None: no limit.
+        rng: the source of faults and tokens.
+        capacity: the total bytes that fit; None for no limit.
 
     Attributes:
-        capacity: as given; may be changed at any time.
-        watch: called with the name of each operation that changes something and the file's, before it
-            happens; may raise `CrashedError`.
-        operations: how many such operations there were.
+        capacity: as given. It may be changed at any time.
+        watch: called with the operation and the file name before each modification. It may raise
+            `CrashedError`.
+        operations: the number of modifications so far.
         rng: as given.
-        life: how often the process that uses the disk has ended: its handles die with it.
+        life: how many times the process that uses the disk has ended, which invalidates its handles.
         locked: whether there is a writer.
     """
 
@@ -130,17 +129,17 @@ class SimulatedDisk:
         self._durable_names: dict[str, _Inode] = {}
         # (new name, inode, old name): a creation has no old name, a removal no inode
         self._pending_names: list[tuple[str, _Inode | None, str | None]] = []
-        self._faults: list[list[object]] = []  # operation, error number, how many to let pass
+        self._faults: list[list[object]] = []  # operation, errno, number to skip
 
-    # what can be done to it
+    # fault injection
 
     def fail(self, operation: str, error: int, *, skip: int = 0) -> None:
-        """Let one operation fail.
+        """Make one future operation fail.
 
         Args:
             operation: read, write, reserve, truncate, sync, create, open, rename, remove or sync_names.
             error: the error number, as in `errno`.
-            skip: how many of these to let pass before.
+            skip: how many such operations succeed first.
         """
         self._faults.append([operation, error, skip])
 
@@ -166,29 +165,29 @@ class SimulatedDisk:
         self.kill()
 
     def kill(self) -> None:
-        """End the process that has files open (rule 2), and whatever was to fail."""
+        """Kill the process that has files open (rule 2), and cancel any injected faults."""
         self.life += 1
         self.locked = False
         self.mend()
 
     def mend(self) -> None:
-        """Take back what `fail` and `watch` have prepared."""
+        """Cancel the faults set by `fail` and `watch`."""
         self.watch = None
         self._faults.clear()
 
     def flip(self, name: str, bit: int) -> None:
-        """Turn over one bit of a file, on the platter and in memory."""
+        """Flip one bit of a file, both on disk and in the cache."""
         inode = self._names[name]
         for data in (inode.current, inode.durable):
             if bit // 8 < len(data):
                 data[bit // 8] ^= 1 << bit % 8
 
     def contents(self, name: str) -> bytes:
-        """The content that a reader of a file sees."""
+        """Return the content that a reader of a file sees."""
         return bytes(self._names[name].current)
 
     def put(self, name: str, data: bytes | None) -> None:
-        """Give a file these contents, durably, behind the log's back; None removes it."""
+        """Durably replace a file's content without the log's knowledge. None removes the file."""
         if data is None:
             del self._names[name]
             self._durable_names.pop(name, None)
@@ -196,7 +195,7 @@ class SimulatedDisk:
             self._names[name] = self._durable_names[name] = _Inode(bytearray(data), bytearray(data))
 
     def copy(self, rng: random.Random) -> SimulatedDisk:
-        """Another machine with what a reader sees on this one, all of it durable."""
+        """Return a new disk with this one's visible content, all of it durable."""
         other = SimulatedDisk(rng, capacity=self.capacity)
         for name, inode in self._names.items():
             other.put(name, bytes(inode.current))
@@ -265,17 +264,17 @@ class SimulatedDisk:
         """As `FileSystem.token`."""
         return self.rng.randbytes(size)
 
-    # the parts' side
+    # used by files
 
     def begin(self, operation: str, name: str) -> None:
-        """Something is about to be changed."""
+        """Count a modification, and run the watcher and any injected fault."""
         self.operations += 1
         if self.watch is not None:
             self.watch(operation, name)
         self.fault(operation)
 
     def fault(self, operation: str) -> None:
-        """Raise what `fail` prepared for this operation, if its turn has come."""
+        """Raise the error that `fail` injected for this operation, if it is due."""
         for fault in self._faults:
             if fault[0] == operation:
                 if fault[2]:

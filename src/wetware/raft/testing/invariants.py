@@ -8,7 +8,7 @@
   joint)
 - promises: no vote, acknowledgement or append leaves before what it promises is on the disk
 
-Each check costs little more than a look into a dictionary, so that all of them run at every step.
+Each check costs little more than a dictionary lookup, so all of them run at every step.
 """
 
 from __future__ import annotations
@@ -41,14 +41,14 @@ class StoredLog(Protocol):
 
 
 class Invariants:
-    """The checks, with what they remember of all nodes together."""
+    """The safety checks, and the history of all nodes that they need."""
 
     def __init__(self) -> None:
         self._leaders: dict[int, int] = {}  # term -> node
         self._entries: dict[tuple[int, int], tuple[int, Entry]] = {}  # index, term -> term before, entry
         self._committed: dict[
             int, tuple[Entry, int]
-        ] = {}  # index -> entry, the lowest term it was seen committed in
+        ] = {}  # index -> (entry, lowest term in which it was seen committed)
         self._states: dict[int, bytes] = {}  # index -> state
         self._memberships: dict[int, ConfState] = {}  # index of the change -> membership
         self.last_committed = 0
@@ -59,12 +59,12 @@ class Invariants:
         return len(self._leaders)
 
     def leads(self, node_id: int, term: int, log: Callable[[int], int | None]) -> None:
-        """Check a node that leads in a term.
+        """Check a node that is the leader of a term.
 
         Args:
-            node_id: which.
-            term: which.
-            log: gives the term of its entry at an index: 0 where it was compacted, None where there is none.
+            node_id: the leader.
+            term: its term.
+            log: returns the term of its entry at an index: 0 if that was compacted, None if there is none.
         """
         known = self._leaders.get(term)
         if known == node_id:
@@ -85,7 +85,7 @@ class Invariants:
                 )
 
     def stores(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
-        """Check entries that a node stores behind one whose term is `before`."""
+        """Check entries that a node stores after an entry whose term is `before`."""
         for entry in entries:
             known = self._entries.setdefault((entry.index, entry.term), (before, entry))
             if known[1] != entry or known[0] != before:
@@ -96,7 +96,7 @@ class Invariants:
             before = entry.term
 
     def commits(self, entries: Iterable[Entry], term: int) -> None:
-        """A node hands out committed entries in a term."""
+        """Check the committed entries that a node hands out in a term."""
         for entry in entries:
             known = self._committed.get(entry.index)
             if known is None:
@@ -112,7 +112,7 @@ class Invariants:
     def counts_as_committed(
         self, index: int, term: int, membership: ConfState, logs: Mapping[int, StoredLog | None]
     ) -> None:
-        """A leader of a term raises the commit index."""
+        """Check that a leader's new commit index is durable on a quorum."""
         for half in (membership.voters, membership.voters_outgoing):
             holders = [voter for voter in half if _holds(logs.get(voter), index, term)]
             if half and len(holders) <= len(half) // 2:
@@ -122,14 +122,14 @@ class Invariants:
                 )
 
     def is_at(self, node_id: int, index: int, state: bytes) -> None:
-        """A node's state after applying an index."""
+        """Check a node's state after it has applied an index."""
         if self._states.setdefault(index, state) != state:
             raise ViolationError(
                 f"state-machine safety: node {node_id} has another state at index {index} than others"
             )
 
     def changes(self, node_id: int, index: int, before: ConfState, after: ConfState) -> bool:
-        """Check a membership change that a node applies; True: no node has applied it before."""
+        """Check a membership change that a node applies. Return True if it is the first node to do so."""
         known = self._memberships.get(index)
         if known is None:
             self._memberships[index] = after
@@ -142,14 +142,15 @@ class Invariants:
 
     @property
     def membership(self) -> ConfState | None:
-        """The newest membership that anyone has applied."""
+        """The newest membership that any node has applied."""
         return self._memberships[max(self._memberships)] if self._memberships else None
 
     def sends(self, message: Message, stored: HardState, last_index: int) -> None:
-        """Check a message that leaves a node, against the state and the last index on that node's disk.
+        """Check an outgoing message against the hard state and the last index on the sender's disk.
 
-        An acknowledgement of a lower term may name entries that the leader of the higher one has replaced
-        since. It does no harm: what that leader lacks, no majority held. `counts_as_committed` would tell.
+        An acknowledgement from a lower term may name entries that a later leader has since replaced. That is
+        harmless, since no majority had what that leader lacks; `counts_as_committed` would detect it
+        otherwise.
         """
         kind = message.type
         broken = False

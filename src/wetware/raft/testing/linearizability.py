@@ -1,20 +1,19 @@
-"""Was there one order of all operations, each within its time, that one machine alone could have produced?
+"""A linearizability checker: could a single machine have produced this history of operations?
 
-The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memory of places
-already visited ("Testing for linearizability", 2017); histories are cut by key first, which is allowed
-because linearizability is local (Herlihy and Wing, 1990) and is what makes long histories cheap.
+The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993), with Lowe's memoization
+("Testing for linearizability", 2017). Histories are first partitioned by key, which is valid because
+linearizability is local (Herlihy and Wing, 1990), and makes long histories cheap.
 
-Rules that hold here:
+Rules:
 
 1. An operation takes effect once, between its call and its return.
 2. An operation without a return may have taken effect at any time after its call, or never.
-3. Two operations of which one returned before the other was called keep that order; at equal times they
-   overlap.
-4. An operation that only reads has its place as early as it fits, and the search tries no other one: an order
-   that explains the history does so, too, when that operation is moved there.
-5. A place of the search is not visited where one was in vain that had the same answers and state, and had
-   used no other operations without a return.
-6. An operation without a return has a place only where the next one notices it.
+3. If one operation returned before another was called, they keep that order. At equal times they overlap.
+4. A read-only operation is placed as early as it fits, and no other position is tried: any valid order stays
+   valid when the operation is moved there.
+5. A search state is skipped if one already failed with the same completed operations and model state, and a
+   subset of its operations without a return.
+6. An operation without a return is placed only if it affects the next one.
 
 Tests: `tests/raft/test_linearizability.py`, which compares with a search of all permutations.
 """
@@ -37,12 +36,12 @@ class Operation:
     """One operation of one client, from its call to its return.
 
     Attributes:
-        client: who called.
-        key: what it concerned; operations of different keys are independent.
-        input: what was asked.
-        output: what was answered; meaningless where `returned` is None.
-        called: when, in any unit.
-        returned: when the answer came; None where it never did.
+        client: the caller.
+        key: the key. Operations on different keys are independent.
+        input: the request.
+        output: the response; meaningless if `returned` is None.
+        called: the time of the call, in any unit.
+        returned: the time of the response; None if there was none.
     """
 
     client: Hashable
@@ -58,36 +57,36 @@ class Operation:
 
 
 class Model(Protocol):
-    """The machine that the history is compared with. States are hashable and never changed.
+    """The sequential specification that a history is checked against. States are hashable and immutable.
 
-    A model may have a method `reads(operation)`, which tells whether an operation with this output leaves
-    every state as it is: with it, long histories cost little (rule 4).
+    A model may have a method `reads(operation)`, which returns whether an operation with this output leaves
+    every state unchanged. That makes long histories cheap (rule 4).
     """
 
     def initial(self) -> Hashable:
-        """The state of a key before its first operation."""
+        """Return the state of a key before its first operation."""
 
     def step(self, state: Hashable, operation: Operation) -> tuple[bool, Hashable]:
-        """Whether the operation's output is possible in this state, and the state after it.
+        """Return whether the operation's output is possible in this state, and the state after it.
 
-        Where `operation.returned` is None any output is possible.
+        If `operation.returned` is None, any output is possible.
         """
 
 
 class Register:
-    """One value a key, initially None.
+    """A model with one value per key, initially None.
 
-    Inputs are tuples, and these are the outputs that fit:
+    The inputs are tuples, with these outputs:
 
     =====================  ============================================
     ``("get",)``           the value
     ``("put", value)``     anything
-    ``("cas", old, new)``  True where it held `old` and holds `new` now
+    ``("cas", old, new)``  True if it held `old` and now holds `new`
     =====================  ============================================
     """
 
     def initial(self) -> Hashable:
-        """The value of a key that nobody has written."""
+        """Return None, the value of an unwritten key."""
         return None
 
     def step(self, state: Hashable, operation: Operation) -> tuple[bool, Hashable]:
@@ -103,7 +102,7 @@ class Register:
         raise LocalError(f"a register knows no operation {operation.input!r}: use get, put or cas")
 
     def reads(self, operation: Operation) -> bool:
-        """Whether it is a `get`, or a `cas` that was told to have failed."""
+        """Return whether the operation is a `get`, or a `cas` that is known to have failed."""
         kind = operation.input[:1]
         return kind == ("get",) or (
             kind == ("cas",) and operation.returned is not None and operation.output is False
@@ -112,12 +111,12 @@ class Register:
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A history that no order explains.
+    """A history that is not linearizable.
 
     Attributes:
-        key: the key concerned.
-        explained: the longest order found, in that order.
-        unexplained: the operation that had to come next and could not.
+        key: the affected key.
+        explained: the longest valid order that was found.
+        unexplained: the operation that had to come next, but could not.
     """
 
     key: Hashable
@@ -133,15 +132,15 @@ class Violation:
 
 
 def check(history: Iterable[Operation], model: Model, *, limit: int = 2_000_000) -> Violation | None:
-    """The first violation found, or None where the history is linearizable.
+    """Return the first violation found, or None if the history is linearizable.
 
     Args:
-        history: operations in any order.
-        model: what each key should have behaved like.
-        limit: how many places of the search may be visited for each key.
+        history: the operations, in any order.
+        model: the expected behaviour of each key.
+        limit: the maximum number of search states per key.
 
     Raises:
-        LimitError: neither answer was found within the limit.
+        LimitError: the search did not finish within the limit.
         LocalError: an operation returns before it is called.
     """
     keys: dict[Hashable, list[Operation]] = {}
@@ -157,12 +156,12 @@ def check(history: Iterable[Operation], model: Model, *, limit: int = 2_000_000)
 
 
 def check_register(history: Iterable[Operation], *, limit: int = 2_000_000) -> Violation | None:
-    """`check` with a `Register` for each key."""
+    """Run `check` with a `Register` for each key."""
     return check(history, Register(), limit=limit)
 
 
 def _timeline(operations: Sequence[Operation]) -> list[int]:
-    """Calls and returns in order of time: operation n's call is 2n, its return 2n + 1."""
+    """Return calls and returns in time order. Operation n's call is 2n, and its return 2n + 1."""
     events = [(operation.called, 0, 2 * number) for number, operation in enumerate(operations)]
     events += [
         (operation.returned, 1, 2 * number + 1)
@@ -185,17 +184,17 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
 
     step: Callable[[Hashable, Operation], tuple[bool, Hashable]] = model.step
     state = model.initial()
-    taken = unanswered = 0  # a bit for each operation that has its place in the order, by whether it returned
+    taken = unanswered = 0  # bitmaps of the placed operations, with and without a return
     answered = sum(operation.returned is not None for operation in operations)
     order: list[tuple[int, Hashable]] = []  # operation, state before it
     longest: tuple[int, ...] = ()
     stuck = -1
-    visited: dict[tuple[int, Hashable], list[int]] = {}  # and the bits of those without a return
+    visited: dict[tuple[int, Hashable], list[int]] = {}  # values: the `unanswered` bitmaps seen
     places = 0
     event = after[end]
     while answered:
         chosen, next_state = -1, state
-        if event == after[end]:  # a new place: first what only reads
+        if event == after[end]:  # a new search state: try read-only operations first
             while event % 2 == 0 and event != end and chosen < 0:
                 if reading[event >> 1] and step(state, operations[event >> 1])[0]:
                     chosen = event >> 1
@@ -240,7 +239,7 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
                     answered -= 1
                 event = after[end]
                 continue
-        # a return whose operation has no place yet: whatever was placed last must move
+        # Reached the return of an unplaced operation, so backtrack.
         if stuck < 0 or len(order) > len(longest):
             longest, stuck = tuple(number for number, _ in order), _first_return(after, end)
         number = -1
@@ -260,7 +259,7 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
 
 
 def _first_return(after: list[int], end: int) -> int:
-    """The operation that returns first of those without a place."""
+    """Return the unplaced operation that returns first."""
     event = after[end]
     while event % 2 == 0:
         event = after[event]

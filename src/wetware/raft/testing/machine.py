@@ -1,4 +1,4 @@
-"""The state machine of the simulation: registers, some of whose commands take their time."""
+"""The simulation's state machine: registers, whose methods are sometimes asynchronous."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ __all__ = ["KeyValues", "Later", "decode_value", "encode_command"]
 
 T = TypeVar("T")
 _NOTHING = "-"
-_PIECE = 16
+_CHUNK_BYTES = 16
 
 
 def encode_command(given: tuple[str | None, ...]) -> bytes:
-    """A `Register` operation, as the value of an item."""
+    """Encode a `Register` operation as the value of an item."""
     return "\0".join(_NOTHING if value is None else value for value in given).encode()
 
 
 def decode_value(data: bytes) -> str | bool | None:
-    """The answer to a command, in the form in which a `Register` gives it."""
+    """Decode a command's result to a `Register` output."""
     return {b"yes": True, b"no": False, b"": None}.get(data, data.decode())
 
 
 class Later(Generic[T]):
-    """The result of a method that waits; whoever awaits it decides when the work is done."""
+    """The result of an asynchronous method. The work is done when it is awaited."""
 
     def __init__(self, work: Callable[[], T]) -> None:
         self.work = work
@@ -39,10 +39,10 @@ class Later(Generic[T]):
 
 
 class KeyValues:
-    """Keys and values; a `StateMachine`. Every command has an answer, and none fails.
+    """A key-value `StateMachine` whose commands never fail.
 
     Args:
-        waits: tells each time whether a method returns an awaitable, as a coroutine does.
+        waits: decides on each call whether a method returns an awaitable, like a coroutine.
     """
 
     def __init__(self, waits: Callable[[], bool] = lambda: False) -> None:
@@ -50,7 +50,7 @@ class KeyValues:
         self.values: dict[str, str] = {}
 
     def apply(self, item: Item) -> bytes | Later[bytes]:
-        """Take a command that `encode_command` made."""
+        """Apply a command made by `encode_command`."""
         return Later(lambda: self._execute(item)) if self._waits() else self._execute(item)
 
     def _execute(self, item: Item) -> bytes:
@@ -75,18 +75,18 @@ class KeyValues:
         return [(key.encode(), value.encode()) for key, value in self.values.items()]
 
     def snapshot(self) -> bytes | Iterator[bytes] | Later[bytes]:
-        """The state in an order that is the same on every node, whole or in pieces."""
+        """Return the state in a deterministic order, whole or in chunks."""
         if self._waits():
             return Later(self.state)
         state = self.state()
-        return (state[at : at + _PIECE] for at in range(0, len(state), _PIECE))
+        return (state[at : at + _CHUNK_BYTES] for at in range(0, len(state), _CHUNK_BYTES))
 
     def state(self) -> bytes:
-        """As `snapshot`, at once."""
+        """Like `snapshot`, but always synchronous and whole."""
         return "\0".join(part for item in sorted(self.values.items()) for part in item).encode()
 
     def restore(self, data: bytes) -> Later[None] | None:
-        """Take over the state that `snapshot` returned."""
+        """Restore the state that `snapshot` returned."""
         if self._waits():
             return Later(lambda: self._restore(data))
         self._restore(data)

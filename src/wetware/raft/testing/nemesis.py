@@ -1,7 +1,7 @@
-"""The faults of a simulation, and the changes of its group.
+"""Injects faults and membership changes into a simulation.
 
-Each fault is one method of `Nemesis`; `strike` picks one. Everything here only uses what an operator, a bad
-network, a bad disk or a bad clock could do.
+Each fault is one method of `Nemesis`, and `strike` picks one. They do only what an operator, or a faulty
+network, disk or clock, could do.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _GOALS = {
 
 
 class Nemesis:
-    """The adversary, and the administrator who works under fire.
+    """Injects faults, and also acts as the administrator.
 
     Args:
         world: the simulation.
@@ -56,7 +56,7 @@ class Nemesis:
         ]
 
     def strike(self) -> None:
-        """Let one fault happen, and plan the next."""
+        """Inject one fault, and schedule the next."""
         world = self._world
         if world.ending:
             return
@@ -80,7 +80,7 @@ class Nemesis:
                 world.at(100 + world.below(2500), server.restart)
 
     def _crash_while_writing(self) -> None:
-        """The power fails before one of the next operations of a disk, whichever that is."""
+        """Cut the power just before one of a disk's next operations."""
         server = self._any()
         if server is None:
             return
@@ -116,11 +116,11 @@ class Nemesis:
             world.note(f"n{server.id}'s disk will fail a {operation}")
 
     def _damage(self) -> None:
-        """Flip a bit on the disk of a stopped node: it must find that, and then it is lost for good.
+        """Flip a bit on a stopped node's disk. The node must detect that, and is then lost for good.
 
-        So it must be one without which the rest can go on, and no change under way may alter who the rest
-        is. The process is killed, not the power: a last batch that is damaged after a power failure cannot
-        be told from a torn one.
+        So the group must be able to continue without it, and no membership change may be in progress. The
+        process is killed without a power failure, because after one a damaged last batch looks like a torn
+        one.
         """
         world = self._world
         membership = world.membership
@@ -141,7 +141,7 @@ class Nemesis:
         world.at(100 + world.below(1000), server.restart)
 
     def _settled(self, membership: ConfState) -> bool:
-        """Whether every voter runs, knows the membership, and has no further change of it in its log."""
+        """Return whether every voter is up, knows the membership, and has no further change in its log."""
         for node_id in membership.voters:
             server = self._world.servers[node_id]
             if server.member is None or server.log is None or server.conf_state != membership:
@@ -218,7 +218,7 @@ class Nemesis:
             server.ask(lambda node: node.forget_leader())
 
     def change_membership(self) -> None:
-        """Propose a change that an administrator might, of whichever node believes to lead."""
+        """Propose a plausible membership change to a node that believes it is the leader."""
         leader, world = self._leader(), self._world
         if leader is None:
             return
@@ -241,7 +241,7 @@ class Nemesis:
                     world.boot(part.node_id)
 
     def _want(self, leader: Server, part: Change) -> None:
-        """Ask for a change as `Node.add` and `Node.remove` do: the member finds the steps that lead there."""
+        """Request a change as `Node.add` and `Node.remove` do, leaving the steps to the member."""
         world, goal = self._world, _GOALS[part.type]
         world.note(f"n{leader.id} is asked to make n{part.node_id} {goal.value}")
         if leader.change(part.node_id, goal):

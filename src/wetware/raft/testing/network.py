@@ -1,6 +1,6 @@
-"""A network that loses, repeats, delays, reorders and parts; which links are cut may differ by direction.
+"""A simulated network that loses, duplicates, delays and reorders messages, with one-way partitions.
 
-It holds no messages: it says when the copies of one arrive, and whether a link is open at that moment.
+It stores no messages. It only decides when each copy arrives, and whether a link is open at that time.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ class Network:
     """The links between nodes.
 
     Args:
-        rng: chance.
-        loss: the share of messages that never arrive.
-        duplication: the share that arrives twice.
-        delay: shortest and longest time under way; a wide range reorders.
+        rng: the source of randomness.
+        loss: the fraction of messages that never arrive.
+        duplication: the fraction that arrive twice.
+        delay: the minimum and maximum latency. A wide range reorders messages.
 
     Attributes:
-        cut: the links, as (from, to), that let nothing through.
+        cut: the blocked links, as (from, to).
     """
 
     def __init__(
@@ -42,7 +42,7 @@ class Network:
         self.cut: set[tuple[int, int]] = set()
 
     def delays(self) -> list[int]:
-        """How long each copy of a message is under way; none: it is lost."""
+        """Return the latency of each copy of a message; empty if it is lost."""
         rng = self._rng
         low, high = self.delay
         if rng.random() < self.loss:
@@ -66,6 +66,6 @@ class Network:
                     self.cut.add((right, left))
 
     def heal(self) -> None:
-        """Open all links, and stop losing and repeating."""
+        """Restore all links, and stop losing and duplicating messages."""
         self.cut.clear()
         self.loss = self.duplication = 0.0

@@ -1,4 +1,4 @@
-"""The member and the log that ship, with checks of what passes through them; they behave as without."""
+"""Subclasses of the production member and log that add checks without changing their behaviour."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ if TYPE_CHECKING:
 __all__ = ["ObservedLog", "ObservedMember", "Promise"]
 
 Promise = tuple[int, int, int, int]
-"""Term, vote, last entry and its term: what a disk is to hold after a write."""
+"""The term, vote, last index and last term that a disk must have after a write."""
 
 
 class ObservedLog(DurableLog):
     """A log whose writes are checked.
 
     Attributes:
-        promised: what was on the disk after the last write that ended well.
-        attempted: what the last write was to leave there.
+        promised: the state on disk after the last successful write.
+        attempted: the state that the last write tried to reach.
     """
 
     node_id: int
@@ -38,7 +38,7 @@ class ObservedLog(DurableLog):
     attempted: Promise
 
     def observe(self, node_id: int, invariants: Invariants, count: Counter[str]) -> Promise:
-        """Begin to check writes; returns what the disk holds now."""
+        """Start checking writes, and return the current state on disk."""
         self.node_id = node_id
         self.invariants = invariants
         self.count = count
@@ -82,14 +82,14 @@ class ObservedLog(DurableLog):
 
 
 class ObservedMember(Member):
-    """A member that tells its server of membership changes."""
+    """A member that reports membership changes to its server."""
 
     def __init__(self, server: Server, *arguments: Any, **options: Any) -> None:
         self._server = server
         super().__init__(*arguments, **options)
 
     def _apply_conf_change(self, entry: Entry) -> None:
-        self._server.check_commit()  # by the membership under which it was counted
+        self._server.check_commit()  # check against the membership that the commit was counted with
         before = self.conf_state
         super()._apply_conf_change(entry)
         self._server.membership_changed(entry.index, before, self.conf_state)

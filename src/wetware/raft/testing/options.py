@@ -1,6 +1,6 @@
-"""The settings of a run of the simulation.
+"""The settings of one simulation run.
 
-Drawn from its seed, so that seeds differ in more than their luck.
+They are derived from the seed, so that seeds cover different configurations as well as different schedules.
 """
 
 from __future__ import annotations
@@ -23,27 +23,27 @@ class Options:
     """The settings of one run. Times are in hundredths of a tick.
 
     Attributes:
-        voters: how many nodes found the group.
-        clients: how many clients there are, each with one request at a time.
-        keys: how many keys they share.
-        think: longest pause of a client between two requests.
-        loss: share of messages lost while the network is at its worst.
-        duplication: share of messages that arrive twice.
-        delay: shortest and longest time of a message under way.
-        calm: mean time between two faults.
-        drift: slowest and fastest clock; 100 is right.
+        voters: the number of founding members.
+        clients: the number of clients, each with one request at a time.
+        keys: the number of keys that they share.
+        think: the maximum pause of a client between requests.
+        loss: the fraction of messages lost while the network is at its worst.
+        duplication: the fraction of messages that arrive twice.
+        delay: the minimum and maximum message latency.
+        calm: the mean time between faults.
+        drift: the slowest and fastest clock rate; 100 is accurate.
         election_tick, heartbeat_tick, pre_vote, check_quorum, read_mode, announce_commits: as in the core's
             `Config`.
-        async_share: share of nodes whose log is written by a thread, and whose state machine may wait.
-        inflight: appends under way to one follower.
-        message_size: bytes of entries in one append.
-        apply_size: bytes handed out for applying at once.
-        uncommitted_size: bytes that a leader takes without having committed them.
-        snapshot_every: entries between two snapshots.
+        async_share: the fraction of nodes with a writer thread and an asynchronous state machine.
+        inflight: the maximum in-flight appends per follower.
+        message_size: the maximum bytes of entries in one append.
+        apply_size: the maximum bytes applied at once.
+        uncommitted_size: the maximum uncommitted bytes that a leader accepts.
+        snapshot_every: the number of entries between snapshots.
         segment_size, cache_size: as in the log's `LogConfig`.
-        max_sessions: how many clients the replicas remember.
-        paused_share: share of its ticks at which a leader pauses some followers and resumes the others. Its
-            former name is `holds`.
+        max_sessions: the number of client sessions that the replicas retain.
+        paused_share: the fraction of ticks at which a leader pauses some followers and resumes the others.
+            Its former name is `holds`.
         thrifty: whether members use thrifty replication.
     """
 
@@ -76,7 +76,7 @@ class Options:
 
     @classmethod
     def drawn(cls, rng: random.Random) -> Options:
-        """Settings by chance. Half of them keep the defaults of the core, since that is what people run."""
+        """Return random settings. Half keep the core's defaults, since those are what users run."""
         usual = rng.random() < 0.5
         check_quorum = usual or rng.random() < 0.6
         lease = check_quorum and rng.random() < 0.4
@@ -90,7 +90,7 @@ class Options:
             duplication=rng.choice([0.0, 0.05, 0.3]),
             delay=rng.choice([(1, 20), (1, 60), (1, 300), (50, 120)]),
             calm=rng.choice([300, 1000, 3000]),
-            # the lease holds while no clock runs at twice another's pace
+            # The lease is safe as long as no clock runs twice as fast as another.
             drift=rng.choice([(95, 105), (75, 140)]) if lease else rng.choice([(90, 110), (50, 200)]),
             election_tick=rng.choice([5, 5, 10, 10]),
             heartbeat_tick=rng.choice([1, 2, 3]),

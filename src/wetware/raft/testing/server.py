@@ -1,8 +1,8 @@
-"""A machine of the simulation: the member that ships, its log on a simulated disk, and their process.
+"""A simulated machine: the production member, its log on a simulated disk, and their process.
 
-What asyncio does for a member in production (`wetware.raft.node.running`), the simulation's events do here:
-turns, the thread that writes the log, a state machine that waits, alarms. Each takes a random time, and a
-crash may come in between.
+Simulation events replace what asyncio does in production (`wetware.raft.node.running`): loop turns, the
+writer thread, asynchronous state machines and timers. Each takes a random time, and a crash can come between
+any two.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ if TYPE_CHECKING:
 __all__ = ["SECONDS", "Server"]
 
 SECONDS = 0.0005
-"""Seconds in a hundredth of a tick, the unit of the simulation's time."""
+"""The simulation's time unit, a hundredth of a tick, in seconds."""
 _ENTRY_BYTES = 100
-"""About what an entry counts for where snapshots are due by bytes."""
+"""The approximate size of an entry, for converting snapshot intervals to bytes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,20 +52,20 @@ class _Settings(MemberOptions):
 
 
 class Server:
-    """One member, or one that was or will be.
+    """A past, current or future member.
 
     Args:
         world: the simulation.
         node_id: its id.
-        founding: what a founding member begins with; None for one that joins.
+        founding: a founding member's initial snapshot; None for one that joins.
 
     Attributes:
-        up: whether its process runs.
-        lost: whether its log was found damaged, so that it never comes back.
+        up: whether its process is running.
+        lost: whether its log was found damaged, so that it never restarts.
         retired: whether it is to be shut down for good.
-        paused: whether its process is stopped for a while.
-        log: the log, which after a crash still tells what the disk holds.
-        member: the member; None while the process does not run.
+        paused: whether its process is temporarily stopped.
+        log: the log, which still shows the disk's content after a crash.
+        member: the member; None while the process is down.
     """
 
     def __init__(self, world: Simulation, node_id: int, founding: Snapshot | None = None) -> None:
@@ -107,10 +107,10 @@ class Server:
         sessions = b"" if self.member is None else self.member.replica.sessions.snapshot()
         return sessions + self._machine.state()
 
-    # life and death
+    # lifecycle
 
     def start(self) -> None:
-        """Start the process: read the disk, begin where that says."""
+        """Start the process, recovering its state from the disk."""
         world, run = self.world, self.world.options
         try:
             log = ObservedLog.open(
@@ -204,7 +204,7 @@ class Server:
         self.paused = True
 
     def resume(self) -> None:
-        """Go on: ticks that are due first, as `Running` counts them."""
+        """Resume the process, first delivering the overdue ticks as `Running` counts them."""
         if not self.paused:
             return
         self.paused = False
@@ -219,9 +219,9 @@ class Server:
             event()
 
     def _runs(self, life: int, event: Callable[[], object]) -> bool:
-        """Whether an event of one life of the process may happen now.
+        """Return whether an event for this incarnation of the process can run now.
 
-        While the process is paused, the event waits.
+        While the process is paused, the event is deferred.
         """
         if life != self.life or not self.up:
             return False
@@ -231,7 +231,7 @@ class Server:
         return True
 
     def _do(self, work: Callable[[ObservedMember], object]) -> None:
-        """Let something happen to the member: a disk that fails in it, or a crash, ends the process."""
+        """Run work on the member. A disk failure or a crash during it ends the process."""
         member, world = self.member, self.world
         if member is None:
             return
@@ -244,16 +244,16 @@ class Server:
             self._restart_later()
         except DiskError:
             world.count["failed disks"] += 1
-            # a failed log takes no more: the process ends, and reads at its next start what is really there
+            # A failed log accepts nothing more, so exit. The next start reads what is really on disk.
             self.crash(power=world.chance(0.3))
             self._restart_later()
         else:
             self.touched()
 
-    # what happens to it
+    # events
 
     def _tick(self, life: int) -> bool:
-        """A tick of this node's clock; True where nothing came of it."""
+        """Deliver a tick of this node's clock. Return True if it had no effect."""
         member, world = self.member, self.world
         if life != self.life or member is None:
             return True
@@ -265,10 +265,10 @@ class Server:
         before = world.events
         self._do(lambda member: member.tick(world.seconds))
         self._turn(self.life)
-        return world.events <= before + 1  # nothing but the turn that was scheduled, and done already
+        return world.events <= before + 1  # only the turn was scheduled, and it has already run
 
     def _pause_some(self, node: RawNode) -> None:
-        """Where this node leads, choose anew the followers that get no new entries for a while."""
+        """If this node is the leader, choose a new set of followers to pause."""
         world = self.world
         if (
             world.options.paused_share
@@ -278,12 +278,12 @@ class Server:
             node.pause_followers([one for one in world.servers if world.chance(0.4)])
 
     def receive(self, batch: bytes, sender: int) -> None:
-        """A batch of messages arrives."""
+        """Handle a batch of messages."""
         if self._runs(self.life, lambda: self.receive(batch, sender)):
             self._do(lambda member: self._take(member, decode_batch(batch, self.id, sender)))
 
     def receive_snapshot(self, message: Message) -> None:
-        """A snapshot arrives."""
+        """Handle a snapshot."""
         if self._runs(self.life, lambda: self.receive_snapshot(message)):
             self._do(lambda member: self._take(member, [message]))
 
@@ -334,13 +334,13 @@ class Server:
     # its process
 
     def touched(self) -> None:
-        """Plan a turn in which the member works on what has happened, and on what else happens until then."""
+        """Schedule a turn, in which the member handles all events up to then."""
         if not self._scheduled and self.member is not None:
             self._scheduled = True
             self.world.at(self.world.below(20), self._turn, self.life)
 
     def _turn(self, life: int) -> bool | None:
-        """Work on what has happened; True where nothing was left to do."""
+        """Run one turn. Return True if there was nothing to do."""
         if not self._scheduled:
             return True
         if self._runs(life, lambda: self._turn(life)):
@@ -392,7 +392,7 @@ class Server:
     # writing
 
     def _write_next(self, member: ObservedMember) -> bool:
-        """Begin the next write, if none is under way; whether one is done already."""
+        """Start the next write if none is in progress. Return whether one has already finished."""
         while not self._writing and (job := member.next_write()) is not None:
             if not job.light:
                 if self._threaded:
@@ -405,7 +405,7 @@ class Server:
         return False
 
     def _write(self, life: int, job: WriteJob) -> None:
-        """The thread does a write; the member hears of it later."""
+        """Perform a write as the thread would. The member is notified later."""
         if self._runs(life, lambda: self._write(life, job)):
             self._do(lambda _: job.run())
             self.world.at(self.world.below(10) + 1, self._written, life, job)
@@ -418,7 +418,7 @@ class Server:
     # applying
 
     def _go_on(self, applying: Generator[Awaitable[Any], Any, None], value: object = None) -> None:
-        """Let the state machine work until it waits."""
+        """Run the state machine until it awaits something."""
         try:
             waits = applying.send(value)
         except StopIteration:
@@ -440,7 +440,7 @@ class Server:
     # checks
 
     def check_commit(self) -> None:
-        """Look at what the core counts as committed, before the membership that it counts by changes."""
+        """Check the core's commit index, before the membership that it was counted with changes."""
         node, invariants = self.node, self.world.invariants
         if node is None:
             return
@@ -460,7 +460,7 @@ class Server:
                 invariants.counts_as_committed(committed, node.term, node.conf_state, logs)
 
     def _term_in_log(self, index: int) -> int | None:
-        """The term of an entry of the core's own log, stored or not; 0 where it was compacted."""
+        """Return the term of an entry in the core's log, stored or not, or 0 if it was compacted."""
         assert self.member is not None, "only a running node leads"
         log = self.member.core._raft.log  # noqa: SLF001 - as above
         if index > log.last_index:
@@ -472,10 +472,10 @@ class Server:
         if self.world.invariants.changes(self.id, index, before, after):
             self.world.changed(index, before, after)
 
-    # what an operator may ask of it
+    # operator actions
 
     def change(self, node_id: int, goal: Goal) -> bool:
-        """Ask for a membership; False: it cannot take that now."""
+        """Request a membership change. Return False if the node cannot accept it now."""
         if self.member is None or self.paused:
             return False
         count, deadline = self.world.count, self.world.seconds + 2.0
@@ -489,7 +489,7 @@ class Server:
     def ask(self, what: Callable[[RawNode], object]) -> bool:
         """Call the member's core as an operator would.
 
-        False: the core refuses, or the process does not run.
+        Returns False if the core refuses, or the process is down.
         """
         if self.member is None or self.paused:
             return False

@@ -1,16 +1,16 @@
-"""A whole cluster in one thread: real cores, real logs, and everything else simulated, from one seed.
+"""Deterministic simulation of a whole cluster in one thread, with real cores and logs, from one seed.
 
-Rules that hold here:
+Invariants:
 
-1. Time is a number, and chance is one generator that the seed begins: the same seed takes the same steps,
-   whatever the machine. `Result.trace` is a hash over all that happened; two runs of a seed have the same.
-2. A step is one event of which something came: a message, a write to a disk, a request, a fault, a tick after
-   which a node has something to do. All invariants are checked as it happens.
-3. After the last step everything is healed, and then the group must come to rest: a leader, no member
-   behind, every client answered. Whether every history is linearizable is checked last.
-4. A failure says its seed, what happened last, and the command that shows it again.
+1. Time is simulated, and all randomness comes from one seeded generator, so a seed takes the same steps on
+   any machine. `Result.trace` is a hash of all events.
+2. A step is one event that had an effect: a message, a disk write, a request, a fault, or a tick that gave a
+   node work. All invariants are checked at every step.
+3. After the last step all faults are healed, and the group must converge: it has a leader, no member is
+   behind, and every client is answered. Then the histories are checked for linearizability.
+4. A failure reports its seed, the last events, and the command that reproduces it.
 
-The model is FoundationDB's: simulate the world, run the real code.
+The approach is FoundationDB's: simulate the world, and run the real code.
 
 Tests: `tests/raft/test_simulation.py`.
 """
@@ -45,16 +45,16 @@ if TYPE_CHECKING:
 __all__ = ["Result", "Simulation", "SimulationFailure", "simulate"]
 
 STEPS = 3000
-PATIENCE = 100_000  # time in which a healed group must come to rest: a thousand ticks
-TOLD = 60  # how many of the last events a failure tells
+CONVERGENCE_TIMEOUT = 100_000  # for a healed group: a thousand ticks
+MAX_TRACE_LINES = 60  # how many of the last events a failure shows
 
 
 class SimulationFailure(AssertionError):  # noqa: N818 - it is what a test's assertion would be
-    """A run that shows a fault.
+    """A run that found a bug.
 
     Attributes:
         seed: the run's seed.
-        step: at which step it showed.
+        step: the step at which the bug appeared.
     """
 
     def __init__(self, what: str, run: Simulation) -> None:
@@ -73,9 +73,9 @@ class Result:
 
     Attributes:
         seed: its seed.
-        steps: how many steps it took, the last ones to rest included.
-        trace: a hash over all that happened.
-        count: how often some things happened.
+        steps: the number of steps, including those until convergence.
+        trace: a hash of all events.
+        count: event counters by name.
     """
 
     seed: int
@@ -85,18 +85,18 @@ class Result:
 
 
 class Simulation:
-    """One run of the simulation; an instance runs once.
+    """One run of the simulation. An instance can run only once.
 
     Args:
-        seed: decides everything.
-        steps: how long faults go on.
-        options: instead of those drawn from the seed.
+        seed: determines the whole run.
+        steps: the number of steps during which faults are injected.
+        options: settings to use instead of those derived from the seed.
         tell: called with each line of the trace.
 
     Attributes:
-        step: how many steps were taken.
+        step: the number of steps so far.
         told: the last lines of the trace.
-        ending: whether faults are over, and the group is to come to rest.
+        ending: whether faults have stopped, and the group should converge.
     """
 
     def __init__(
@@ -121,7 +121,7 @@ class Simulation:
         self._order = 0
         self._events: list[tuple[int, int, Callable[..., object], tuple[object, ...]]] = []
         self._trace = blake2b(digest_size=16)
-        self.told: deque[str] = deque(maxlen=TOLD)
+        self.told: deque[str] = deque(maxlen=MAX_TRACE_LINES)
         self._next_id = 0
         founders = [self.fresh_id() for _ in range(self.options.voters)]
         founding = Snapshot.founding(founders)
@@ -131,11 +131,11 @@ class Simulation:
         self._clients = [Client(self, number) for number in range(self.options.clients)]
         self._nemesis = Nemesis(self)
 
-    # what its parts use
+    # services for servers, clients and the nemesis
 
     @property
     def seconds(self) -> float:
-        """The time, as members are told it."""
+        """The current time in seconds, as members see it."""
         return self._now * SECONDS
 
     @property
@@ -148,11 +148,11 @@ class Simulation:
         return int(self.rng.random() * limit)
 
     def chance(self, share: float) -> bool:
-        """True in that share of cases."""
+        """Return True with the given probability."""
         return self.rng.random() < share
 
     def at(self, delay: int, event: Callable[..., object], *arguments: object) -> None:
-        """Plan an event; an event may return True to say that nothing came of it."""
+        """Schedule an event. An event can return True to say that it had no effect."""
         self._order += 1
         heapq.heappush(self._events, (self._now + delay, self._order, event, arguments))
 
@@ -165,7 +165,7 @@ class Simulation:
             self._tell(line)
 
     def failure(self, what: str) -> SimulationFailure:
-        """The error for a fault that showed now."""
+        """Return the error for a bug that has just appeared."""
         return SimulationFailure(what, self)
 
     def fresh_id(self) -> int:
@@ -181,11 +181,11 @@ class Simulation:
 
     @property
     def membership(self) -> ConfState:
-        """The newest membership that anyone has applied."""
+        """The newest membership that any node has applied."""
         return self.invariants.membership or self._founding
 
     def is_change_under_way(self) -> bool:
-        """Whether a message that is still under way may bring a membership change to a leader."""
+        """Return whether a message in flight may bring a membership change to a leader."""
         return any(
             message.type is MessageType.PROP and any(entry.type for entry in message.entries)
             for _, _, event, arguments in self._events
@@ -200,7 +200,7 @@ class Simulation:
         return ids[self.below(len(ids))]
 
     def changed(self, index: int, before: ConfState, after: ConfState) -> None:
-        """A membership is in force for the first time: who is out of it goes, soon or late."""
+        """Handle a newly applied membership, and schedule removed nodes for shutdown."""
         self.note(f"membership {after}")
         self.count["membership changes"] += 1
         if after.voters_outgoing:
@@ -212,9 +212,9 @@ class Simulation:
             self.at(self.below(2000), self._retire, node_id, index)
 
     def _retire(self, node_id: int, index: int) -> None:
-        """Shut a removed node down, once those that stay can elect a leader without it.
+        """Shut down a removed node, once the remaining members can elect a leader without it.
 
-        That is when a majority of them know for certain that it was removed; before, they may need its vote.
+        That is when a majority of them know that it was removed. Until then they may need its vote.
         """
         if any(node_id in group for group in self.membership[:3]):
             return  # it was added again
@@ -232,7 +232,7 @@ class Simulation:
     def send(self, server: Server, peer: int, messages: Sequence[Message], batch: bytes) -> None:
         """Deliver a batch that a node sends.
 
-        Where it is lost, the node may hear of that, as from a broken connection.
+        If it is lost, the sender may be notified, as by a broken connection.
         """
         delays = self.network.delays()
         for delay in delays:
@@ -259,16 +259,16 @@ class Simulation:
                 self.at(1 + self.below(100), server.disconnected, life, peer)
 
     def ended(self, server: Server, *, silently: bool) -> None:
-        """A process has ended: the others see their connections to it break, unless the machine is gone."""
+        """Handle the end of a process. Its peers see their connections break, unless `silently` is set."""
         for other in self.servers.values():
             reached = other is not server and other.up and self.network.is_open(server.id, other.id)
             if reached and not silently:
                 self.at(1 + self.below(10), other.disconnected, other.life, server.id)
 
     def send_snapshot(self, server: Server, message: Message) -> None:
-        """Deliver a snapshot that a node sends beside its other messages.
+        """Deliver a snapshot, separately from the node's other messages.
 
-        The node hears whether it arrived.
+        The sender is told whether it arrived.
         """
         delays = self.network.delays()
         self.at(max(delays, default=100), self._snapshot_arrives, server, server.life, message, bool(delays))
@@ -306,24 +306,24 @@ class Simulation:
     # the run
 
     def begin(self) -> None:
-        """Have servers and clients start."""
+        """Start the servers and clients."""
         for server in self.servers.values():
             self.at(self.below(100), server.restart)
         for client in self._clients:
             self.at(self.below(300), client.begin)
 
     def run_for(self, time: int) -> None:
-        """After `begin`: let time pass, in hundredths of a tick, without faults."""
+        """Let `time` hundredths of a tick pass without faults. Call `begin` first."""
         end = self._now + time
         while self._events and self._events[0][0] <= end:
             self._take_step()
         self._now = end
 
     def run(self) -> Result:
-        """Take all steps.
+        """Run all steps.
 
         Raises:
-            SimulationFailure: a fault showed.
+            SimulationFailure: a bug was found.
         """
         self.begin()
         self.at(self.options.calm, self._nemesis.strike)
@@ -356,16 +356,16 @@ class Simulation:
             server.resume()
             server.period = 100
             server.restart()
-        limit = self._now + PATIENCE
+        limit = self._now + CONVERGENCE_TIMEOUT
         checked = 0
         while self._unrest():
             if self._now > limit:
                 raise self.failure(
-                    f"liveness: healed {PATIENCE // 100} ticks ago, and still {self._unrest()}"
+                    f"liveness: healed {CONVERGENCE_TIMEOUT // 100} ticks ago, and still {self._unrest()}"
                 )
             checked += 1
             if checked % 200 == 0:
-                # the administrator removes who is lost, and ends what is joint
+                # The administrator removes lost members and leaves any joint configuration.
                 self._nemesis.change_membership()
             for _ in range(10):
                 self._take_step()
@@ -376,7 +376,7 @@ class Simulation:
         return [self.servers[node_id] for group in membership[:3] for node_id in group]
 
     def _unrest(self) -> str:
-        """The reason why the group is not at rest yet; empty where it is."""
+        """Return why the group has not converged yet, or "" if it has."""
         if not all(client.idle for client in self._clients):
             return "a client waits for its answer"
         members = self._members()
@@ -415,6 +415,6 @@ def simulate(seed: int, steps: int = STEPS) -> Result:
     """Run one seed.
 
     Raises:
-        SimulationFailure: a fault showed.
+        SimulationFailure: a bug was found.
     """
     return Simulation(seed, steps).run()

@@ -1,1 +1,1 @@
-"""The parts of a member around the consensus core, without I/O: stimuli in, work out; start at `member`."""
+"""The I/O-free parts of a member around the consensus core. Start reading at `member`."""

@@ -1,12 +1,12 @@
-"""The half of a member that applies: entries to the state machine, snapshots, and membership changes.
+"""The part of a member that applies entries, snapshots and membership changes.
 
-Rules that hold here:
+Invariants:
 
-1. One run of `applying` at a time; it goes on while the log is written.
-2. A snapshot from the leader covers what is about to be applied: entries up to it are skipped from the moment
-   at which the core hands it out, membership changes included.
-3. What a state machine does with an entry can fail that entry's proposer only (`replica`); if it cannot be
-   restored or saved, this member cannot go on, and the others can.
+1. Only one run of `applying` is active at a time. It runs concurrently with writes to the log.
+2. A snapshot from the leader supersedes pending entries. From the moment that the core hands it out, entries
+   up to its index are skipped, including membership changes.
+3. A state machine error for an entry fails only that entry's proposer (`replica`). If the state machine
+   cannot be restored, this member stops, and the others continue.
 
 Tests: `tests/raft/test_simulation.py`.
 """
@@ -40,13 +40,13 @@ __all__ = ["Applying"]
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Applying:
-    """Base class of `Member`, which brings what is declared here and the methods that raise.
+    """The base class of `Member`, which supplies the declared attributes and the abstract methods.
 
     Args:
-        snapshot: the snapshot of the log, from which the state machine is restored first.
+        snapshot: the log's snapshot, from which the state machine is restored first.
         machine: the state machine in its initial state.
-        options: the settings of the member.
-        report: called with facts for the operator that no caller waits for.
+        options: the member's settings.
+        report: called with background problems, for the operator.
 
     Attributes:
         applied: the last index that the state machine has applied.
@@ -83,7 +83,7 @@ class Applying:
         self._outcomes: list[tuple[Any, Any]] = []
 
     def take_ready(self) -> None:
-        """Take out the work that the core asks for."""
+        """Take the core's pending work."""
         raise NotImplementedError
 
     def _deliver(self, responses: Sequence[Message]) -> None:
@@ -98,7 +98,7 @@ class Applying:
         return bool(self._applies)
 
     def applying(self) -> Generator[Awaitable[Any], Any, None]:
-        """Do the waiting work of the state machine; yields awaitables for the caller to await."""
+        """Run the state machine's pending work, yielding awaitables for the caller to await."""
         while self._applies:
             job = self._applies.popleft()
             if isinstance(job, RestoreSnapshot):
@@ -109,7 +109,7 @@ class Applying:
             elif isinstance(job, TakeSnapshot):
                 try:
                     pieces = yield from self.replica.snapshot()
-                except (Exception, SystemExit) as error:  # noqa: BLE001 - the machine's; the log stays longer
+                except (Exception, SystemExit) as error:  # noqa: BLE001 - user code; the log is just compacted later
                     self._report("the state machine could not be saved", error)
                     self.log.take_failed()
                 else:
@@ -121,11 +121,11 @@ class Applying:
     def _apply(self, entries: Sequence[Entry]) -> Generator[Awaitable[Any], Any, None]:
         for entry in entries:
             if entry.type is not EntryType.NORMAL and self.core.has_ready():
-                self.take_ready()  # it may bring a snapshot that covers this membership (rule 5)
+                self.take_ready()  # it may contain a snapshot that supersedes this change (invariant 2)
             if entry.index <= self.applied or entry.index <= self._skip_through:
                 continue
             if entry.index != self.applied + 1:
-                raise InternalError(f"entry {entry.index} came to be applied behind {self.applied}")
+                raise InternalError(f"entry {entry.index} cannot be applied directly after {self.applied}")
             if entry.type is not EntryType.NORMAL:
                 self._apply_conf_change(entry)
             elif entry.data:

@@ -1,15 +1,15 @@
-"""The bytes that members exchange: batches of messages, the heads of snapshots, the items of a put.
+"""The wire encoding of message batches, snapshot headers, and the items of a put.
 
-Rules that hold here:
+Invariants:
 
-1. What comes from a peer is checked before the core sees it: lengths, types, addresses. What fails is a
-   `ProtocolError`, and nothing of its batch is taken.
-2. A peer cannot speak as this member or as one of its storage threads, nor send what never leaves a member:
-   with that it could forge acknowledgements. Where it is known which member it is, it cannot speak as another
-   one either, but for what is forwarded in the name of whoever asked first (`tests/raft/test_node_codec.py`).
-3. A snapshot's data is not in its head: it follows in chunks, and the head tells its length and checksum.
-4. A request that this member forwarded comes back to it when it has become the leader meanwhile. It is left
-   out: the member asks again by itself after every change of the leader.
+1. Lengths, types and addresses from a peer are validated before the core sees them. Any failure raises
+   `ProtocolError` and rejects the whole batch.
+2. A peer cannot impersonate this member or its storage threads, or send local-only message types: it could
+   forge acknowledgements that way. An authenticated peer cannot impersonate another member either, except in
+   forwarded requests, which carry the original sender (`tests/raft/test_node_codec.py`).
+3. A snapshot's header has only the length and checksum of its data, which follows in chunks.
+4. A request that this member forwarded comes back to it if it has since become the leader. It is dropped,
+   because the member retries its requests after every leader change.
 
 A batch::
 
@@ -58,37 +58,38 @@ _ENTRY_TYPES = {int(kind): kind for kind in EntryType}
 
 
 class Item(NamedTuple):
-    """The item of a put, as the state machine gets it."""
+    """The key and value of a put, as the state machine receives them."""
 
     key: bytes
     value: bytes
 
 
 def encode_item(item: Item) -> bytes:
-    """The command of an item: the key's length (4 bytes), the key, the value."""
+    """Encode an item as a command: the key's length (4 bytes), the key, then the value."""
     return _LENGTH.pack(len(item.key)) + item.key + item.value
 
 
 def decode_item(command: bytes) -> Item:
-    """Read what `encode_item` wrote.
+    """Decode a command written by `encode_item`.
 
     Raises:
-        ProtocolError: the bytes are no item.
+        ProtocolError: the bytes are not an item.
     """
     if len(command) >= _LENGTH.size:
         end = _LENGTH.size + _LENGTH.unpack_from(command)[0]
         if end <= len(command):
-            return tuple.__new__(Item, (command[_LENGTH.size : end], command[end:]))  # half the time
-    raise ProtocolError("a command in the log is no item")
+            # twice as fast as Item()
+            return tuple.__new__(Item, (command[_LENGTH.size : end], command[end:]))
+    raise ProtocolError("a command in the log is not a valid item")
 
 
 def message_size(message: Message) -> int:
-    """About the bytes that a message takes in a batch."""
+    """Return the approximate encoded size of a message."""
     return _HEAD.size + len(message.context) + sum([_ENTRY.size + len(entry[3]) for entry in message.entries])
 
 
 def encode_batch(messages: Sequence[Message]) -> bytes:
-    """The bytes of messages to one peer, in their order."""
+    """Encode messages to one peer, in order."""
     parts = [_MAGIC]
     add = parts.append
     for message in messages:
@@ -117,15 +118,15 @@ def encode_batch(messages: Sequence[Message]) -> bytes:
 
 
 def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None) -> list[Message]:
-    """The messages of a batch that a peer sent to the member `self_id`.
+    """Decode and validate a batch that a peer sent to the member `self_id`.
 
     Args:
         data: the batch.
         self_id: the receiver.
-        peer: the member that has sent it, where that is known for certain.
+        peer: the sender, if it is authenticated.
 
     Raises:
-        ProtocolError: the bytes are no batch, or hold messages that no peer may send.
+        ProtocolError: the batch is malformed, or contains messages that no peer may send.
     """
     data = bytes(data)
     if not data.startswith(_MAGIC):
@@ -152,7 +153,7 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
                 at += size
             message_kind = _TYPES[kind]
             if sender == self_id == to and message_kind in FORWARDED:
-                continue  # rule 4
+                continue  # invariant 4
             _check_addresses(self_id, to, sender, None if message_kind in FORWARDED else peer)
             messages.append(
                 Message(
@@ -170,11 +171,11 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
                 )
             )
     except struct.error:
-        raise ProtocolError("a batch of messages ends within one") from None
+        raise ProtocolError("a batch of messages is truncated") from None
     except KeyError as error:
         raise ProtocolError(f"a batch holds a message or an entry of the unknown type {error}") from None
     if at != end:
-        raise ProtocolError("a batch of messages ends within one")
+        raise ProtocolError("a batch of messages is truncated")
     return messages
 
 
@@ -182,13 +183,13 @@ def _check_addresses(self_id: int, to: int, sender: int, peer: int | None) -> No
     if to != self_id:
         raise ProtocolError(f"a message for member {to} came to member {self_id}")
     if sender in (0, self_id) or is_local_target(sender):
-        raise ProtocolError(f"a message names {sender} as its sender, which no peer is")
+        raise ProtocolError(f"a message names {sender} as its sender, which is not a valid peer")
     if peer is not None and sender != peer:
         raise ProtocolError(f"a message names {sender} as its sender and came from member {peer}")
 
 
 class SnapshotHead(NamedTuple):
-    """The head of a snapshot, which is sent before its data.
+    """The header of a snapshot, which is sent before its data.
 
     Attributes:
         message: the message for the core, without the data.
@@ -201,10 +202,10 @@ class SnapshotHead(NamedTuple):
     crc: int
 
     def complete(self, data: bytes) -> Message:
-        """The message, with the data.
+        """Verify the data and return the message with it attached.
 
         Raises:
-            ProtocolError: the data is not what the head announced.
+            ProtocolError: the data does not match the header.
         """
         if len(data) != self.size or crc32(data) != self.crc:
             raise ProtocolError("a snapshot's data is not what its head announced; send it again")
@@ -215,7 +216,7 @@ class SnapshotHead(NamedTuple):
 
 
 def encode_snapshot_head(message: Message) -> bytes:
-    """The head of a message of the type `SNAP`."""
+    """Encode the header of a `SNAP` message."""
     snapshot = message.snapshot
     assert snapshot is not None, "a message of this type has one"
     head = _SNAPSHOT.pack(
@@ -231,10 +232,10 @@ def encode_snapshot_head(message: Message) -> bytes:
 
 
 def decode_snapshot_head(data: bytes | memoryview, self_id: int, peer: int | None = None) -> SnapshotHead:
-    """Read what `encode_snapshot_head` wrote; for the arguments see `decode_batch`.
+    """Decode a header written by `encode_snapshot_head`. The arguments are as for `decode_batch`.
 
     Raises:
-        ProtocolError: the bytes are no head, or one that no peer may send.
+        ProtocolError: the header is malformed, or is one that no peer may send.
     """
     data = bytes(data)
     if not data.startswith(_MAGIC):
@@ -246,7 +247,7 @@ def decode_snapshot_head(data: bytes | memoryview, self_id: int, peer: int | Non
     except struct.error:
         raise ProtocolError("the head of a snapshot ends too early") from None
     if encode_conf_state(state) != membership:
-        raise ProtocolError("the head of a snapshot has another length than it says")
+        raise ProtocolError("the head of a snapshot has the wrong length")
     _check_addresses(self_id, to, sender, peer)
     if not index or not term or not index_term:
         raise ProtocolError("the head of a snapshot names no term or no index")

@@ -1,10 +1,10 @@
-"""The times at which a leader notifies its followers of the commit index.
+"""Decides when a leader notifies its followers of the commit index.
 
-Rules that hold here:
+Invariants:
 
-1. A follower that has forwarded a request lately is notified at once: the request waits for the notification.
-2. The others only need the commit index to apply entries, so it travels with the next append, which saves
-   messages under steady writes. If no append follows within `MAX_DELAY` seconds, it is sent by itself.
+1. A follower that has recently forwarded a request is notified immediately, since the request waits for that.
+2. The others need the commit index only to apply entries, so it is piggybacked on the next append, which
+   saves messages under steady writes. If no append follows within `MAX_DELAY` seconds, it is sent alone.
 
 Tests: `tests/raft/test_node_commit_notifications.py`.
 """
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = ["MAX_DELAY", "CommitNotifications"]
 
 MAX_DELAY = 0.02
-"""Seconds that a commit notification waits for an append to travel with."""
+"""The seconds that a commit notification waits for an append to piggyback on."""
 _REQUESTER_TICKS = 20
 
 
@@ -44,16 +44,16 @@ class CommitNotifications:
         self.due: float | None = None
 
     def request_from(self, peer: int) -> None:
-        """Note that a peer has forwarded a request, which waits for a commit."""
+        """Record that a peer has forwarded a request, which waits for a commit."""
         self._requesters[peer] = _REQUESTER_TICKS
 
     @property
     def requesters(self) -> Collection[int]:
-        """The peers that have forwarded a request lately."""
+        """The peers that have recently forwarded a request."""
         return self._requesters.keys()
 
     def tick(self) -> None:
-        """A tick has passed."""
+        """Advance by one tick."""
         if self._requesters:
             self._requesters = {peer: left - 1 for peer, left in self._requesters.items() if left > 1}
 

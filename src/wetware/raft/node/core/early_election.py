@@ -1,6 +1,6 @@
 """Campaigning before the election timeout, when this member knows that the leader is gone.
 
-Rules that hold here:
+Invariants:
 
 1. Followers that lost their connection to the leader campaign within `SPREAD` ticks, each after a random
    delay, so that two rarely campaign at the same time.
@@ -43,12 +43,12 @@ class EarlyElection:
         self._core = core
         self._randbelow = randbelow
         self._ticks = 0  # until the campaign; zero: there will be none
-        self._lost = NOBODY  # the leader whose connection was lost last
+        self._lost = NOBODY  # the leader whose connection was most recently lost
 
     def leader_lost(self, leader: int) -> None:
-        """Campaign soon if the lost peer, which cannot be reached, is the leader.
+        """Campaign soon if the unreachable peer is the leader.
 
-        Members that still hear the leader refuse their pre-votes, and its next message is followed as ever.
+        Members that still hear the leader refuse the pre-vote, and its next message restores it as usual.
         """
         core = self._core
         if core.lead == leader and core.role is Role.FOLLOWER and core.id in core.conf_state.voters:
@@ -58,14 +58,14 @@ class EarlyElection:
                 self._ticks = 1 + self._randbelow(SPREAD)
 
     def tick(self) -> None:
-        """A tick has passed."""
+        """Advance by one tick."""
         if self._ticks:
             self._ticks -= 1
             if not self._ticks:
                 self._campaign()
 
     def pre_vote_asked(self, message: Message) -> None:
-        """A candidate asked for a pre-vote, and was answered (rules 2 and 3)."""
+        """React to a pre-vote request that the core has answered (invariants 2 and 3)."""
         core = self._core
         if core.role is Role.LEADER or core.hears_leader:
             return
@@ -81,7 +81,7 @@ class EarlyElection:
             self._ticks = 1
 
     def _follows(self, candidate: int, voters: Collection[int]) -> bool:
-        """Whether this member is next after the candidate, in the order of ids, without the lost leader."""
+        """Return whether this member follows the candidate in id order, skipping the lost leader."""
         gone = self._core.lead or self._lost
         others = sorted(one for one in voters if one not in {candidate, gone})
         return self._core.id == next((one for one in others if one > candidate), others[0])

@@ -1,13 +1,13 @@
-"""A member of a group without I/O: the consensus core, and the queues around it.
+"""A Raft member without I/O: the consensus core and the queues around it.
 
-Rules that hold here:
+Invariants:
 
-1. Events are methods (`tick`, `receive`, `put`, `read`, `change`, `written` …). After any of them call
-   `advance`, then take the results: `outbound`, `next_write`, `applying` and `take_outcomes`. Nothing here
-   waits, sends, reads a clock or draws random numbers.
-2. One write at a time: call `next_write`, do it, call `written`.
-3. A request has a token. Each token comes out once with its result, by its deadline at the latest.
-4. The storage is driven asynchronously (`core.ready`): a leader sends its appends while it writes to disk.
+1. Events are method calls (`tick`, `receive`, `put`, `read`, `change`, `written` …). After any of them, call
+   `advance`, then collect the results: `outbound`, `next_write`, `applying` and `take_outcomes`. Nothing here
+   blocks, sends, reads a clock or generates random numbers.
+2. There is one write at a time: call `next_write`, perform it, then call `written`.
+3. Each request has a token, which is returned exactly once with its outcome, by its deadline at the latest.
+4. Storage is asynchronous (`core.ready`): a leader sends its appends while it writes them to disk.
 
 Tests: `tests/raft/test_simulation.py`.
 """
@@ -63,7 +63,7 @@ __all__ = ["Member"]
 
 
 class _CoreStorage:
-    """The log as the core reads it; snapshots for followers are made when they are asked for."""
+    """The core's view of the log. Snapshots for followers are produced on demand."""
 
     def __init__(self, store: Store, give: Callable[[], Snapshot]) -> None:
         self.initial_state = store.initial_state
@@ -76,22 +76,22 @@ class _CoreStorage:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Member(Applying):
-    """One member.
+    """One Raft member.
 
     Args:
-        node_id: the id of the member.
+        node_id: the member's id.
         store: the log.
         machine: the state machine in its initial state.
-        options: the settings of the member.
-        randbelow: gives a random integer in [0, n).
-        randbytes: gives random bytes.
-        report: called with facts for the operator that no caller waits for.
+        options: the member's settings.
+        randbelow: returns a random integer in [0, n).
+        randbytes: returns random bytes.
+        report: called with background problems, for the operator.
 
     Attributes:
         core: the consensus core.
-        outbound: the messages that wait to be sent.
+        outbound: the messages that are waiting to be sent.
         leadership: the term, its leader, and this member's role, as of the last step.
-        commit_notifications: the notifications of followers about the commit index.
+        commit_notifications: notifies followers of the commit index.
     """
 
     def __init__(
@@ -133,14 +133,14 @@ class Member(Applying):
         self._early_election = EarlyElection(self.core, randbelow)
         self._now = 0.0
 
-    # --- what it is
+    # --- status
 
     def leads(self) -> bool:
-        """Whether this member leads."""
+        """Return whether this member is the leader."""
         return self.core.role is Role.LEADER
 
     def status(self) -> MemberStatus:
-        """The present status."""
+        """Return the current status."""
         core, store = self.core, self.log.store
         return MemberStatus(
             id=self.id,
@@ -159,7 +159,7 @@ class Member(Applying):
         )
 
     def best_successor(self) -> int:
-        """The voter with the longest log, for a handover of leadership; zero where there is none."""
+        """Return the active voter with the longest log, to transfer leadership to, or 0 if there is none."""
         progress = self.core.status().progress
         others = [one for one in self.conf_state.voters if one != self.id and one in progress]
         return max(others, key=lambda one: (progress[one].active, progress[one].match), default=NOBODY)
@@ -171,11 +171,11 @@ class Member(Applying):
             raise RemovedError("this member was removed from its group; ask another one")
 
     def put(self, token: Any, item: Item, deadline: float) -> None:
-        """Hand an item to the state machines; the outcome is an `Answer`.
+        """Propose an item. The outcome is an `Answer`.
 
         Raises:
-            OverloadedError: too many commands wait, or the item is too large.
-            RemovedError: this node is no member any more.
+            OverloadedError: too many commands are pending, or the item is too large.
+            RemovedError: this node is no longer a member.
         """
         self._check_member()
         self.proposals.put(token, self._command(item), deadline)
@@ -183,7 +183,7 @@ class Member(Applying):
     def put_session(
         self, token: Any, session: int, sequence: int, done: int, item: Item, deadline: float
     ) -> None:
-        """As `put`, in a client's session."""
+        """Like `put`, but in a client's session."""
         self._check_member()
         self.proposals.put_session(token, session, sequence, done, self._command(item), deadline)
 
@@ -200,16 +200,17 @@ class Member(Applying):
         return command
 
     def read(self, token: Any, deadline: float) -> None:
-        """Wait until the state here is no older than this call; the outcome is None.
+        """Start a linearizable read barrier. The outcome is None, once the local state is current.
 
         Raises:
-            OverloadedError: too many wait. RemovedError: this is no member any more.
+            OverloadedError: too many reads are pending.
+            RemovedError: this node is no longer a member.
         """
         self._check_member()
         self.reads.ask(token, deadline)
 
     def change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
-        """Ask for a change of the membership, in a leader; see `MembershipChanges.want`."""
+        """Request a membership change on the leader. See `MembershipChanges.want`."""
         self.changes.want(token, node_id, goal, deadline)
 
     def _finished(self, token: Any, result: Any) -> None:
@@ -218,14 +219,14 @@ class Member(Applying):
     def _finish(self, tokens: list[Any], result: Any = None) -> None:
         self._outcomes += [(token, result) for token in tokens]
 
-    # --- the outside
+    # --- external events
 
     def tick(self, now: float, ticks: int = 1) -> None:
-        """Time has passed.
+        """Advance the clock.
 
         Args:
-            now: the time, in seconds.
-            ticks: ticks of the core that are due; zero while the member is paused.
+            now: the time in seconds.
+            ticks: the number of core ticks that are due; 0 while the member is paused.
         """
         self._now = now
         for _ in range(ticks):
@@ -239,12 +240,12 @@ class Member(Applying):
         self.changes.tick(now)
 
     def receive(self, messages: Sequence[Message]) -> None:
-        """Handle messages of a peer.
+        """Handle messages from a peer.
 
         Raises:
-            OverloadedError: too many bytes wait for the disk; no message was taken, and the peer will send
-                them again.
-            ProtocolError: one of them contradicts the protocol; the others were taken.
+            OverloadedError: too many bytes are waiting for the disk. No message was handled, and the peer
+                will resend them.
+            ProtocolError: one of them violates the protocol. The others were handled.
         """
         if self.log.waiting_bytes > self.options.max_waiting_bytes:
             raise OverloadedError(
@@ -262,7 +263,7 @@ class Member(Applying):
             try:
                 self.core.step(message)
             except (DroppedError, PeerNotFoundError):
-                continue  # the sender repeats a dropped request; answers of nonmembers mean nothing
+                continue  # the sender retries dropped requests; responses from nonmembers are ignored
             except ProtocolError as error:
                 wrong = wrong or error
             else:
@@ -272,11 +273,11 @@ class Member(Applying):
             raise wrong
 
     def disconnected(self, peer: int) -> None:
-        """The connection to a peer is lost, and the peer cannot be reached."""
+        """Handle the loss of the connection to a peer that cannot be reached again."""
         self._early_election.leader_lost(peer)
 
     def snapshot_sent(self, peer: int, *, ok: bool) -> None:
-        """A snapshot has arrived at a peer, or has not."""
+        """Report whether a snapshot reached a peer."""
         self.core.report_snapshot(peer, ok=ok)
 
     # --- work
@@ -288,7 +289,7 @@ class Member(Applying):
         if self.outbound.lossy:
             self._report_lossy()
         if self.reads.unasked:
-            self._ask(now)
+            self._request_read_index(now)
         self.changes.advance(self.applied)
         if self._thrifty is not None:
             self._thrifty.choose(now, self.conf_state, self.commit_notifications.requesters)
@@ -306,7 +307,7 @@ class Member(Applying):
 
     @property
     def due(self) -> float | None:
-        """The time in seconds at which `advance` is to be called, whatever happens; None: no such time."""
+        """The time at which `advance` must be called even without an event, or None."""
         notify, late = self.commit_notifications.due, None if self._thrifty is None else self._thrifty.due
         return notify if late is None or (notify is not None and notify < late) else late
 
@@ -327,7 +328,7 @@ class Member(Applying):
                 self.proposals.dropped(taken)
                 return
 
-    def _ask(self, now: float) -> None:
+    def _request_read_index(self, now: float) -> None:
         if self.core.lead == NOBODY:
             return
         context = self.reads.take(now)
@@ -338,7 +339,7 @@ class Member(Applying):
                 self.reads.dropped(context)
 
     def take_ready(self) -> None:
-        """Take out the work that the core asks for, and distribute it."""
+        """Take the core's pending work and route it to the queues."""
         ready = self.core.ready()
         if ready.snapshot is not None:
             self._skip_through = ready.snapshot.index
@@ -347,7 +348,7 @@ class Member(Applying):
         for state in ready.read_states:
             self.reads.confirmed(state.context, state.index)
         if ready.soft_state is not None or ready.hard_state is not None:
-            self._look_at_leader()
+            self._check_leadership()
 
     def _route(self, message: Message) -> None:
         to = message.to
@@ -363,7 +364,7 @@ class Member(Applying):
         else:
             self.outbound.post(message, self.conf_state)
 
-    def _look_at_leader(self) -> None:
+    def _check_leadership(self) -> None:
         core = self.core
         now = (core.term, core.lead, core.role)
         if now == self.leadership:
@@ -380,22 +381,22 @@ class Member(Applying):
 
     @property
     def has_outcomes(self) -> bool:
-        """Whether `take_outcomes` would give any."""
+        """Whether `take_outcomes` would return any."""
         return bool(self._outcomes)
 
     def take_outcomes(self) -> list[tuple[Any, Any]]:
-        """Take out the finished tokens with their outcomes; a `WetwareError` stands for a failure."""
+        """Remove and return the finished tokens with their outcomes. A `WetwareError` means failure."""
         outcomes, self._outcomes = self._outcomes, []
         return outcomes
 
     # --- the log
 
     def next_write(self) -> WriteJob | None:
-        """The next work on the log, which `run` does; then `written` must be told."""
+        """Return the next log write, or None. Call its `run`, and then `written`."""
         return self.log.next()
 
     def written(self, job: WriteJob) -> bool:
-        """Note that a write of the log is done; whether that gives this member anything to do."""
+        """Handle a finished log write. Return whether the member now has work to do."""
         snapshot, responses = self.log.written(job)
         if snapshot is not None:
             self._applies.append(RestoreSnapshot(snapshot))
@@ -412,17 +413,17 @@ class Member(Applying):
             raise SnapshotUnavailableError("a snapshot is being made")
         return snapshot
 
-    # --- the end
+    # --- shutdown
 
     def _was_removed(self) -> None:
         self._end("this member was removed from its group", RemovedError)
 
     def stop(self) -> None:
-        """Take part no longer: everything that waits ends now."""
+        """Stop participating, and fail all pending requests."""
         self._end("this member has been stopped", StoppedError)
 
     def fail(self) -> None:
-        """End this member's part in the group, since it has failed; the operator learns the reason."""
+        """Stop participating because of a failure, whose cause is reported only to the operator."""
         self._end("this member has failed", NodeFailedError)
 
     def _end(self, reason: str, kind: Callable[[str], WetwareError]) -> None:

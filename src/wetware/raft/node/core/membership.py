@@ -1,20 +1,21 @@
-"""The queue of requested membership changes at a leader, and the choice of the next one.
+"""The leader's queue of requested membership changes, and the choice of the next step.
 
-Rules that hold here:
+Invariants:
 
-1. A request is a goal ("this node votes", "this node is gone"), and what is done for it follows from the
-   membership in force alone. So nothing is lost when a step is lost, a request that is asked twice does
-   nothing twice, and a new leader starts from nothing.
-2. One step at a time is under way (thesis 4.1), but several newcomers may catch up at once.
-3. A newcomer first learns and votes only when its log is nearly as long as the leader's: a voter that lacks
-   the log would count for quorums without being able to help (thesis 4.2.1).
-4. A newcomer that does not make it by its deadline is taken out again, unless it was there before.
-5. The last voter is never removed. Who asks for the opposite of an earlier goal overrides it.
-6. A member that was not heard of for the time the policy states is removed, if those that are heard of are a
-   majority of the voters and no fewer voters than the policy's minimum remain.
-7. A change is answered when an entry behind it is committed: then a majority of the new members knows that
-   it is in force. Else the loss of the leader could leave the others with the old membership, in which those
-   that are left may be no majority.
+1. A request is a goal ("this node is a voter", "this node is gone"), and the next step is derived from the
+   current membership alone. So lost steps are retried, requests are idempotent, and a new leader needs no
+   state.
+2. Only one step is in progress at a time (thesis 4.1), but several new members can catch up concurrently.
+3. A new member starts as a learner, and becomes a voter only when it has nearly caught up. A voter without
+   the log would count toward quorums without being able to help (thesis 4.2.1).
+4. A new member that misses its deadline is removed again, unless it was a member before the request.
+5. The last voter is never removed. A request with a different goal for the same node overrides the earlier
+   one.
+6. A member that has been silent for the configured time is removed, provided that the responsive voters are a
+   majority and at least `min_voters` remain.
+7. A change is acknowledged only when a later entry is committed, since a majority of the new members then
+   knows that it is in effect. Otherwise losing the leader could leave the others with the old membership, in
+   which they may not be a majority.
 
 Tests: `tests/raft/test_node_membership.py`.
 """
@@ -40,7 +41,7 @@ __all__ = ["DeadMembers", "Goal", "InForce", "MembershipQueue", "is_member"]
 
 
 class Goal(enum.Enum):
-    """The part that a node is to have in the group."""
+    """The role that a node should have in the group."""
 
     VOTER = "voter"
     LEARNER = "learner"
@@ -48,7 +49,7 @@ class Goal(enum.Enum):
 
 
 def is_member(state: ConfState, node_id: int) -> bool:
-    """Whether a node is a member, as voter or learner."""
+    """Return whether a node is a voter or a learner."""
     return node_id in state.voters or node_id in state.voters_outgoing or node_id in state.learners
 
 
@@ -61,10 +62,10 @@ class _Request:
 
 
 class MembershipQueue:
-    """The membership changes that a leader was asked for.
+    """The membership changes that were requested from a leader.
 
     Args:
-        catch_up_gap: the entries that a newcomer may lack when it becomes a voter.
+        catch_up_gap: how many entries a new member may be behind when it becomes a voter.
     """
 
     def __init__(self, *, catch_up_gap: int) -> None:
@@ -77,7 +78,7 @@ class MembershipQueue:
     def want(
         self, token: Any, node_id: int, goal: Goal, deadline: float, state: ConfState
     ) -> list[tuple[Any, WetwareError]]:
-        """Request a change; returns the tokens of an opposite request that it overrides."""
+        """Request a change. Return the tokens of a conflicting request that it overrides, with errors."""
         known = self._requests.get(node_id)
         overridden: list[tuple[Any, WetwareError]] = []
         if known is not None and known.goal is goal and not known.undo:
@@ -92,7 +93,7 @@ class MembershipQueue:
         return overridden
 
     def settled(self, state: ConfState) -> list[Any]:
-        """Take out the tokens of the requests that this membership fulfils."""
+        """Remove and return the tokens of the requests that this membership fulfils."""
         done: list[Any] = []
         if state.voters_outgoing:
             return done
@@ -111,10 +112,10 @@ class MembershipQueue:
     def next(
         self, state: ConfState, progress: Mapping[int, ProgressStatus], last_index: int
     ) -> tuple[ConfChange | None, list[tuple[Any, WetwareError]]]:
-        """The next change, if one can be proposed now, and the tokens of impossible requests."""
+        """Return the next change to propose, or None, and the tokens of impossible requests."""
         failed: list[tuple[Any, WetwareError]] = []
         if state.voters_outgoing:
-            return None, failed  # a joint membership ends first
+            return None, failed  # leave the joint configuration first
         for node_id, request in list(self._requests.items()):
             if request.goal is Goal.GONE:
                 if state.voters == (node_id,):
@@ -131,7 +132,7 @@ class MembershipQueue:
         return None, failed
 
     def tick(self, now: float) -> list[tuple[Any, WetwareError]]:
-        """Time has passed: who has waited too long."""
+        """Expire overdue requests, and return their tokens with errors."""
         late: list[tuple[Any, WetwareError]] = []
         for node_id, request in list(self._requests.items()):
             for one in [one for one in request.tokens if now >= one[1]]:
@@ -145,7 +146,7 @@ class MembershipQueue:
         return late
 
     def lost_leadership(self) -> list[Any]:
-        """Take out all tokens: whoever leads now must be asked."""
+        """Remove and return all tokens, whose callers must retry with the new leader."""
         tokens = [token for request in self._requests.values() for token, _ in request.tokens]
         self._requests.clear()
         return tokens
@@ -159,7 +160,7 @@ def _timeout(node_id: int, request: _Request) -> MembershipTimeoutError:
 
 
 class InForce:
-    """The tokens of changes that are in force, and that cannot be answered yet (rule 7)."""
+    """The tokens of changes that are in effect, but cannot be acknowledged yet (invariant 7)."""
 
     def __init__(self) -> None:
         self._new: list[Any] = []
@@ -169,38 +170,38 @@ class InForce:
         return bool(self._new or self._waiting)
 
     def add(self, tokens: list[Any]) -> None:
-        """Add the tokens of changes that have just come into force."""
+        """Add the tokens of changes that have just taken effect."""
         self._new += tokens
 
     @property
     def wants_entry(self) -> bool:
-        """Whether an entry is to be proposed behind a change."""
+        """Whether an entry must be proposed after a change."""
         return bool(self._new)
 
     def entry_at(self, index: int) -> None:
-        """It was, and has this index."""
+        """Record the index of the entry that was proposed after the new changes."""
         self._waiting.append((index, self._new))
         self._new = []
 
     def known(self, applied: int) -> list[Any]:
-        """Take out the tokens of the changes that a majority of the new members knows to be in force."""
+        """Remove and return the tokens of changes that a majority of the new members knows about."""
         known = [token for index, tokens in self._waiting if index <= applied for token in tokens]
         self._waiting = [one for one in self._waiting if one[0] > applied]
         return known
 
     def take_all(self) -> list[Any]:
-        """Take out all tokens: another one leads, and the changes are in force."""
+        """Remove and return all tokens, after a loss of leadership. Their changes are in effect."""
         tokens = [token for _, waiting in self._waiting for token in waiting] + self._new
         self._waiting, self._new = [], []
         return tokens
 
 
 class DeadMembers:
-    """Finds members that were silent for too long; a leader counts in ticks.
+    """Detects members that have been silent for too many ticks. Used by the leader.
 
     Args:
-        after: ticks of silence; zero: no member is removed for it.
-        min_voters: the fewest voters that have to remain.
+        after: the number of ticks of silence; 0 disables removal.
+        min_voters: the minimum number of voters that must remain.
     """
 
     def __init__(self, *, after: int, min_voters: int) -> None:
@@ -209,15 +210,15 @@ class DeadMembers:
         self._silent: dict[int, int] = {}
 
     def heard(self, node_id: int) -> None:
-        """Note a message of a member."""
+        """Record a message from a member."""
         self._silent[node_id] = 0
 
     def reset(self) -> None:
-        """Begin anew, since this member has begun to lead: no member counts as silent yet."""
+        """Reset all silence counters, because this member has become the leader."""
         self._silent.clear()
 
     def tick(self, state: ConfState, self_id: int) -> list[int]:
-        """A tick has passed: the members to remove, the dead ones among the learners first."""
+        """Advance by one tick, and return the members to remove, learners first."""
         if not self._after or state.voters_outgoing:
             return []
         members = [node_id for node_id in (*state.learners, *state.voters) if node_id != self_id]

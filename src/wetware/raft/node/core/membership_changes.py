@@ -1,12 +1,12 @@
-"""The membership changes at one member, from the request to the answer.
+"""One member's membership changes, from request to acknowledgement.
 
-Rules that hold here:
+Invariants:
 
-1. Only a leader takes and proposes changes; whoever asks another one, or one that leads no longer, is told so
-   (`LOST_LEADERSHIP`).
-2. One that is in force is told once an entry behind it is applied (`membership`, rule 7): a leader proposes
-   one for that.
-3. A leader asks by itself for the removal of members that were silent for too long.
+1. Only the leader accepts and proposes changes. Any other member, or a leader that steps down, returns
+   `LOST_LEADERSHIP`.
+2. A change is acknowledged once a later entry is applied (`membership`, invariant 7). The leader proposes an
+   empty entry for that purpose.
+3. The leader itself requests the removal of members that have been silent for too long.
 
 Tests: `tests/raft/test_node_membership.py`, `tests/raft/test_simulation.py`.
 """
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 __all__ = ["LOST_LEADERSHIP", "MembershipChanges"]
 
 LOST_LEADERSHIP = object()
-"""The outcome of a membership change at a member that does not lead any more: ask the new leader."""
+"""The outcome of a membership change on a member that is not the leader. Retry with the new leader."""
 
 _FOREVER = float("inf")
 
@@ -40,9 +40,9 @@ class MembershipChanges:
 
     Args:
         core: the consensus core.
-        options: the settings of the member.
-        finish: called with a finished token and its outcome.
-        report: called with facts for the operator that no caller waits for.
+        options: the member's settings.
+        finish: called with each finished token and its outcome.
+        report: called with background problems, for the operator.
     """
 
     def __init__(
@@ -77,26 +77,26 @@ class MembershipChanges:
         self._in_force.add(self._queue.settled(state))
 
     def heard(self, node_id: int) -> None:
-        """Note a message of a member."""
+        """Record a message from a member."""
         self._dead.heard(node_id)
 
     def clock(self, state: ConfState) -> None:
-        """A tick of the core has passed; `state` is the membership."""
+        """Advance by one core tick, and request the removal of dead members of `state`."""
         if self._leads():
             for silent in self._dead.tick(state, self._core.id):
                 self.want(None, silent, Goal.GONE, _FOREVER)
 
     def tick(self, now: float) -> None:
-        """Time has passed: who has waited too long."""
+        """Fail the requests whose deadline has passed."""
         for token, error in self._queue.tick(now):
             self._finish(token, error)
 
     def advance(self, applied: int) -> None:
-        """Propose the next change, and answer requests whose changes are known to be in force."""
+        """Propose the next change, and acknowledge the requests whose changes are known to be in effect."""
         if len(self._queue) and self._leads():
             self._propose()
         if self._in_force:
-            self._tell(applied)
+            self._acknowledge(applied)
 
     def _propose(self) -> None:
         core = self._core
@@ -111,7 +111,7 @@ class MembershipChanges:
         except (DroppedError, ConfChangeError) as error:
             self._report("a membership change has to wait", error)
 
-    def _tell(self, applied: int) -> None:
+    def _acknowledge(self, applied: int) -> None:
         if not self._leads():
             self._finish_all(self._in_force.take_all())
             return
@@ -127,15 +127,15 @@ class MembershipChanges:
             self._finish(token, result)
 
     def now_members(self, state: ConfState) -> None:
-        """Note the membership that has come into force here."""
+        """Record the membership that has taken effect here."""
         self._in_force.add(self._queue.settled(state))
 
     def became_leader(self) -> None:
-        """Note that this member has begun to lead."""
+        """Record that this member has become the leader."""
         self._dead.reset()
 
     def stepped_down(self) -> None:
-        """Finish all requests, since this member leads no longer."""
+        """Finish all requests, because this member is no longer the leader."""
         self._in_force.add(self._queue.settled(self._core.conf_state))
         self._finish_all(self._in_force.take_all())
         self._finish_all(self._queue.lost_leadership(), LOST_LEADERSHIP)

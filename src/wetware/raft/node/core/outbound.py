@@ -1,15 +1,14 @@
-"""The messages that a member sends: a bounded queue for each peer, and snapshots beside the queues.
+"""A member's outgoing messages: a bounded queue per peer, with snapshots kept separately.
 
-Rules that hold here:
+Invariants:
 
 1. Each peer has its own queue, so a slow peer delays no other.
-2. A queue has a bound on messages and on bytes. Past it the oldest appends go first, then the oldest of all
-   messages: consensus repairs what is lost, and the newest messages are worth most.
-3. The caller that learns of dropped messages reports the peer as unreachable to the core, so that the peer is
-   probed instead of flooded.
-4. Messages to one peer leave in their order.
-5. Besides members, only a few peers get a queue: a new member's leader, former members. A peer that sends
-   under many ids cannot create more.
+2. A queue is bounded in messages and in bytes. On overflow the oldest appends are dropped first, then the
+   oldest other messages. Raft recovers from losses, and the newest messages are the most useful.
+3. After a drop, the caller reports the peer to the core as unreachable, so that it is probed, not flooded.
+4. Messages to one peer are sent in order.
+5. Only a few nonmembers get a queue, such as a new member's leader or former members. A peer that uses many
+   ids cannot create more.
 """
 
 from __future__ import annotations
@@ -31,11 +30,11 @@ _MAX_NONMEMBERS = 16
 
 
 class Outbox:
-    """The queue to one peer.
+    """The queue for one peer.
 
     Args:
-        max_messages: the most messages that may wait.
-        max_bytes: the most bytes that may wait. A message that is larger waits alone.
+        max_messages: the maximum number of queued messages.
+        max_bytes: the maximum number of queued bytes. A larger message is queued alone.
     """
 
     def __init__(self, *, max_messages: int, max_bytes: int) -> None:
@@ -53,7 +52,7 @@ class Outbox:
         return self._bytes
 
     def push(self, message: Message) -> bool:
-        """Let a message wait; False: others were dropped for it."""
+        """Queue a message. Return False if others were dropped to make space."""
         size = message_size(message)
         self._queue.append((message, size))
         self._bytes += size
@@ -66,7 +65,7 @@ class Outbox:
         return False
 
     def _drop(self, *, appends: bool) -> None:
-        """Drop the oldest messages, or the oldest appends, until the new one has room."""
+        """Drop the oldest messages, or the oldest appends, until the new one fits."""
         count = len(self._queue) + 1
         kept: deque[tuple[Message, int]] = deque()
         for message, size in self._queue:
@@ -82,7 +81,7 @@ class Outbox:
         return len(self._queue) <= self._max_messages and self._bytes <= self._max_bytes
 
     def take(self, max_bytes: int) -> list[Message]:
-        """The next messages, of at most `max_bytes` together; but always one, if any waits."""
+        """Dequeue messages of at most `max_bytes` in total, but always at least one if any is queued."""
         taken: list[Message] = []
         size = 0
         queue = self._queue
@@ -102,14 +101,14 @@ class Outbox:
 
 
 class Outbound:
-    """The messages that leave a member.
+    """A member's outgoing messages.
 
     Args:
-        options: the member's.
+        options: the member's settings.
 
     Attributes:
         outboxes: the queue of each peer.
-        posted: the peers with messages added since the last `take_posted`, as keys, in order.
+        posted: an ordered set of the peers with new messages since the last `take_posted`.
         snapshots: the snapshots to send; see `take_snapshots`.
         lossy: the peers to which messages were lost; see `take_lossy`.
     """
@@ -140,26 +139,26 @@ class Outbound:
             self.lossy.add(to)
 
     def take_posted(self) -> dict[int, None]:
-        """Take out `posted`."""
+        """Return and clear `posted`."""
         posted, self.posted = self.posted, {}
         return posted
 
     def lost(self, peer: int) -> None:
-        """Note that a message to this peer was lost on the way."""
+        """Record that a message to this peer was lost in transit."""
         self.lossy.add(peer)
 
     def take_lossy(self) -> set[int]:
-        """Take out `lossy`."""
+        """Return and clear `lossy`."""
         lossy, self.lossy = self.lossy, set()
         return lossy
 
     def take_snapshots(self) -> list[Message]:
-        """Take out `snapshots`."""
+        """Return and clear `snapshots`."""
         snapshots, self.snapshots = self.snapshots, []
         return snapshots
 
     def nonmembers(self, members: ConfState) -> list[int]:
-        """Peers that are no members."""
+        """Return the peers that have a queue but are not members."""
         return [peer for peer in self.outboxes if not is_member(members, peer)]
 
     def forget(self, peer: int) -> None:

@@ -1,16 +1,16 @@
-"""Commands on their way into the log and back: their callers, and when they are proposed again.
+"""Tracks pending commands from proposal to application: their callers, deadlines and retries.
 
-Rules that hold here:
+Invariants:
 
-1. Every command belongs to a session, so that it may be proposed again and takes effect once (`sessions`). A
-   plain put goes through a session of this member's own, opened when the first one comes.
-2. A command is proposed again when there is a new leader, for the old one may have lost it, and, if this
-   member is a follower, after a while, for messages get lost. A leader has it in its log and waits.
-3. Its outcome is what comes back applied *here*, whoever led. The first answer counts.
-4. When the deadline passes, a command that was never proposed has certainly not been executed
-   (`NoLeaderError`), any other may be or not (`OutcomeUnknownError`). It is not proposed again.
-5. The number of commands that wait is bounded, and their bytes; of this member's own session no more are
-   under way than half the answers that a session keeps.
+1. Every command belongs to a session, so that retries take effect only once (`sessions`). A plain put uses
+   this member's own session, which is opened on first use.
+2. A command is proposed again after a leader change, since the old leader may have lost it. A follower also
+   retries after a timeout, since messages get lost. A leader has the command in its log, and just waits.
+3. The outcome is the result of applying the command *on this member*. The first result counts.
+4. At the deadline, a command that was never proposed has certainly not run (`NoLeaderError`); any other may
+   have (`OutcomeUnknownError`). Neither is proposed again.
+5. Pending commands are bounded in number and in bytes. The member's own session has at most half as many in
+   flight as the number of results that a session retains.
 
 Tests: `tests/raft/test_node_proposals.py`.
 """
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 __all__ = ["Outcome", "Proposals"]
 
 Key = tuple[int, int] | bytes | int
-"""(session, number) of a command, the nonce of a session to be opened, the id of one to be closed."""
+"""A command's (session, number), the nonce of a session being opened, or the id of one being closed."""
 Outcome = tuple[Any, "Answer | WetwareError"]
 """A token with the outcome of its command."""
 
@@ -44,10 +44,10 @@ class _Pending:
     """One command."""
 
     command: bytes
-    """For this member's own session the bare command, otherwise the data of the log entry."""
+    """The bare command if it is in this member's own session, otherwise the data of the log entry."""
     tokens: list[tuple[Any, float]] = field(default_factory=list)
     session: ClientSession | None = None
-    """The session of this member from which the command's number comes, if it has one."""
+    """This member's own session, if the command's number was assigned from it."""
     number: int = 0
     attempts: int = 0
     again_at: float = 0.0
@@ -55,14 +55,14 @@ class _Pending:
 
 
 class Proposals:
-    """The commands that wait at one member.
+    """The pending commands of one member.
 
     Args:
-        randbytes: gives random bytes, for the names of sessions to be opened.
-        max_results: the answers that the group keeps for a session.
-        max_waiting: the most commands that may wait.
-        max_bytes: the most bytes of them together.
-        resend_after: seconds after which a follower proposes again; doubled with each attempt.
+        randbytes: returns random bytes, for the nonces of new sessions.
+        max_results: the number of results that the group retains per session.
+        max_waiting: the maximum number of pending commands.
+        max_bytes: their maximum total size.
+        resend_after: the seconds after which a follower retries; doubled with each attempt.
     """
 
     def __init__(
@@ -82,7 +82,7 @@ class Proposals:
         self._bytes = 0
         self._pending: dict[Key, _Pending] = {}
         self._staged: dict[Key, _Pending] = {}
-        self._own_waiting: dict[_Pending, None] = {}  # in order; for a number of the own session
+        self._own_waiting: dict[_Pending, None] = {}  # in order; waiting for a sequence number
         self._own_numbers = 0
         self._own: ClientSession | None = None
         self._nonce = b""
@@ -92,27 +92,27 @@ class Proposals:
 
     @property
     def session(self) -> int:
-        """The id of this member's own session; zero where there is none yet."""
+        """The id of this member's own session, or 0 if there is none yet."""
         return self._own.session if self._own is not None else 0
 
-    # --- what goes in
+    # --- submitting
 
     def put(self, token: Any, command: bytes, deadline: float) -> None:
-        """Let a command take effect once, in this member's own session.
+        """Submit a command in this member's own session.
 
         Raises:
-            OverloadedError: too many commands or bytes wait.
+            OverloadedError: too many commands or bytes are pending.
         """
-        self._check_room(len(command))
+        self._check_capacity(len(command))
         self._own_waiting[_Pending(command, [(token, deadline)])] = None
 
     def put_session(
         self, token: Any, session: int, sequence: int, done: int, command: bytes, deadline: float
     ) -> None:
-        """Let a command of a client's session take effect once; if it waits already, wait with it.
+        """Submit a command in a client's session. If it is already pending, share its outcome.
 
         Raises:
-            OverloadedError: too many commands or bytes wait.
+            OverloadedError: too many commands or bytes are pending.
         """
         self._add((session, sequence), token, encode_command(session, sequence, done, command), deadline)
 
@@ -130,10 +130,10 @@ class Proposals:
         if known is not None:
             known.tokens.append((token, deadline))
             return
-        self._check_room(len(data))
+        self._check_capacity(len(data))
         self._stage(key, _Pending(data, [(token, deadline)]))
 
-    def _check_room(self, size: int) -> None:
+    def _check_capacity(self, size: int) -> None:
         if len(self) >= self._max_waiting or (self._bytes and self._bytes + size > self._max_bytes):
             by_count = len(self) >= self._max_waiting
             raise OverloadedError(
@@ -149,17 +149,17 @@ class Proposals:
         pending.staged = True
         self._pending[key] = self._staged[key] = pending
 
-    # --- what is to be proposed
+    # --- proposing
 
     @property
     def staged(self) -> bool:
-        """Whether `take` may give anything."""
+        """Whether `take` may return anything."""
         return bool(self._staged or self._own_waiting)
 
     def take(self, max_bytes: int, now: float) -> list[tuple[Key, bytes]]:
-        """The next commands to propose, of at most `max_bytes` together, with their keys.
+        """Return the next commands to propose, with their keys, up to `max_bytes` in total.
 
-        They count as proposed; `dropped` takes that back.
+        They now count as proposed, unless they are passed to `dropped`.
         """
         self._number_own(now)
         taken: list[tuple[Key, bytes]] = []
@@ -180,7 +180,7 @@ class Proposals:
         return taken
 
     def _number_own(self, now: float) -> None:
-        """Give numbers to the commands of this member's own session, or open the session."""
+        """Assign sequence numbers to the commands of this member's own session, or open the session."""
         if not self._own_waiting:
             return
         own = self._own
@@ -197,7 +197,7 @@ class Proposals:
             self._stage((own.session, pending.number), pending)
 
     def dropped(self, taken: list[tuple[Key, bytes]]) -> None:
-        """Take commands back that the core has refused: they are in no log and in no message."""
+        """Requeue commands that the core refused, and that therefore are in no log or message."""
         again = {}
         for key, _ in taken:
             pending = self._pending.get(key)
@@ -208,9 +208,9 @@ class Proposals:
         self._staged = again | self._staged
 
     def leader_changed(self) -> None:
-        """Propose everything again, since proposals or their answers may be lost.
+        """Propose everything again, since proposals or their results may have been lost.
 
-        There is a new leader or a new term, or a snapshot has brought this member past answers.
+        Call this after a new leader or term, or when a snapshot has skipped this member past some results.
         """
         for key, pending in self._pending.items():
             if not pending.staged:
@@ -220,10 +220,10 @@ class Proposals:
         pending.staged = True
         self._staged[key] = pending
 
-    # --- what comes of it
+    # --- results
 
     def applied(self, answer: Answer) -> list[Outcome]:
-        """Handle the answer to an entry that was applied here; the outcomes for callers."""
+        """Handle the result of a locally applied entry, and return the outcomes for its callers."""
         key: Key
         verdict = answer.verdict
         if verdict is Verdict.OPENED:
@@ -244,12 +244,12 @@ class Proposals:
             if verdict is Verdict.EXPIRED:
                 return self._own_expired(key, pending)
             if verdict is Verdict.REFUSED or verdict is Verdict.STALE:
-                return []  # proposed again later; stale: an attempt from before an answer that is on its way
+                return []  # retried later; STALE is a duplicate whose real result is still to come
         self._remove(key, pending)
         return [(token, answer) for token, _ in pending.tokens]
 
     def _own_expired(self, key: Key, pending: _Pending) -> list[Outcome]:
-        """Handle a command that came after the group had forgotten this member's session."""
+        """Handle a command that was applied after the group had dropped this member's session."""
         if self._own is pending.session:
             self._own = None
         self._remove(key, pending)
@@ -273,11 +273,11 @@ class Proposals:
     # --- time
 
     def tick(self, now: float, *, leads: bool) -> list[Outcome]:
-        """Time has passed: what is too late, and what to propose again.
+        """Expire overdue commands and schedule retries. Return the outcomes of the expired ones.
 
         Args:
-            now: the time, in seconds.
-            leads: whether this member leads.
+            now: the time in seconds.
+            leads: whether this member is the leader.
         """
         outcomes: list[Outcome] = []
         for waiting in list(self._own_waiting):
@@ -286,13 +286,13 @@ class Proposals:
                 del self._own_waiting[waiting]
                 self._bytes -= len(waiting.command)
         for key, pending in list(self._pending.items()):
-            if not pending.tokens:  # the opening of the own session
+            if not pending.tokens:  # the command that opens this member's own session
                 if not leads and not pending.staged and now >= pending.again_at:
                     self._stage_again(key, pending)
                 continue
             outcomes += self._expire(pending, now)
             if not pending.tokens:
-                pending.tokens = [(None, 0.0)]  # counted until it is removed
+                pending.tokens = [(None, 0.0)]  # makes `_remove` release its bytes
                 self._remove(key, pending)
             elif not leads and not pending.staged and now >= pending.again_at:
                 self._stage_again(key, pending)
@@ -314,7 +314,7 @@ class Proposals:
         return [(token, error) for token in late]
 
     def fail(self, reason: str, never_proposed: Callable[[], WetwareError]) -> list[Outcome]:
-        """Finish everything that waits, since this member has failed or was removed."""
+        """Fail all pending commands, because this member has failed or was removed."""
         outcomes: list[Outcome] = []
         for pending in [*self._pending.values(), *self._own_waiting]:
             for token, _ in pending.tokens:

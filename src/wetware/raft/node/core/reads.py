@@ -1,12 +1,11 @@
-"""The queue of linearizable reads, on their way to the leader and back.
+"""The queue of linearizable reads that are waiting for the leader's read index.
 
-Rules that hold here:
+Invariants:
 
-1. A read is confirmed by a question that left after it came, never by one that was under way: that is what
-   makes it linearizable (thesis 6.4). Reads that come before the next question leaves share it.
-2. It may be answered once the index that the leader gave is applied here.
-3. A question that gets no answer is asked again under another name, when there is a new leader or after a
-   while.
+1. A read is confirmed only by a read-index request that was sent after the read arrived, never by one already
+   in flight. That makes it linearizable (thesis 6.4). Reads that arrive before the next request share it.
+2. A read completes once the index that the leader returned is applied here.
+3. An unanswered request is repeated with a new context, after a leader change or a timeout.
 
 Tests: `tests/raft/test_node_reads.py`.
 """
@@ -31,18 +30,18 @@ _CONTEXT = struct.Struct("<QQ")
 
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
-class _Question:
+class _ReadIndexRequest:
     tokens: list[tuple[Any, float]]
     again_at: float
 
 
 class ReadQueue:
-    """The reads of one member.
+    """The pending reads of one member.
 
     Args:
-        life: a random number of 64 bits, by which answers to an earlier life of this member are recognised.
-        max_waiting: the most reads that may wait.
-        ask_again_after: seconds after which a question is repeated.
+        life: a random 64-bit number, which distinguishes responses meant for an earlier run of this member.
+        max_waiting: the maximum number of pending reads.
+        ask_again_after: the seconds after which a request is repeated.
     """
 
     def __init__(self, life: int, *, max_waiting: int, ask_again_after: float) -> None:
@@ -52,7 +51,7 @@ class ReadQueue:
         self._count = 0
         self._numbers = 0
         self._new: list[tuple[Any, float]] = []
-        self._asked: dict[bytes, _Question] = {}
+        self._asked: dict[bytes, _ReadIndexRequest] = {}
         self._confirmed: list[tuple[int, list[tuple[Any, float]]]] = []
 
     def __len__(self) -> int:
@@ -60,19 +59,19 @@ class ReadQueue:
 
     @property
     def unasked(self) -> bool:
-        """Whether `take` would give a question."""
+        """Whether `take` would return a request."""
         return bool(self._new)
 
     @property
     def confirmations(self) -> bool:
-        """Whether `ready` may give tokens."""
+        """Whether `ready` may return tokens."""
         return bool(self._confirmed)
 
     def ask(self, token: Any, deadline: float) -> None:
-        """Let a read wait.
+        """Queue a read.
 
         Raises:
-            OverloadedError: too many do.
+            OverloadedError: too many reads are pending.
         """
         if self._count >= self._max_waiting:
             raise OverloadedError(
@@ -85,27 +84,27 @@ class ReadQueue:
         self._new.append((token, deadline))
 
     def take(self, now: float) -> bytes | None:
-        """The name of the next question to the core; None where there is none to ask."""
+        """Return the context for the next read-index request, or None if no read needs one."""
         if not self._new:
             return None
         self._numbers += 1
         context = _CONTEXT.pack(self._life, self._numbers)
-        self._asked[context] = _Question(self._new, now + self._ask_again_after)
+        self._asked[context] = _ReadIndexRequest(self._new, now + self._ask_again_after)
         self._new = []
         return context
 
     def dropped(self, context: bytes) -> None:
-        """The core did not take the question."""
-        self._again(context)
+        """Requeue the reads of a request that the core refused."""
+        self._requeue(context)
 
     def confirmed(self, context: bytes, index: int) -> None:
-        """Handle the leader's answer: the reads of this question wait until `index` is applied."""
-        question = self._asked.pop(context, None)
-        if question is not None:
-            self._confirmed.append((index, question.tokens))
+        """Handle the leader's response: the request's reads now wait until `index` is applied."""
+        request = self._asked.pop(context, None)
+        if request is not None:
+            self._confirmed.append((index, request.tokens))
 
     def ready(self, applied: int) -> list[Any]:
-        """Take out the tokens of the reads that may be answered."""
+        """Remove and return the tokens of the reads that can complete."""
         if not self._confirmed:
             return []
         done: list[Any] = []
@@ -120,20 +119,20 @@ class ReadQueue:
         return done
 
     def leader_changed(self) -> None:
-        """Ask all open questions again, since there is a new leader or a new term."""
+        """Repeat all in-flight requests, because there is a new leader or a new term."""
         for context in list(self._asked):
-            self._again(context)
+            self._requeue(context)
 
-    def _again(self, context: bytes) -> None:
-        question = self._asked.pop(context, None)
-        if question is not None:
-            self._new = question.tokens + self._new
+    def _requeue(self, context: bytes) -> None:
+        request = self._asked.pop(context, None)
+        if request is not None:
+            self._new = request.tokens + self._new
 
     def tick(self, now: float) -> list[tuple[Any, WetwareError]]:
-        """Time has passed: what is too late, and what to ask again."""
-        for context, question in list(self._asked.items()):
-            if now >= question.again_at:
-                self._again(context)
+        """Repeat overdue requests, and return the tokens of expired reads with errors."""
+        for context, request in list(self._asked.items()):
+            if now >= request.again_at:
+                self._requeue(context)
         late: list[tuple[Any, WetwareError]] = []
         for waiting in [
             self._new,
@@ -152,7 +151,7 @@ class ReadQueue:
         return late
 
     def fail(self) -> list[Any]:
-        """Take out every token: this member takes part no longer."""
+        """Remove and return all tokens, because this member is stopping."""
         waiting = [self._new, *[one.tokens for one in self._asked.values()], *[t for _, t in self._confirmed]]
         tokens = [token for group in waiting for token, _ in group]
         self._new, self._asked, self._confirmed, self._count = [], {}, [], 0

@@ -1,17 +1,17 @@
-"""The replicated state: the user's state machine behind the table of client sessions.
+"""The replicated state: the user's state machine, behind the table of client sessions.
 
-Rules that hold here:
+Invariants:
 
-1. The outcome of an entry depends on the entries before it and on nothing else.
-2. A state machine that raises has refused the command: that is an outcome like another, recorded and
-   told to whoever asked; the entry counts as applied. So it must raise the same on every member, and leave
-   its state as deterministic as a success would.
-3. So does one that wants the program to end (`SystemExit`) or says that it was cancelled: one command must
-   end neither the host nor, since all members apply it, the group. Running out of memory and
-   `CannotApplyError` are no refusals, since other members would not refuse: they end this member.
-4. A snapshot holds the sessions and the machine at one and the same index.
-5. The machine's methods may be coroutines. `finish`, `snapshot` and `restore` are generators that yield what
-   is to be awaited, and nothing of the replica is touched meanwhile.
+1. The outcome of an entry depends only on the entries before it.
+2. If the state machine raises, it has refused the command. That outcome is recorded and returned like any
+   other, and the entry counts as applied. So it must raise the same error on every member, and leave its
+   state as deterministic as a success would.
+3. `SystemExit` and cancellation count as refusals too: one command must not stop the host or, since all
+   members apply it, the group. `MemoryError` and `CannotApplyError` do not, because other members would not
+   raise them. They stop this member.
+4. A snapshot has the sessions and the state machine at the same index.
+5. The state machine's methods may be coroutines. `finish`, `snapshot` and `restore` are generators that yield
+   the awaitables, and the replica must not be touched meanwhile.
 
 Tests: `tests/raft/test_node_replica.py`.
 """
@@ -38,12 +38,12 @@ __all__ = ["Replica", "snapshot_head"]
 
 _HEAD = struct.Struct("<8sQ")
 _MAGIC = b"wwstate\x01"
-_MAX_REASON = 1000
-_PIECE = 1 << 20
+_MAX_REASON_LENGTH = 1000
+_CHUNK_BYTES = 1 << 20
 
 
 class Waiting:
-    """A command whose state machine waits."""
+    """A command whose `apply` returned an awaitable."""
 
     __slots__ = ("command", "index", "result")
 
@@ -64,9 +64,9 @@ class Replica:
 
     Args:
         machine: the user's state machine.
-        max_sessions: the client sessions that are remembered.
-        max_results: the answers that are kept for each session. Both must be the same on all members.
-        report: called with the entry's index and an exception of the machine that is no `WetwareError`.
+        max_sessions: the number of client sessions to retain. It must be the same on all members.
+        max_results: the number of results to retain per session. It must be the same on all members.
+        report: called with the entry's index and the exception, unless that is a `WetwareError`.
     """
 
     def __init__(
@@ -82,20 +82,20 @@ class Replica:
         self._report = report
 
     def apply(self, index: int, data: bytes) -> Answer | Waiting:
-        """Take a committed entry's data. Where the machine waits, `finish` gives the answer."""
+        """Apply a committed entry's data. If the result is `Waiting`, pass it to `finish`."""
         decision = self.sessions.decide(index, data)
         if isinstance(decision, Answer):
             return decision
         try:
             result: Any = self.machine.apply(decode_item(decision.command))
-        except BaseException as error:  # noqa: BLE001 - rules 2 and 3
+        except BaseException as error:  # noqa: BLE001 - invariants 2 and 3
             return self._refused(index, decision, error)
         if result.__class__ is not bytes and hasattr(result, "__await__"):
             return Waiting(index, decision, result)
         return self._done(index, decision, result)
 
     def finish(self, waiting: Waiting) -> Generator[Awaitable[Any], Any, Answer]:
-        """Await the machine."""
+        """Yield the state machine's awaitable, and return the command's answer."""
         try:
             result = yield waiting.result
         except BaseException as error:  # noqa: BLE001 - as above
@@ -116,32 +116,32 @@ class Replica:
 
     def _refusal(self, index: int, error: BaseException) -> bytes:
         if isinstance(error, WetwareError):
-            return str(error)[:_MAX_REASON].encode("utf-8", "backslashreplace")
+            return str(error)[:_MAX_REASON_LENGTH].encode("utf-8", "backslashreplace")
         if self._report is not None:
             self._report(index, error)
         return f"the state machine failed with {type(error).__name__}".encode("utf-8", "backslashreplace")
 
     def snapshot(self) -> Generator[Awaitable[Any], Any, Iterator[bytes | memoryview]]:
-        """Sessions and machine as they are now, in pieces, which may be taken while entries are applied.
+        """Capture the sessions and the state machine, as chunks that can be read while entries are applied.
 
         Raises:
-            Exception: whatever the machine raises.
+            Exception: whatever the state machine raises.
         """
         state: Any = self.machine.snapshot()
         if hasattr(state, "__await__"):
             state = yield state
         if isinstance(state, bytes):
-            state = chunks(state, _PIECE)
+            state = chunks(state, _CHUNK_BYTES)
         if not isinstance(state, Iterator):
             raise LocalError(f"the state machine's snapshot is {type(state).__name__}, not bytes")
         return chain([snapshot_head(self.sessions)], state)
 
     def restore(self, data: bytes) -> Generator[Awaitable[Any], Any, None]:
-        """Restore the state from the bytes of `snapshot`; empty bytes give the initial state.
+        """Restore the state from the bytes of `snapshot`. Empty bytes give the initial state.
 
         Raises:
-            RemoteError: the bytes are no snapshot.
-            Exception: the state machine has raised.
+            RemoteError: the bytes are not a snapshot.
+            Exception: whatever the state machine raises.
         """
         sessions, end = Sessions().snapshot(), 0
         if data:

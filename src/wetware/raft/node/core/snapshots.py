@@ -1,23 +1,20 @@
-"""The writes to a member's log, and when snapshots are taken, sent and dropped.
+"""Schedules the writes to a member's log, and decides when snapshots are taken, sent and dropped.
 
-Rules that hold here:
+Invariants:
 
-1. A snapshot is taken when the log has grown by `snapshot_bytes` since the last one, or by the size of the
-   last one if that is more: so the bytes written for snapshots stay in proportion to those written for
-   entries.
-2. A follower that needs a snapshot gets the stored one, if its membership includes all present members (a
-   follower ignores a snapshot without itself); otherwise a new one is taken. It stays in memory while
-   followers ask for it.
-3. Compaction keeps some entries before the snapshot for followers that are a little behind.
-4. At most one snapshot is being taken at a time. It is the state at one index, and is written in pieces, of
-   which each lets a write of entries go first: neither the loop nor any other write waits for all of it
-   (test_a_snapshot_lets_writes_go_first).
-5. A commit index alone is not worth a write (`durable`, rule 2): the next write includes it. If it turns
-   out to be worth one, that happens at the next tick.
-6. A snapshot that cannot be taken or written is reported, and the log kept: nothing is lost but room
-   (test_a_snapshot_that_fails_is_tried_again).
+1. A snapshot is taken when the log has grown by `snapshot_bytes` since the last one, or by the last one's
+   size if that is larger. This keeps snapshot writes proportional to entry writes.
+2. A follower that needs a snapshot gets the stored one if that includes all current members, since a follower
+   ignores a snapshot that does not include it. Otherwise a new one is taken. It is cached in memory while
+   followers request it.
+3. Compaction retains some entries before the snapshot, for followers that are slightly behind.
+4. At most one snapshot is taken at a time. It is written in chunks that alternate with entry writes, so
+   neither the event loop nor any other write waits for all of it.
+5. A commit index alone is not written (`durable`, invariant 2), but included in the next write. If it later
+   needs a write of its own, that happens at the next tick.
+6. If a snapshot cannot be taken or written, the error is reported and the log is kept. Only space is lost.
 
-The named tests are in `tests/raft/test_node_writes.py`.
+Tested in `tests/raft/test_node_writes.py`.
 """
 
 from __future__ import annotations
@@ -41,16 +38,16 @@ if TYPE_CHECKING:
 
 __all__ = ["LogWrites", "RestoreSnapshot", "TakeSnapshot", "WriteJob"]
 
-_KEEP_TICKS = 200
+_SNAPSHOT_CACHE_TICKS = 200
 """Ticks for which a snapshot stays in memory after a follower asked for it."""
-_MAX_WRITE = 4 << 20
-_UNKNOWN = float("inf")
+_MAX_WRITE_BYTES = 4 << 20
+_UNKNOWN_SIZE = float("inf")
 
 
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class RestoreSnapshot:
-    """The work of restoring the state machine from a snapshot."""
+    """A job that restores the state machine from a snapshot."""
 
     snapshot: Snapshot
 
@@ -58,11 +55,11 @@ class RestoreSnapshot:
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class TakeSnapshot:
-    """A snapshot of the state machine is to be taken."""
+    """A job that takes a snapshot of the state machine."""
 
 
 class Piece:
-    """The next piece of a snapshot that is to be written; None ends it."""
+    """The next chunk of a snapshot to write. None finishes the file."""
 
     def __init__(self, file: SnapshotWriter, data: bytes | memoryview | None) -> None:
         self.file = file
@@ -73,11 +70,11 @@ class WriteJob:
     """A write to the log.
 
     Attributes:
-        light: whether it brings nothing but a commit index, which a log does not write by itself: then
-            `run` need not be called.
-        size: the bytes of its entries; infinite where it does more than write entries.
-        partial: whether it writes a piece of a snapshot.
-        failure: the error of a piece of a snapshot, without which the member can go on.
+        light: whether it has only a commit index, which the log does not write alone. `run` can then be
+            skipped.
+        size: the bytes of its entries; infinite if it does more than write entries.
+        partial: whether it writes a chunk of a snapshot.
+        failure: the error from writing a snapshot chunk, which is not fatal for the member.
     """
 
     __slots__ = ("_store", "failure", "light", "loaded", "partial", "size", "step", "work")
@@ -89,7 +86,7 @@ class WriteJob:
         step: Any,
         *,
         light: bool = False,
-        size: float = _UNKNOWN,
+        size: float = _UNKNOWN_SIZE,
     ) -> None:
         self._store = store
         self.light = light
@@ -101,10 +98,10 @@ class WriteJob:
         self.failure: DiskError | None = None
 
     def run(self) -> None:
-        """Do the disk's part; may be called in a thread.
+        """Perform the disk I/O. This may be called in a thread.
 
         Raises:
-            DiskError, CorruptLogError, LogLockedError: the member cannot go on.
+            DiskError, CorruptLogError, LogLockedError: the member cannot continue.
         """
         work = self.work
         if isinstance(work, Piece):
@@ -136,8 +133,8 @@ class LogWrites:
 
     Args:
         store: the log.
-        options: the settings of the member.
-        report: called with facts for the operator that no caller waits for.
+        options: the member's settings.
+        report: called with background problems, for the operator.
     """
 
     def __init__(
@@ -146,12 +143,12 @@ class LogWrites:
         self.store = store
         self._options = options
         self._report = report
-        self._queue = WriteQueue(max_bytes=_MAX_WRITE)
+        self._queue = WriteQueue(max_bytes=_MAX_WRITE_BYTES)
         self._asked = store.initial_state()[0]
         self._commit: Message | None = None
         self._making = False
         self._saving: _Saving | None = None
-        self._waited = False  # whether a piece of it has let another write go first
+        self._waited = False  # whether the snapshot has just yielded to another write
         self._wanted = False
         self._recent: Snapshot | None = None
         self._unused = 0
@@ -160,14 +157,14 @@ class LogWrites:
 
     @property
     def waiting_bytes(self) -> int:
-        """Bytes of entries that wait to be written."""
+        """The bytes of entries that are waiting to be written."""
         return self._queue.bytes
 
     def __len__(self) -> int:
         return len(self._queue)
 
     def append(self, message: Message) -> None:
-        """Queue a write that the core asks for."""
+        """Queue a write that the core has requested."""
         if message.term:
             before, self._asked = self._asked, HardState(message.term, message.vote, message.commit)
             self._commit = None
@@ -180,7 +177,7 @@ class LogWrites:
     # --- writing
 
     def next(self) -> WriteJob | None:
-        """The next work."""
+        """Return the next write, or None."""
         if self._saving is not None and (self._waited or not self._queue):
             self._waited = False
             piece = self._next_piece(self._saving)
@@ -196,7 +193,7 @@ class LogWrites:
                 return self._job(work)
             try:
                 step = self.store.prepare_snapshot(work.file)
-            except SnapshotOutOfDateError:  # the leader's own came meanwhile
+            except SnapshotOutOfDateError:  # a newer one arrived from the leader
                 work.file.abandon()
                 self._making = False
                 continue
@@ -204,20 +201,20 @@ class LogWrites:
         return None
 
     def _next_piece(self, saving: _Saving) -> Piece | None:
-        """The next piece of the snapshot that is being taken; None where the snapshot was given up."""
+        """Return the next chunk of the snapshot in progress, or None if it was abandoned."""
         try:
             if saving.file is None:
                 saving.file = self.store.begin_snapshot(saving.index, saving.conf_state)
             return Piece(saving.file, next(saving.pieces, None))
         except (SnapshotOutOfDateError, CompactedError, UnavailableError):
-            self._give_up()  # the leader's own came meanwhile
+            self._abandon_snapshot()  # a newer one arrived from the leader
         except (Exception, SystemExit) as error:  # noqa: BLE001 - the state machine's
             self._report("the state machine could not be saved", error)
-            self._give_up()
+            self._abandon_snapshot()
             self.take_failed()
         return None
 
-    def _give_up(self) -> None:
+    def _abandon_snapshot(self) -> None:
         saving, self._saving = self._saving, None
         if saving is not None:
             self._making = False
@@ -230,18 +227,18 @@ class LogWrites:
         if light and save.hard_state is not None:
             light = not store.worth_writing(save.hard_state)
         step = store.prepare(save.hard_state, entries, snapshot)
-        size = _UNKNOWN if snapshot is not None else sum([len(entry.data) for entry in entries])
+        size = _UNKNOWN_SIZE if snapshot is not None else sum([len(entry.data) for entry in entries])
         return WriteJob(store, save, step, light=light, size=size)
 
     def settle(self) -> None:
-        """No further work will be done: have the log know the commit index that waits, if it can."""
-        self._give_up()
+        """Prepare for shutdown: abandon any snapshot, and hand the log the pending commit index."""
+        self._abandon_snapshot()
         if self._commit is not None and self._commit.commit <= self.store.last_index():
             self.store.adopt(self.store.prepare(self._asked))
             self._commit = None
 
     def written(self, job: WriteJob) -> tuple[Snapshot | None, Sequence[Message]]:
-        """A work is done: the snapshot to restore the state machine from, and what may be answered now."""
+        """Handle a finished write. Return a snapshot to restore from, if any, and the responses to send."""
         work = job.work
         if isinstance(work, Load):
             self._making = False
@@ -250,7 +247,7 @@ class LogWrites:
         if isinstance(work, Piece):
             if job.failure is not None:
                 self._report("a snapshot could not be written, and is tried again later", job.failure)
-                self._give_up()
+                self._abandon_snapshot()
                 self.take_failed()
             elif work.data is None:
                 self._saving = None
@@ -266,7 +263,7 @@ class LogWrites:
             if work.snapshot is not None:
                 self._grown, self._last_size = 0, len(work.snapshot.data)
                 self._recent = None
-                self._give_up()
+                self._abandon_snapshot()
             return work.snapshot, work.responses
         index = work.file.snapshot.index
         self._making, self._last_size = self._wanted, self._saved
@@ -288,11 +285,11 @@ class LogWrites:
     # --- snapshots
 
     def grown(self, size: int) -> None:
-        """Note that an entry of this size was applied."""
+        """Record that an entry of this size was applied."""
         self._grown += size
 
     def wants_snapshot(self, state: ConfState) -> bool:
-        """Whether a snapshot of the state machine has to be taken now; the caller must take it then."""
+        """Return whether a snapshot is due. If so, the caller must take it now."""
         if self._making:
             return False
         if self._wanted and self.store.snapshot_index and _covers(self.store.initial_state()[1], state):
@@ -304,18 +301,18 @@ class LogWrites:
         return self._making
 
     def taken(self, index: int, state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
-        """A snapshot of the state machine was taken: `pieces` is its state at an index."""
+        """Start writing a snapshot. `pieces` yields the state machine's state at `index`."""
         self._saving = _Saving(index, state, pieces)
         self._waited = False
         self._grown = self._saved = 0
 
     def take_failed(self) -> None:
-        """A snapshot of the state machine could not be taken: try again when the log has grown once more."""
+        """Record a failed snapshot. It is retried when the log has grown again."""
         self._making = self._wanted = False
         self._grown = 0
 
     def recent(self, state: ConfState) -> Snapshot | None:
-        """A snapshot for a follower; None: not yet, it is being made."""
+        """Return a snapshot for a follower, or None if one must be prepared first."""
         self._unused = 0
         snapshot = self._recent
         if snapshot is not None and _covers(snapshot.conf_state, state) and self._reaches(snapshot.index):
@@ -324,7 +321,7 @@ class LogWrites:
         return None
 
     def _reaches(self, index: int) -> bool:
-        """Whether the log continues a snapshot that ends at this index."""
+        """Return whether the log has all entries after a snapshot at this index."""
         return index >= self.store.first_index() - 1
 
     def _keep(self, snapshot: Snapshot | None) -> None:
@@ -335,13 +332,13 @@ class LogWrites:
         self._recent = snapshot
 
     def tick(self) -> None:
-        """A tick has passed."""
+        """Advance by one tick."""
         if self._commit is not None and self.store.worth_writing(self._asked):
             self._queue.append(self._commit)
             self._commit = None
         if self._recent is not None:
             self._unused += 1
-            if self._unused > _KEEP_TICKS:
+            if self._unused > _SNAPSHOT_CACHE_TICKS:
                 self._recent = None
 
 

@@ -16,19 +16,19 @@ class MemberStatus:
     """The state of a group as one member knows it.
 
     Attributes:
-        id: the id of the member.
-        role: the role of the member in the present term.
-        term: the present term.
-        leader: the leader's id; zero where none is known.
+        id: the member's id.
+        role: the member's role in the current term.
+        term: the current term.
+        leader: the leader's id; 0 if none is known.
         committed: the last index known to be committed.
         applied: the last index that the state machine has applied.
         last_index: the last index of the log.
         first_index: the first index that the log still has.
         snapshot_index: the last index that the log's snapshot covers.
         voters: the voters' ids.
-        learners: the ids of members without a vote.
-        sessions: the number of client sessions that are remembered.
-        waiting: the number of requests that wait at this member.
+        learners: the ids of non-voting members.
+        sessions: the number of client sessions that are retained.
+        waiting: the number of pending requests on this member.
     """
 
     id: int

@@ -3,16 +3,16 @@
 Of three members, the leader and the faster follower commit an entry. The acknowledgement of the other one
 comes later and changes nothing, but costs as much to send, write and answer.
 
-Rules that hold here:
+Invariants:
 
 1. The voters beyond a majority, those that acknowledged last, are *paused*: they get new entries in batches,
    with the commit notifications (`commit_notifications`), hundredths of a second later.
 2. Every `INTERVAL` seconds, `PROBE_ENTRIES` entries are sent to all, which shows who is fast now. The same
    happens when an entry is not committed in time, so a follower that hangs or dies delays one write, by
-   `MAX_LATE` seconds at the most. "In time" is judged as TCP judges that a segment is lost (RFC 6298): by the
-   mean of the times so far, and four times their deviation.
-3. No follower is paused that has forwarded a request lately, or that is a learner, nor any while the
-   membership changes or while the leader's own disk is the slow one.
+   `MAX_LATE` seconds at the most. The timeout is computed like TCP's (RFC 6298): the mean commit time plus
+   four times its deviation.
+3. Learners, and followers that have recently forwarded a request, are never paused. No follower is paused
+   during a membership change, or while the leader's own disk is the slowest.
 
 The name is from Moraru et al., "There Is More Consensus in Egalitarian
 Parliaments", SOSP 2013.
@@ -34,12 +34,12 @@ if TYPE_CHECKING:
 __all__ = ["INTERVAL", "MAX_LATE", "MIN_LATE", "PROBE_ENTRIES", "ThriftyReplication"]
 
 MIN_LATE: Final = 0.005
-"""Seconds: no entry is late before."""
+"""The lower bound, in seconds, of the timeout after which an entry is late."""
 MAX_LATE: Final = 0.05
-"""Seconds after which every entry is late."""
+"""The upper bound of that timeout, in seconds."""
 PROBE_ENTRIES: Final = 8
 INTERVAL: Final = 1.0
-"""Seconds that the same followers are paused."""
+"""The seconds for which the same followers stay paused."""
 
 
 class ThriftyReplication:
@@ -55,10 +55,10 @@ class ThriftyReplication:
 
     def __init__(self, core: RawNode) -> None:
         self._core = core
-        self._probe = PROBE_ENTRIES  # the entries that are still sent to all
+        self._probe = PROBE_ENTRIES  # how many more entries are sent to all followers
         self._until = 0.0
         self._committed = 0
-        self._awaited = 0  # an entry that was not committed when it was seen first, at `_since`; zero: none
+        self._awaited = 0  # the uncommitted entry being timed since `_since`, or 0
         self._since = 0.0
         self._mean = self._deviation = 0.0
         self.late = MIN_LATE
@@ -79,7 +79,7 @@ class ThriftyReplication:
         committed, last, paused = core.committed, core.last_index, core.paused_followers
         if self._awaited and committed >= self._awaited:
             self._awaited = 0
-            self._took(now - self._since)
+            self._record_commit_time(now - self._since)
         if not self._awaited and last > committed:
             self._awaited, self._since = last, now
         if paused and (now >= self._until or (self._awaited and now >= self._since + self.late)):
@@ -100,15 +100,15 @@ class ThriftyReplication:
         self._core.pause_followers(node_ids)
         return self._core.paused_followers
 
-    def _took(self, seconds: float) -> None:
-        """Note how long an entry took to be committed, which changes the limit for late ones (rule 2)."""
+    def _record_commit_time(self, seconds: float) -> None:
+        """Record how long an entry took to commit, and update the timeout (invariant 2)."""
         off = seconds - self._mean
         self._mean += off / 8
         self._deviation += (abs(off) - self._deviation) / 4
         self.late = min(max(self._mean + 4 * self._deviation, MIN_LATE), MAX_LATE)
 
     def _beyond_majority(self, committed: int, members: ConfState) -> list[int]:
-        """Rules 1 and 3."""
+        """Return the slowest voters that a majority does not need (invariants 1 and 3)."""
         core, voters = self._core, members.voters
         beyond = (len(voters) - 1) // 2
         progress = core.status().progress

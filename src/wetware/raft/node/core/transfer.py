@@ -1,11 +1,11 @@
-"""The transfer of a snapshot in chunks, as the receiver assembles and checks it.
+"""Reassembles and verifies snapshots that arrive in chunks.
 
-Rules that hold here:
+Invariants:
 
-1. What a transfer may take is bounded before its first byte: by the size in its head, which is bounded by
-   the options, and by the number of transfers at a time.
+1. Memory is bounded before the first byte arrives: by the size in the header, which the options limit, and by
+   the number of concurrent transfers.
 2. A newer transfer from the same sender replaces the older one.
-3. Nothing reaches the core before all bytes are there and their checksum fits.
+3. Nothing reaches the core until all bytes have arrived and their checksum matches.
 
 Tests: `tests/raft/test_node_transfer.py`.
 """
@@ -26,7 +26,7 @@ __all__ = ["Assembly", "Incoming", "chunks"]
 
 
 def chunks(data: bytes, size: int) -> Iterator[memoryview]:
-    """The data in pieces of `size` bytes."""
+    """Yield the data in chunks of `size` bytes."""
     view = memoryview(data)
     for at in range(0, len(view), size):
         yield view[at : at + size]
@@ -46,10 +46,10 @@ class Assembly:
         return self._head.message.from_
 
     def write(self, data: bytes | memoryview) -> None:
-        """Take the next bytes.
+        """Append the next chunk.
 
         Raises:
-            ProtocolError: there are more than announced, or the transfer is over.
+            ProtocolError: there is more data than announced, or the transfer is closed.
         """
         if self.closed:
             raise ProtocolError("this transfer is over: it was completed, given up, or replaced by another")
@@ -61,10 +61,10 @@ class Assembly:
         self._data += data
 
     def done(self) -> Message:
-        """The message for the core.
+        """Finish the transfer, and return the message for the core.
 
         Raises:
-            ProtocolError: the data is not what the head announced, or the transfer is over.
+            ProtocolError: the data does not match the header, or the transfer is closed.
         """
         if self.closed:
             raise ProtocolError("this transfer is over: it was completed, given up, or replaced by another")
@@ -73,17 +73,17 @@ class Assembly:
         return self._head.complete(data)
 
     def close(self) -> None:
-        """Let go of the bytes."""
+        """Close the transfer and free its data."""
         self.closed = True
         self._data = bytearray()
 
 
 class Incoming:
-    """The transfers that arrive at one member.
+    """The incoming snapshot transfers of one member.
 
     Args:
-        max_size: the most bytes of a snapshot.
-        max_transfers: the most transfers at a time.
+        max_size: the maximum size of a snapshot in bytes.
+        max_transfers: the maximum number of concurrent transfers.
     """
 
     def __init__(self, *, max_size: int, max_transfers: int) -> None:
@@ -92,10 +92,10 @@ class Incoming:
         self._open: dict[int, Assembly] = {}
 
     def begin(self, head: SnapshotHead) -> Assembly:
-        """Begin a transfer with the head of its snapshot.
+        """Start a transfer from its snapshot's header.
 
         Raises:
-            OverloadedError: the snapshot is too large, or too many transfers are under way.
+            OverloadedError: the snapshot is too large, or too many transfers are in progress.
         """
         if head.size > self._max_size:
             raise OverloadedError(
@@ -110,7 +110,7 @@ class Incoming:
             old.close()
         if len(self._open) >= self._max_transfers:
             raise OverloadedError(
-                f"{len(self._open)} snapshots arrive already; try again when one is done",
+                f"{len(self._open)} snapshots are already being received; try again when one is done",
                 limit="max_transfers",
                 used=len(self._open) + 1,
                 allowed=self._max_transfers,

@@ -1,6 +1,6 @@
 """The disk's recent write latency, which decides whether the event loop or a thread writes to the log.
 
-Rules that hold here:
+Invariants:
 
 1. Handing a small write to a thread costs more time than a fast disk takes for it. So the loop does small
    writes itself, as long as recent writes were fast.
@@ -18,27 +18,30 @@ from typing import Final
 
 __all__ = ["WriteLatency"]
 
-_QUICK: Final = 0.004
-"""The seconds up to which the loop may do a write itself: a small part of the time between two heartbeats."""
-_SMALL: Final = 64 << 10
-_FIRST: Final = 8
-_FOR_EACH_MS: Final = 8
-_MOST: Final = 4096
+_FAST_WRITE_SECONDS: Final = 0.004
+"""A write that takes longer counts as slow. This is a small fraction of the heartbeat interval."""
+_MAX_INLINE_BYTES: Final = 64 << 10
+_INITIAL_THREAD_WRITES: Final = 8
+_THREAD_WRITES_PER_SLOW_MS: Final = 8
+_MAX_THREAD_WRITES: Final = 4096
 
 
 class WriteLatency:
     """The latency of one disk's recent writes."""
 
     def __init__(self) -> None:
-        self._distrust = _FIRST
+        self._thread_writes_left = _INITIAL_THREAD_WRITES
 
     def here(self, size: float) -> bool:
-        """Whether the loop may do a write of `size` bytes itself."""
-        return not self._distrust and size <= _SMALL
+        """Return whether the event loop may do a write of `size` bytes itself."""
+        return not self._thread_writes_left and size <= _MAX_INLINE_BYTES
 
     def took(self, seconds: float) -> None:
-        """Note the duration of a write."""
-        if seconds > _QUICK:
-            self._distrust = max(self._distrust, min(int(seconds * 1000) * _FOR_EACH_MS, _MOST))
-        elif self._distrust:
-            self._distrust -= 1
+        """Record the duration of a write."""
+        if seconds > _FAST_WRITE_SECONDS:
+            self._thread_writes_left = max(
+                self._thread_writes_left,
+                min(int(seconds * 1000) * _THREAD_WRITES_PER_SLOW_MS, _MAX_THREAD_WRITES),
+            )
+        elif self._thread_writes_left:
+            self._thread_writes_left -= 1

@@ -1,13 +1,13 @@
-"""The queue of writes to the log, and the share of it that goes into one write.
+"""The queue of log writes, which are merged into batches (group commit).
 
-Rules that hold here:
+Invariants:
 
-1. Writes happen in the order in which the core asked for them, one at a time. Whatever piled up during one
-   goes into the next together: one sync for all of it.
-2. What was asked for later replaces what was asked for earlier at the same indexes (`core.storage`,
-   rule 3), also within one write.
-3. A snapshot from the leader is a write of its own: what stands behind it begins anew.
-4. Acknowledgements leave when the write that they speak of is durable, in the order of the writes.
+1. Writes happen one at a time, in the order in which the core requested them. Everything that queued up
+   during one write goes into the next, with a single sync.
+2. Later entries replace earlier ones at the same indexes (`core.storage`, invariant 3), even within one
+   write.
+3. A snapshot from the leader is written alone, and what follows it starts a new batch.
+4. Acknowledgements are sent only when their write is durable, in write order.
 
 Tests: `tests/raft/test_node_writes.py`.
 """
@@ -33,7 +33,7 @@ __all__ = ["Load", "Save", "Taken", "WriteQueue"]
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class Save:
-    """A step of consensus: to be made durable, then its responses are to be delivered."""
+    """A consensus step to persist, and the responses to deliver afterwards."""
 
     hard_state: HardState | None = None
     entries: list[Entry] = field(default_factory=list)
@@ -42,7 +42,7 @@ class Save:
 
 
 class Taken:
-    """A snapshot that was taken of the state machine here, and written: it is to replace the one before."""
+    """A job that makes a locally taken, fully written snapshot the current one."""
 
     def __init__(self, file: SnapshotWriter) -> None:
         self.file = file
@@ -51,7 +51,7 @@ class Taken:
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class Load:
-    """The snapshot of the log is to be read, for a follower."""
+    """A job that reads the log's snapshot, for a follower."""
 
 
 class WriteQueue:
@@ -80,7 +80,7 @@ class WriteQueue:
         self._queue.append((work, 0))
 
     def next(self) -> Save | Taken | Load | None:
-        """Take out the next write."""
+        """Remove and return the next write, or None."""
         queue = self._queue
         if not queue:
             return None
@@ -112,7 +112,7 @@ class WriteQueue:
 
 
 def _replace(entries: list[Entry], later: Sequence[Entry]) -> None:
-    """Append entries, in place of those at their indexes and above."""
+    """Append entries, replacing those at their indexes and above."""
     if later and entries:
         keep = max(later[0].index - entries[0].index, 0)
         del entries[keep:]
