@@ -103,4 +103,4 @@ async def test_status_names_a_node_that_is_missing_from_the_policy(nodes):
     stores += await nodes.start("bert", key=bert, policy=policy, data=False)
     for store in stores:
         [problem] = (await read_status(store)).problems
-        assert f'add [accounts."{bert.peer}"] with grant = "all"' in problem
+        assert f'set grant = "all" under [accounts."{bert.peer}"]' in problem

@@ -29,7 +29,8 @@ __all__ = ["ClusterHealth", "problem"]
 T = TypeVar("T")
 
 MAX_REMEMBERED_NAMES: Final = 10_000
-_PEER_ID: Final = re.compile(rf"{COMMON}\w{{44}}")
+# A quoted peer id is text to paste into a policy, and must not be replaced with a name.
+_PEER_ID: Final = re.compile(rf'(?<!"){COMMON}\w{{44}}')
 
 
 def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:

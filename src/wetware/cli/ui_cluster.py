@@ -91,7 +91,10 @@ class ClusterViews:
     async def store(self) -> dict[str, Any]:
         """Return the members and the problems of the key-value store."""
         status = await self._health.store()
-        members = [{**row, "name": self._health.name(row["peer"]) or row["member"]} for row in status.nodes]
+        members = [
+            {**row, "name": self._health.name(row["peer"]) or row["member"] or row["name"]}
+            for row in status.nodes
+        ]
         return {"store": status.store, "members": members, "problems": self._health.store_problems(status)}
 
     async def blobs(self) -> dict[str, Any]:

@@ -49,8 +49,8 @@ class Operations:
                 except RemoteError as error:
                     me = self._neighbours.me
                     problem = (
-                        f"it rejects node {me} ({error}), so requests through that node fail: add "
-                        f'[accounts."{me}"] with grant = "all" to the policy of every node'
+                        f"it rejects node {me} ({error}), so requests through that node fail: set "
+                        f'grant = "all" under [accounts."{me}"] in the policy of every node'
                     )
                     row["problems"] = [problem]
                     raise

@@ -380,10 +380,10 @@ class StoreHandle(Store_Server):
         own = self._service.local_engine()
         if own is None:
             return self._outcome(await engine.commit(wanted))
-        self._service.track_write(own.begin(wanted, context, self._answer, self._service.write_seconds))
+        self._service.track_write(own.begin(wanted, context, self._render, self._service.write_seconds))
         return LATER
 
-    def _answer(self, answer: Answer) -> dict[str, object]:
+    def _render(self, answer: Answer) -> dict[str, object]:
         return self._outcome(committed(answer))
 
     def _outcome(self, outcome: Committed) -> dict[str, object]:

@@ -120,7 +120,7 @@ class StoreNeighbours:
             peer = record.beat.peer.text
             name = self.name(peer)
             node = f"node {peer} ({name!r})" if name else f"node {peer}"
-            remedy = f'add [accounts."{peer}"] with grant = "all" to the policy of every node'
+            remedy = f'set grant = "all" under [accounts."{peer}"] in the policy of every node'
             if self._is_inherited(record):
                 problems.append(
                     f"{node} lacks 'peering' in this node's policy, and stays a voter only because it was "

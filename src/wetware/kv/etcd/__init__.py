@@ -1,4 +1,4 @@
-"""The engine that keeps a store in an existing etcd cluster.
+"""The engine that stores its data in an existing etcd cluster.
 
 `address` parses `etcd://…`; `connection` handles logins and failover; `engine` implements the store on it,
 with `watches`, `restore` and `compaction`; `numbering` maps etcd's revisions to the store's versions.
