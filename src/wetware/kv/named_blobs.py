@@ -275,7 +275,7 @@ class NamedBlobs:
 
 
 def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
-    """Return the nodes that may keep a blob, voters first, and how many of them should."""
+    """Return the nodes that may store a blob, voters first, and how many of them should."""
     candidates = sorted(order(cid, peers), key=lambda peer: peer not in voters)
     wanted = max(len(voters), MORE_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else VOTERS)
     return candidates, min(wanted, len(candidates))

@@ -65,7 +65,7 @@ class Operations:
         return row, raft
 
     async def status(self) -> dict[str, Any]:
-        """Return the result of `Store.status`. It needs no quorum, and founds no store."""
+        """Return the result of `Store.status`. It needs no quorum, and creates no store."""
         neighbours, copy = self._neighbours, self._store.copy
         if copy is not None and copy.store == ETCD:
             return await self._etcd_status()

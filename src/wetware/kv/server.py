@@ -246,7 +246,7 @@ class StoreService(Generic[K]):
 
 
 class _Rule(NamedTuple):
-    """The right to read keys that begin with `prefix`, and to write them if `write` is set."""
+    """The right to read keys that start with `prefix`, and to write them if `write` is set."""
 
     prefix: str = ""
     write: bool = True

@@ -44,14 +44,14 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class LocalReplica:
-    """This node's copy.
+    """This node's replica of the store.
 
     Args:
-        data: the node's data directory; None: this node keeps no copy.
+        data: the node's data directory; None if this node holds no replica.
 
     Attributes:
-        engine: the member of the group that keeps the store; None while there is no copy.
-        guard: its history and conflicts; None without a copy, or outside a cluster.
+        engine: the replica's Raft member; None while there is no replica.
+        guard: its history and conflicts; None without a replica, or outside a cluster.
         divergences: how often a replica whose history may differ from the store's was set aside.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
     """
@@ -156,7 +156,7 @@ class LocalReplica:
             if self._directory is not None:
                 self._directory.remember(self._known_store)
         elif not stores and all(copy.store != self._known_store for copy in copies.values()):
-            # Empty replicas count too: after a start, a replica claims content until it has applied its log.
+            # Empty replicas count too: after a start, a replica reports data until it has applied its log.
             self._check_no_known_store()
 
     def _check_no_known_store(self) -> None:
@@ -185,7 +185,7 @@ class LocalReplica:
             if self.engine is None:
                 identity = self._directory.identity()
                 if identity is None:
-                    if had_replica:  # it was set aside while this call waited: do not found a second store
+                    if had_replica:  # it was set aside while this call waited: do not create a second store
                         raise BrokenError("this node is rejoining the store: try again")
                     self._check_no_known_store()
                     identity = Identity(new_store(), new_member(), founder=True)
