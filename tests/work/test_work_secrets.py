@@ -59,8 +59,9 @@ async def test_a_rotation(tmp_path):
     """The old key is dropped at once, and is not there at the next start."""
     async with started(tmp_path, OLD) as (node, cluster, kept):
         await node.secrets.set("mail", VALUE)
+        since = await node.store.revision()
         cluster.use_ring(KeyRing([NEW]))
-        async for event in kept.records(ME).watch("mail", since=0):
+        async for event in kept.records(ME).watch("mail", since=since):
             if Envelope.read(event.value).sealer == NEW.id:
                 break
     async with started(tmp_path, NEW) as (_, _, kept):
