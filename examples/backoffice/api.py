@@ -14,7 +14,7 @@ async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
         case "PUT", ["uploads", key]:
             upload = json.loads(body)
             # The key makes a retried request harmless: a key that exists adds no second job.
-            await uploads.add({key: {"csv": upload["csv"], "script": upload["script"]}})
+            await uploads.add([key], files={key: {"input.csv": upload["csv"], "script.py": upload["script"]}})
             return 202, "queued"
         case "GET", ["uploads", key]:
             result = await uploads.result(key)
@@ -22,11 +22,14 @@ async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
                 return 404, "no result yet"
             if not result["ok"]:
                 return 422, result["stderr"] or result["reason"]
-            return 200, result["value"]
+            output = result["files"].get("output.csv")
+            return (422, "the script wrote no output.csv") if output is None else (200, output)
         case "PUT", ["refunds", order]:
             amount = json.loads(body)["amount"]
-            if not isinstance(amount, int | float) or not amount > 0:
-                return 400, "the amount must be a positive number"
+            if (
+                type(amount) not in (int, float) or not 0 < amount < 1e9
+            ):  # also rejects true, NaN and infinity
+                return 400, "the amount must be a number between 0 and a billion"
             await functions.start("refund", order, amount, name=f"refund-{order}")
             return 202, "started"
         case "GET", ["refunds", order]:
@@ -39,7 +42,7 @@ async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
 
 
 async def app(scope: dict[str, Any], receive: Any, send: Any) -> None:
-    """Answer one request."""
+    """Handle one request."""
     if scope["type"] != "http":
         return
     body, more = b"", True

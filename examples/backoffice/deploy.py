@@ -9,13 +9,11 @@ import wetware
 state: Any  # a capability, which the node defines where `refund` and `report` run
 
 
-def transform(upload: dict[str, str]) -> bytes:
+def transform(_key: str) -> None:
     """Run a customer's script, which reads input.csv and writes output.csv. It has no capabilities."""
-    from pathlib import Path
+    import runpy
 
-    Path("input.csv").write_text(upload["csv"], encoding="utf-8")
-    exec(compile(upload["script"], "script.py", "exec"), {"__name__": "__main__"})  # noqa: S102 - in a sandbox
-    return Path("output.csv").read_bytes()
+    runpy.run_path("script.py", run_name="__main__")
 
 
 async def refund(order: str, amount: float) -> str:

@@ -1,8 +1,8 @@
-"""Three clients of a node want to lead; one does, and when it is gone, another.
+"""Leader election: three clients compete for a name, and another takes over when the leader disconnects.
 
     python examples/services/leader.py
 
-They agree on a name of the node's capability store: it can be claimed while nobody who lives has it.
+The name is in the node's capability store, and can be claimed whenever it has no live provider.
 """
 
 import asyncio
@@ -14,11 +14,11 @@ from wetware.schema.cluster_capnp import Signer
 from wetware.services.capstore import store_of
 
 Elections = asyncio.Queue[tuple[str, asyncio.Future[None]]]
-"""Who leads, and what tells him to go."""
+"""Each elected leader's name, with a future that makes it step down."""
 
 
 class Leader(Signer.Server):
-    """What a leader offers to the others."""
+    """The capability that a leader offers to the other clients."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -28,7 +28,7 @@ class Leader(Signer.Server):
 
 
 async def candidate(name: str, address: Address, elected: Elections) -> None:
-    """Lead until told to go; whoever does not lead watches the one who does."""
+    """Watch the current leader until this client is elected, then lead until it is asked to step down."""
     async with wetware.connect([address]) as client:
         store = store_of(client.session)
         while await store.compare_and_set("leader", Leader(name)) is None:

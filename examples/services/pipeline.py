@@ -1,8 +1,8 @@
-"""Jobs for workers over a channel; one worker dies with a job in its hands, which another one does.
+"""Distribute jobs over a channel. One worker dies while it holds a job, which is redelivered to another.
 
     python examples/services/pipeline.py
 
-The node keeps the channels under names of its capability store.
+The workers find the channels by name in the node's capability store.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ JOBS = 20
 
 
 async def worker(address: Address) -> None:
-    """Do jobs until there are none."""
+    """Process jobs until the channel is closed."""
     async with wetware.connect([address]) as client:
         store = store_of(client.session)
         jobs = Channel(await store.get("jobs", Chan), str)
@@ -27,7 +27,7 @@ async def worker(address: Address) -> None:
 
 
 async def short_lived(address: Address) -> str:
-    """Take a job, and go before it can be acknowledged."""
+    """Take a job, and disconnect without acknowledging it."""
     async with wetware.connect([address]) as client:
         jobs = await store_of(client.session).get("jobs", Chan)
         taken = await jobs.take()

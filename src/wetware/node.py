@@ -462,7 +462,7 @@ class Node(WorkMethods):
     def _work_access(self) -> NodeAccess:
         from wetware.work.access import NodeAccess
 
-        return NodeAccess(self.features.kv.store.service, self.blobs)
+        return NodeAccess(self.features.kv.store.service, self.blobs, self.features.work.refusal)
 
     @property
     def secrets(self) -> Secrets:

@@ -21,8 +21,11 @@ ROWS = {"7": {"id": "7", "name": "Zoë"}}
         ("a.CSV", "id;name\r\n7;Zoë\r\n;\r\n".encode("utf-8-sig"), ROWS),
         ("a.jsonl", json.dumps(ROWS["7"]).encode(), ROWS),
         ("a.json", json.dumps(ROWS).encode(), ROWS),
+        ("excel.csv", "sep=;\r\nid;name\r\n7;Zoë\r\n\x1a".encode(), ROWS),
+        ("long.csv", b"id,text\n7," + b"x" * 200_000, {"7": {"id": "7", "text": "x" * 200_000}}),
         ("empty.csv", b"", {}),
     ],
+    ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_items_are_read_from_common_file_formats(name, content, items):
     assert read_items(content, name, None, None) == items
@@ -30,7 +33,15 @@ def test_items_are_read_from_common_file_formats(name, content, items):
 
 @pytest.mark.parametrize(
     ("content", "problem"),
-    [(b"a,b\n1,2\n1,3", "have the key '1'"), (b"a\n1,2", "more fields"), (b"a\n\xe9", "save it as UTF-8")],
+    [
+        (b"a,b\n1,2\n1,3", "have the key '1'"),
+        (b"a\n1,2", "more fields"),
+        (b"a\n\xe9", "save it as UTF-8"),
+        (b'id,name\n1,a\n2,"open\n3,b\n', "line 3 .* not valid CSV"),
+        (b"id,name,name\n1,a,b", "several columns called 'name'"),
+        (b"id,,\n1,a,b", "unnamed columns"),
+        (b"PK\x03\x04", "save it as CSV"),
+    ],
 )
 def test_unusable_item_file_names_the_cause(content, problem):
     with pytest.raises(LocalError, match=problem):
@@ -49,7 +60,7 @@ def test_running_job_finishes_when_its_node_stops(fleet):
     job("schedule", "q", "nightly", "--cron", "@yearly")
     assert job("add", "q", "--from", "-", stdin=b"ada\nbob\n") == {"added": 2, "existing": 0}
     job("cancel", "q", "bob")
-    job("use", "q", str(program), "--max-attempts", "1")
+    job("use", "q", str(program), "--max-attempts", "1", "--capability", "state=store:app/")
     while job("show", "q", "ada")["state"] == "waiting":
         time.sleep(0.1)
     fleet.ww("stop", "--all", "--timeout", "1m", code=0)

@@ -59,6 +59,6 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     assert b"not today" in failed.stderr
     until(lambda: service(fleet, "waiters")["ready"] == 3)
     fleet.ww("service", "run", "broken", "--detach", str(broken), code=0)
-    until(lambda: b"service broken: copy 0 has ended" in fleet.ww("ps", code=0).stderr)
+    until(lambda: b"service broken: replica 0 has exited" in fleet.ww("ps", code=0).stderr)
     assert b"nobody" in fleet.ww("service", "rm", "waiters", "broken", "nobody", code=127).stderr
     until(lambda: not json.loads(fleet.ww("ps", "--json", code=0).stdout)["processes"])

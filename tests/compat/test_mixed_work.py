@@ -66,7 +66,7 @@ async def test_both_versions_run_jobs_and_resume_each_others_functions(version, 
         leaving.event("joined", peer=staying.peer)
         output = await asyncio.to_thread(run_program, envs[entry], "mixed_work.py", leaving.address)
         assert {tuple(value) for value in json.loads(output)} == {("old", "sesame"), ("new", "sesame")}
-        # Old clients cannot list a function that a current node has marked, so the current client waits.
+        # Old clients show every marked function as running, so the current client waits for the suspension.
         async with client_of(staying, tmp_path) as client:
             while any([each.state == "running" async for each in client.functions.states()]):  # noqa: ASYNC110
                 await asyncio.sleep(0.1)

@@ -84,6 +84,9 @@ def test_application_survives_the_loss_of_a_node(cluster):
     python(cluster, "-c", HAS_THREE_VOTERS)
     for order, amount in (("small", 20), ("large", 300), ("fraud", 900)):
         assert request(f"{addresses[0]}/refunds/{order}", {"amount": amount}) == "started"
+    for amount in (True, float("inf"), "5"):
+        with pytest.raises(AssertionError, match="must be a number"):
+            request(f"{addresses[0]}/refunds/odd", {"amount": amount})
     until(
         lambda: (
             [each["state"] for each in ask("function", "ls")["functions"]] == ["waiting", "waiting", "done"]
@@ -119,3 +122,10 @@ def test_application_survives_the_loss_of_a_node(cluster):
     assert ask("function", "show", "cancelled", "--wait")["reason"]["text"] == "killed"
     cluster.ww("function", "rm", "answered", code=0)
     cluster.ww("function", "show", "answered", code=127)
+    cluster.ww("function", "register", "--memory", "200MiB", "--env", "A=1", source, code=0)
+    cluster.ww("function", "start", "--name", "registered", "twice", "3", code=0)
+    cluster.ww("function", "answer", "registered/1", "5", code=0)
+    shown = ask("function", "show", "registered", "--wait")
+    assert (shown["value"], shown["attempts"][-1]["error"]) == (15, "")
+    for code in (0, 127):
+        cluster.ww("function", "register", "--remove", "twice", code=code)

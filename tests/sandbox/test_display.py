@@ -96,7 +96,7 @@ def test_job_result_stores_display_output():
     assert results.unpack(kept)["display"] == list(shown)
     assert b'"form":1' in results.pack(Exited(0), 1, begun=1)  # which earlier versions can read
     large = results.unpack(
-        results.pack(Exited(0), 1, begun=1, value="a", display=[{"a": "b" * results.VALUE}])
+        results.pack(Exited(0), 1, begun=1, value="a", display=[{"a": "b" * results.MAX_INLINE_BYTES}])
     )
     assert (large["reason"].which, large["value"], "display" in large) == ("value", "a", False)
     with pytest.raises(LocalError, match="a later version"):

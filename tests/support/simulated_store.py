@@ -2,7 +2,7 @@
 
 import asyncio
 
-from wetware.errors import BrokenError, OutcomeUnknownError
+from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
 from wetware.kv.core.keyspace import Keyspace
 
 
@@ -13,11 +13,12 @@ class SimulatedStore:
         written: the keys that were written, in order.
         leases: the leases that have not ended.
         cut: whether nobody reaches the store this way.
+        full: whether the disk is full, so that only deletions succeed.
     """
 
     def __init__(self, chance, trouble, keyspace=None):
         self.keyspace, self.written, self.leases = Keyspace() if keyspace is None else keyspace, [], set()
-        self.cut = False
+        self.cut = self.full = False
         self._chance, self._trouble = chance, trouble
         self._changed = [asyncio.Event()]
 
@@ -47,6 +48,8 @@ class SimulatedStore:
 
     async def commit(self, transaction):
         await self._wait()
+        if self.full and transaction.puts:
+            raise LimitError("the disk is full", limit="store")
         committed = self.keyspace.commit(transaction)
         if committed:
             self.written += transaction.puts

@@ -1,4 +1,4 @@
-"""Functions that wait, on a cluster of one node, from their beginning to their end."""
+"""Durable functions on a single-node cluster."""
 
 import asyncio
 import contextlib
@@ -32,9 +32,9 @@ async def refund(orders):
     print("begun")
     counts = []
     for order in orders:
-        approval = expect(f"approval of {order}")  # noqa: F821 - functions have it
+        approval = expect(f"approval of {order}")  # noqa: F821 - a built-in of functions
         if await approval:
-            counts.append(await shop.pay(order))  # noqa: F821 - it is handed over
+            counts.append(await shop.pay(order))  # noqa: F821 - a granted capability
     return counts
 
 
@@ -58,7 +58,7 @@ async def node(tmp_path):
 
 
 async def _state(functions, name, ready):
-    """The state of a function, once that is ready."""
+    """Wait until a function's state meets a condition, and return that state."""
     while True:
         async for state in functions.states():
             if state.name == name and ready(state):
@@ -66,11 +66,11 @@ async def _state(functions, name, ready):
         await asyncio.sleep(0.02)
 
 
-async def test_the_life_of_a_function(node):
+async def test_function_is_suspended_at_each_wait_and_resumes_with_the_answer(node):
     shop, functions = Shop(), node.functions
     await node.cap_store.set("cluster/shop", wetware.exported(shop))
     given = {"capabilities": {"shop": "cluster/shop"}, "limits": {"memory": "200MiB"}}
-    for _ in range(2):  # the second time, it is there
+    for _ in range(2):  # the second start changes nothing
         assert await functions.start(refund, ["tea", "gold", "tea"], name="april", **given) == "april"
     with pytest.raises(LocalError, match="another name"):
         await functions.start(refund, [], name="april")
@@ -78,14 +78,14 @@ async def test_the_life_of_a_function(node):
         state = await _state(functions, "april", lambda state: state.asks)
         assert [address.split("/")[::2] for address in state.asks] == [["april", str(number)]]
         assert state.lines == ("line 6 of refund: if await approval:",)
-        while node.ps():  # noqa: ASYNC110 - its process ends, and nobody tells that here
+        while node.ps():  # noqa: ASYNC110 - there is no event for the end of its process
             await asyncio.sleep(0.02)
         await functions.answer(f"april/{number}", answer)
         with pytest.raises(LocalError, match="no function expects"):
             await functions.answer(f"april/{number}", answer)
     result = await functions.wait("april")
     assert (result.value, result.stdout, result.ok) == ([1, 2], "begun\n", True)
-    assert list(shop.paid.values()) == ["tea", "tea"]  # two calls, with two numbers
+    assert list(shop.paid.values()) == ["tea", "tea"]  # two calls with different idempotency keys
     await functions.remove("april")
     with pytest.raises(LocalError, match="no function"):
         await functions.wait("april")
@@ -187,6 +187,9 @@ async def test_result_has_the_outputs_of_all_turns_and_states_are_released(node)
     result = await functions.wait("f")
     assert (len(result.value), list(result.display)) == (300_000, [{"image/svg+xml": "<svg/>"}])
     assert result.files == {"first.txt": b"1", "empty.txt": b""}
+    assert [(each.number, each.error) for each in result.attempts] == [(1, ""), (2, ""), (3, "")]
+    assert all(each.node and each.ended for each in result.attempts)
+    assert [done.attempts async for done in functions.results()] == [result.attempts]
     store = (await node.sessions._blobs.opened()).store
     while any(store.pin_name(cid) for cid in store.cids() if cid.hex in store.sessions()):  # noqa: ASYNC110
         await asyncio.sleep(0.02)
@@ -219,6 +222,7 @@ async def test_turn_that_cannot_be_saved_runs_once_and_cancel_runs_finally(node,
     assert await functions.cancel("f", "unknown") == 1
     result = await functions.wait("f")
     assert (result.stdout, result.reason) == ("reserved\nanswered\nreleased\n", Killed())
+    assert result.attempts[-1].error.startswith("killed")
 
 
 async def test_refused_function_says_why_and_can_be_cancelled(node):
@@ -230,10 +234,10 @@ async def test_refused_function_says_why_and_can_be_cancelled(node):
 
 
 @pytest.mark.slow
-async def test_what_waits_otherwise(node):
+async def test_function_that_cannot_be_suspended_reports_its_line(node):
     functions = node.functions
     await functions.start(stuck, name="stuck")
-    assert "can never come: line 4 of stuck: await asyncio.Event().wait()" in str(
+    assert "expects no answer: line 4 of stuck: await asyncio.Event().wait()" in str(
         (await functions.wait("stuck")).reason
     )
     await functions.start(napping, name="nap")
@@ -245,3 +249,52 @@ async def test_what_waits_otherwise(node):
     await functions.remove("again")
     while node.ps():  # noqa: ASYNC110 - as above
         await asyncio.sleep(0.02)
+
+
+CHANGING = """
+async def pay():
+    amount = await shop.amount()
+    approved = bool(await approve("ada", f"pay {amount}?"))
+    await expect("the receipt")
+    return amount, approved
+"""
+
+
+@pytest.mark.slow
+async def test_repeated_turn_asks_again_if_its_question_has_changed(node, monkeypatch):
+    functions, amounts = node.functions, [99999, 150, 150]
+    records = Store(node.guests.store.service.own(""))
+    questions = FunctionQuestions(lambda: records)
+
+    class Prices:
+        def amount(self):
+            return amounts.pop()
+
+    async def full(*_arguments):
+        raise LimitError("the disk is nearly full")
+
+    async def lose_the_node():
+        left = len(amounts)
+        await records.delete(*[item.key async for item in records.items("holder/")])
+        await _state(functions, "f", lambda _: len(amounts) < left)
+
+    async def asked(text):
+        await _state(functions, "f", lambda state: ("ada", text) in (state.asks or {}).values())
+        return (await questions.list())[0].id
+
+    monkeypatch.setattr(Session, "offered", full)  # so that every attempt starts from the beginning
+    await node.cap_store.set("cluster/shop", wetware.exported(Prices()))
+    await functions.start(CHANGING, name="f", capabilities={"shop": "cluster/shop"})
+    first = await asked("pay 150?")
+    assert await questions.answer(first, True)
+    await _state(functions, "f", lambda state: "receipt" in str(state.asks))
+    await lose_the_node()  # the same question keeps its answer
+    await lose_the_node()
+    second = await asked("pay 99999?")
+    assert not await questions.answer(first, True)
+    assert await questions.answer(second, False)
+    await _state(functions, "f", lambda state: "receipt" in str(state.asks))
+    await functions.answer("f/2")
+    result = await functions.wait("f")
+    assert result.value == [99999, False]
+    assert ["lost with node" in each.error for each in result.attempts] == [True, True, False]

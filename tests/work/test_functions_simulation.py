@@ -1,4 +1,4 @@
-"""Functions that wait on a cluster, in virtual time: nodes die between saving, writing and answering."""
+"""Durable functions on a simulated cluster whose nodes die between saving, committing and answering."""
 
 import asyncio
 import contextlib
@@ -11,7 +11,7 @@ import virtual_time
 from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
-from wetware.errors import BrokenError, LimitError
+from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.kv.client import Store
 from wetware.kv.own_records import OwnRecords
 from wetware.kv.server import StoreService
@@ -19,7 +19,7 @@ from wetware.process.reasons import Exited
 from wetware.sandbox.result import Result
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import NodeAccess
-from wetware.work.core.functions import ENDED, number_of
+from wetware.work.core.functions import ENDED, idempotency_key_of
 from wetware.work.core.records import Place
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
@@ -31,20 +31,22 @@ from wetware.work.node.worker import Worker
 NODES = 3
 FUNCTIONS = 6
 WAITS = 4
+EXPECTED_STEP = 3
+"""The step that waits for a program instead of a person. Its answer may arrive at any time."""
 
 
 class Cluster:
-    """What outlives the nodes: saved sessions, and what the functions have done to the world."""
+    """The state that outlives the nodes: saved sessions, and the functions' side effects."""
 
     def __init__(self, chance):
         self.chance = chance
-        self.saved = {}  # by the CID: the number of the turn, the name, the step and the answers so far
-        self.done = {}  # by the number of the call, what was done
+        self.saved = {}  # by CID: the turn number, the name, the step and the answers so far
+        self.done = {}  # the side effects, by idempotency key
         self.calls = Counter()
 
 
 class Session:
-    """A function in its process: it pays, and waits for a time and for an answer by turns."""
+    """A fake interpreter. Its function pays at each step, and waits alternately for an answer and a timer."""
 
     def __init__(self, cluster, start):
         self.cluster, self.start = cluster, start
@@ -59,10 +61,10 @@ class Session:
     async def __aexit__(self, *_error):
         pass
 
-    async def run(self, source, *, values=None, timeout):  # noqa: ASYNC109 - as of `Interpreter`
+    async def run(self, source, *, values=None, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
         await asyncio.sleep(self.cluster.chance.expovariate(20))
         values = values or {}
-        if source == function_turn.LAST:
+        if source == function_turn.RESULT_SNIPPET:
             return _result(list(self.got))
         if "__arguments" in values:
             [self.name] = values["__arguments"]
@@ -70,7 +72,7 @@ class Session:
         moved = "__arguments" in values
         if (
             self.step % 2 and str(self.step) in answers
-        ):  # it has waited for an answer, with the number of its step
+        ):  # it was waiting for the answer whose number is its step
             self.got = (*self.got, answers[str(self.step)])
             moved = True
         elif not self.step % 2 and self.step and self.cluster.now() >= self.until():
@@ -81,7 +83,8 @@ class Session:
             await asyncio.sleep(self.cluster.chance.expovariate(20))
         if self.step > WAITS:
             return _result({"done": True})
-        asks = {str(self.step): ["ada", f"{self.name} {self.step}"]} if self.step % 2 else {}
+        person = "" if self.step == EXPECTED_STEP else "ada"
+        asks = {str(self.step): [person, f"{self.name} {self.step}"]} if self.step % 2 else {}
         until = None if asks else self.until()
         return _result({"until": until, "asks": asks, "rests": True, "stays": [], "lines": ["line 1"]})
 
@@ -90,7 +93,7 @@ class Session:
 
     def pay(self):
         place = Place("work/ada/functions/", "function/", self.name)
-        number = number_of(place, self.turn, "shop", "pay", str(self.step).encode(), 0)
+        number = idempotency_key_of(place, self.turn, "shop", "pay", str(self.step).encode(), 0)
         self.cluster.calls[self.name, self.step] += 1
         assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
 
@@ -124,8 +127,13 @@ async def history(seed, monkeypatch):
     clock = SimpleNamespace(time=cluster.now)
     for module in (function_turn, function_runner, worker_module):
         monkeypatch.setattr(module, "time", clock)
-    monkeypatch.setattr(function_runner, "TRIES", 1000)
-    monkeypatch.setattr(function_turn, "AccountNode", lambda *_: None)
+    monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_TURN", 1000)
+
+    async def succeed(*_arguments):
+        pass
+
+    monkeypatch.setattr(function_turn, "AccountNode", lambda *_: SimpleNamespace(find=succeed))
+    monkeypatch.setattr(function_turn, "probe_capacity", succeed)
     monkeypatch.setattr(function_turn, "Session", lambda _node, _idle, _spec, start: Session(cluster, start))
 
     async def release(cid, _account):
@@ -147,7 +155,7 @@ async def history(seed, monkeypatch):
         while True:
             await asyncio.sleep(chance.expovariate(4))
             which = chance.randrange(NODES)
-            if chance.random() < 0.5 and engine.leases:  # taken for dead, while it lives
+            if chance.random() < 0.5 and engine.leases:  # presumed dead while it is alive
                 await engine.end([chance.choice(sorted(engine.leases))])
             else:
                 nodes[which].cancel()
@@ -173,23 +181,32 @@ async def history(seed, monkeypatch):
     names = [f"f{number}" for number in range(FUNCTIONS)]
     for name in names:
         await _until_done(functions.start, refund, name, name=name)
+
+    async def answer_early(name):
+        await asyncio.sleep(chance.choice([0, chance.expovariate(0.2)]))
+        answered[f"{name} {EXPECTED_STEP}"] = {name}
+        with contextlib.suppress(LocalError):  # the retry of an answer whose response was lost
+            await _until_done(functions.answer, f"{name}/{EXPECTED_STEP}", name)
+
     async with asyncio.timeout(36000):
+        await asyncio.gather(*map(answer_early, names))
         results = {name: await _until_done(functions.wait, name) for name in names}
     for task in (*others, *nodes):
         task.cancel()
     await asyncio.wait([*others, *nodes])
     for name, result in results.items():
         assert result.ok, result
+        assert (result.attempts[-1].error, result.attempts[-1].ended is None) == ("", False)
         expected = [answered[f"{name} {step}"] for step in range(1, WAITS + 1, 2)]
         assert len(result.value) == len(expected)
         assert all(said in given for said, given in zip(result.value, expected, strict=True))
-    # whoever drops the numbers that he knows has done each thing once
+    # A receiver that deduplicates by idempotency key sees each side effect exactly once.
     assert Counter(cluster.done.values()) == dict.fromkeys(cluster.calls, 1)
     assert cluster.calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
     written = Counter(key for key in engine.written if f"/{ENDED}" in key)
-    assert set(written.values()) == {1}, "a result was written over another"
+    assert set(written.values()) == {1}, "a result was overwritten"
     assert not [key for key in engine.keyspace.page("\0work/", "", 1000)[0] if "/answer/" in key.key]
-    return cluster.calls
+    return cluster.calls, sum("/early/" in key for key in engine.written)
 
 
 async def refund(name):
@@ -205,11 +222,12 @@ async def _until_done(function, *arguments, **named):
 
 
 def test_no_function_and_no_answer_is_lost(monkeypatch):
-    calls = virtual_time.run(history(1, monkeypatch))
-    assert max(calls.values()) > 1  # some turns were done again
+    calls, early_answers = virtual_time.run(history(1, monkeypatch))
+    assert early_answers
+    assert max(calls.values()) > 1  # some turns were repeated
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 300))
-def test_many_clusters(seed, monkeypatch):
+def test_no_function_and_no_answer_is_lost_with_many_seeds(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

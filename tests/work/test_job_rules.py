@@ -1,7 +1,6 @@
 """Jobs on a simulated store: validation, refusals, order, attempts, cancelling and fairness."""
 
 import asyncio
-import contextlib
 import datetime as dt
 import random
 from functools import partial, wraps
@@ -9,8 +8,6 @@ from types import SimpleNamespace
 
 import pytest
 import virtual_time
-from hypothesis import given, settings
-from hypothesis import strategies as st
 from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
@@ -34,7 +31,7 @@ from wetware.work.node.worker import Worker
 
 
 class Policy:
-    """Stands for `Admission`."""
+    """A stand-in for `Admission`."""
 
     def __init__(self):
         self.denied = set()
@@ -67,9 +64,12 @@ class World:
         self.tasks.append(asyncio.create_task(node.run()))
         return node
 
-    async def run(self, _node, _use, item):
+    async def check_capacity(self, _node=None, _use=None):
         if self.full:
             raise LimitError("too many processes")
+
+    async def run(self, _node, _use, item):
+        await self.check_capacity()
         self.running += 1
         try:
             await asyncio.sleep(abs(item))
@@ -85,6 +85,7 @@ def simulate(scenario):
         world, loop = World(), asyncio.get_running_loop()
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(job_runner, "_run", world.run)
+            patch.setattr(job_runner, "_run_nothing", world.check_capacity)
             for module in (job_runner, timer_runners, task_runner, worker, jobs_module):
                 patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
             try:
@@ -132,12 +133,15 @@ async def test_refused_job_waits_with_a_reason_and_causes_no_writes(world):
 
 
 @simulated
-async def test_lack_of_capacity_is_no_attempt(world):
+async def test_lack_of_capacity_causes_no_writes_and_does_not_count_as_an_attempt(world):
     jobs, world.full = world.queue(), True
     world.node()
     await jobs.use("1")
     await jobs.add({"a": 0})
-    await asyncio.sleep(20)
+    await asyncio.sleep(2)
+    writes = len(world.store.written)
+    await asyncio.sleep(300)
+    assert len(world.store.written) == writes
     assert [each.reason for each in await jobs.waiting()] == ["too many processes"]
     world.full = False
     assert [(done.ok, len(done.attempts)) async for done in jobs.results()] == [(True, 1)]
@@ -241,44 +245,33 @@ async def test_declarations_are_idempotent_and_apply_to_what_exists(world):
     assert [item.key async for item in world.records.items("work/")] == ["work/ada/q/version/1"]
 
 
-KEYS = st.sampled_from(["a", "b", "a/b", "ü", "x" * 930, "x" * 2000, "", "\ud800", 3, None])
-ODD = st.sampled_from([0, 0, 0, 1, -1, 1.5, None, "x", float("nan"), 10**400])
-CALLS = st.tuples(st.sampled_from(["add", "add", "cancel", "remove", "retry", "schedule", "use"]), KEYS, ODD)
+@simulated
+async def test_job_costs_two_transactions(world):
+    jobs = world.queue()
+    world.node()
+    await jobs.use("1")
+    revisions = []
+    for key in "ab":  # the first job also pays for the node's lease
+        await jobs.add({key: 0})
+        revisions.append(await world.records.revision())
+        await asyncio.sleep(1)
+    assert await world.records.revision() - revisions[-1] == 2
 
 
-@settings(max_examples=15, deadline=None)
-@given(st.lists(CALLS, max_size=15))
-def test_odd_calls_match_a_model_and_stop_no_other_work(calls):
-    async def scenario(world):
-        jobs, other, model = world.queue(), world.queue(account="bob"), {}
-        world.node()
-        await jobs.use("1")
-        await other.use("1")
-        await other.add({"slow": 5})
-        for name, key, odd in calls:
-            with contextlib.suppress(LocalError):
-                if name == "add":
-                    assert await jobs.add({key: 0}, priority=odd, delay="1d") == (key not in model)
-                    model.setdefault(key, "waiting")
-                elif name == "schedule":
-                    await jobs.schedule(key, 0, every="1d", priority=odd)
-                elif name == "use":
-                    await jobs.use("1", max_attempts=odd, concurrency=odd)
-                elif name == "cancel":
-                    if await jobs.cancel(key):
-                        model[key] = "failed"
-                elif name == "retry":
-                    assert await jobs.retry(key) == (model.get(key) == "failed")
-                    await asyncio.sleep(1)
-                    if model.get(key) == "failed":
-                        model[key] = "done"
-                else:
-                    await jobs.remove(key)
-                    model.pop(key, None)
-            assert await states(jobs) == model
-        assert [done.ok async for done in other.results()] == [True]
-
-    simulate(scenario)
+@simulated
+async def test_job_that_ends_on_a_full_disk_is_not_run_again(world):
+    jobs = world.queue()
+    world.node()
+    await jobs.use("1", max_attempts=3)
+    await jobs.add({"running": 5})
+    await jobs.add({"later": 0}, delay=10)
+    await asyncio.sleep(1)
+    world.store.full = True
+    await asyncio.sleep(100)
+    assert await states(jobs) == {"running": "running", "later": "waiting"}
+    world.store.full = False
+    results = {done.key: (done.ok, done.begun) async for done in jobs.results()}
+    assert results == {"running": (True, 1), "later": (True, 1)}
 
 
 @simulated
@@ -295,3 +288,21 @@ async def test_invalid_arguments_are_rejected_by_the_call(world):
         with pytest.raises(LocalError):
             await call
     assert world.store.written == []
+
+
+def test_source_with_a_likely_mistake_causes_a_warning(caplog):
+    async def scenario(world):
+        for source in ("def f(item):\n    return 5", "1 +", "def f(x): pass\nawait f(item)"):
+            await world.queue().use(source)
+
+    simulate(scenario)
+    first, second = caplog.messages
+    assert ("`f(item)`" in first, "syntax error in line 1" in second) == (True, True)
+
+
+@simulated
+async def test_state_of_a_delayed_job_has_its_start_time(world):
+    jobs = world.queue()
+    await jobs.add(["now", "next"])
+    await jobs.add(["later"], delay="1w")
+    assert [round(job.due / 1e3) async for job in jobs.states()] == [1_000_605, 0, 0]

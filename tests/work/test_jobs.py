@@ -1,4 +1,4 @@
-"""Jobs of a cluster: from what is added to each result, whatever becomes of the nodes."""
+"""Jobs on a single-node cluster, from submission to result."""
 
 import asyncio
 
@@ -17,7 +17,7 @@ CAP = 60
 
 @pytest.fixture
 async def jobs(tmp_path):
-    """A queue of a node that is alone in its cluster."""
+    """A queue on a single-node cluster."""
     where = {"ns": "jobs", "runtime": RuntimeDirectory(tmp_path / "run")}
     async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
         yield await node.jobs("sums")
@@ -32,7 +32,7 @@ def double(item):
     return 2 * item
 
 
-async def test_a_function(jobs):
+async def test_function_runs_once_for_each_distinct_key(jobs):
     await jobs.use(double)
     assert await jobs.add({str(number): number for number in range(30)}) == 30
     assert await jobs.add({"7": 0, "new": 50}) == 1
@@ -47,7 +47,7 @@ async def test_a_function(jobs):
     assert await jobs.add({"7": 1}) == 1
 
 
-async def test_results_go_on(jobs):
+async def test_results_resume_after_a_saved_version(jobs):
     await jobs.use("item")
     await jobs.add({"a": 1, "b": 2, "c": 3})
     first = [done async for done in jobs.results()]
@@ -57,8 +57,8 @@ async def test_results_go_on(jobs):
     assert (await all_of(jobs.results(first[-1].version))).keys() == {"d"}
 
 
-async def test_what_fails_is_tried_again_and_kept(jobs, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.job_runner.AGAIN", 0.01)
+async def test_failed_job_is_retried_and_its_last_result_is_stored(jobs, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.job_runner.FIRST_RETRY_SECONDS", 0.01)
     await jobs.use("print('tried')\n1 / item", max_attempts=3)
     await jobs.add({"bad": 0, "good": 1})
     found = await all_of(jobs.results())
@@ -73,7 +73,7 @@ async def test_what_fails_is_tried_again_and_kept(jobs, monkeypatch):
     ]
 
 
-async def test_a_program(jobs, tmp_path):
+async def test_program_file_gets_the_item_as_arguments(jobs, tmp_path):
     program = tmp_path / "say.py"
     program.write_text("import sys\nprint(sys.argv[1:])\n")
     await jobs.use(str(program))
@@ -98,7 +98,7 @@ async def test_large_items_and_values_are_blobs(jobs):
     assert (await all_of(jobs.results()))["large"].value == 400_000
 
 
-async def test_schedules_and_results_that_expire(jobs):
+async def test_schedule_adds_jobs_whose_results_expire(jobs):
     await jobs.schedule("beat", "x", every=1)
     await jobs.schedule("never", cron="0 0 29 2 *", zone="Asia/Tokyo")
     assert {key: each.item for key, each in (await jobs.schedules()).items()} == {"beat": "x", "never": None}
@@ -107,12 +107,11 @@ async def test_schedules_and_results_that_expire(jobs):
         assert (done.key.startswith("beat 20"), done.value) == (True, "x")
         break
     await jobs.unschedule("beat", "never")
-    while [state async for state in jobs.states()]:  # noqa: ASYNC110 - nobody tells
+    while [state async for state in jobs.states()]:  # noqa: ASYNC110 - there is no event for it
         await asyncio.sleep(0.05)
 
 
-async def test_bounds_and_priorities(jobs):
-    """One job at a time, the most important one first."""
+async def test_highest_priority_starts_first_and_invalid_settings_are_rejected(jobs):
     await jobs.add({"low": 1, "late": 2}, priority=-1)
     await jobs.add({"high": 3}, priority=1)
     await jobs.use("item", concurrency=1, rate="100/s")
@@ -123,7 +122,7 @@ async def test_bounds_and_priorities(jobs):
         await jobs.add(["x"], delay="soon")
 
 
-async def test_what_jobs_are_not_given(jobs, tmp_path):
+async def test_arguments_that_cannot_be_stored_are_rejected(jobs, tmp_path):
     for spec in ({"capabilities": {"f": print}}, {"http": "a.test"}, {"dirs": {"/d": tmp_path}}):
         with pytest.raises(LocalError, match="when"):
             await jobs.use("1", **spec)

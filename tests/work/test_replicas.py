@@ -1,4 +1,4 @@
-"""What the holders of a service's copies do, step by step."""
+"""The steps of rolling updates, rollbacks and restarts."""
 
 from dataclasses import replace
 
@@ -9,8 +9,7 @@ def steps(service, copies, versions=2):
     return [next_step(service, copies, versions, number) for number in copies]
 
 
-def test_an_update():
-    """Each copy is replaced when those before it are ready."""
+def test_update_replaces_each_replica_once_the_previous_ones_are_ready():
     service = Service(copies=3, version=2, before=1, latest=2)
     copies = {number: Copy(version=1, ready=True) for number in range(3)}
     for number in range(3):
@@ -23,12 +22,12 @@ def test_an_update():
     assert set(steps(replace(service, before=0), copies, versions=1)) == {Step.NOTHING}
 
 
-def test_what_does_not_serve_is_updated_first():
+def test_unready_replica_is_updated_first():
     copies = {0: Copy(ready=True), 1: Copy()}
     assert steps(Service(copies=2, version=2, before=1), copies) == [Step.NOTHING, Step.REPLACE]
 
 
-def test_back():
+def test_exit_of_an_updated_replica_rolls_the_service_back():
     service = Service(copies=2, version=2, before=1, latest=2)
     copies = {0: Copy(version=2, holder=7, fence=5), 1: Copy(version=1, ready=True)}
     copies[0], service = ended(service, copies[0], "exited with 3", "no such module", 100.0, 0.2)
@@ -52,7 +51,7 @@ def test_backoff_does_not_overflow():
     assert ended(Service(), Copy(ends=5000), "", "", 100.0, 0.1)[0].due == 160.0
 
 
-def test_ends():
+def test_restart_delay_doubles_and_resets_after_a_stable_run():
     service, copy, now, waits = Service(), Copy(), 100.0, []
     for _ in range(9):
         copy, _ = ended(service, copy, "exited with 3", "", now, 0.1)

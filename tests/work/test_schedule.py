@@ -1,4 +1,4 @@
-"""The choice of jobs, step by step."""
+"""The scheduler's choice of tasks."""
 
 from wetware.work.core.records import JOB, Job, Place
 from wetware.work.core.schedule import Bounds, Schedule
@@ -24,7 +24,7 @@ def keys(choices):
     return [choice.place.key for choice in choices]
 
 
-def test_what_is_chosen():
+def test_only_due_unheld_tasks_of_known_queues_are_chosen():
     jobs = Schedule()
     jobs.put(job("no program"), Job(), 1)
     assert jobs.next(0, 9, first) == []
@@ -40,7 +40,7 @@ def test_what_is_chosen():
     assert (choice.place.key, choice.holder) == ("held", 7)
 
 
-def test_the_last_try():
+def test_task_without_attempts_left_is_chosen_to_be_failed():
     jobs = Schedule()
     jobs.use(job("").queue, Bounds(tries=2))
     jobs.put(job("a"), Job(begun=1), 1)
@@ -48,13 +48,13 @@ def test_the_last_try():
     assert [choice.last for choice in jobs.next(0, 9, first)] == [False, True]
 
 
-def test_turns():
+def test_accounts_and_queues_are_served_round_robin():
     bobs = [job(str(number), account="bob") for number in range(4)]
     jobs = schedule(*bobs, job("a"), job("b", "other"), job("c"))
     assert keys(jobs.next(0, 5, first)) == ["0", "a", "1", "b", "2"]
 
 
-def test_nodes_choose_differently():
+def test_choice_is_random_only_if_other_nodes_may_claim():
     jobs = [job(str(number)) for number in range(10)]
     alone, with_rival, exclusive = schedule(*jobs), schedule(*jobs), schedule(*jobs, at_once=1)
     with_rival.lives(8)
@@ -64,7 +64,7 @@ def test_nodes_choose_differently():
 
 
 def test_order_survives_a_restart():
-    """A node that starts lists the jobs by key, and one of them has been written again."""
+    """A starting node loads the jobs in key order, and one of them has been rewritten since it was added."""
     jobs = Schedule()
     jobs.use(job("").queue, Bounds())
     for key, created, due, version in (
@@ -88,7 +88,7 @@ def test_paused_work_is_skipped():
     assert sorted(keys(jobs.next(0, 9, first))) == ["a", "c"]
 
 
-def test_an_account_with_spare_room_starts_on_a_full_node():
+def test_account_with_spare_slots_starts_on_a_full_node():
     jobs = schedule(job("bob's", account="bob"), job("a"), job("b"))
     assert keys(jobs.next(0, 0, first, {"ada": 1, "bob": 0}.get)) == ["a"]
 
@@ -100,7 +100,7 @@ def test_a_raised_rate_applies_at_once():
     assert keys(jobs.next(0.02, 9, first)) == ["a"]
 
 
-def test_chosen_once():
+def test_task_is_not_chosen_again_until_it_is_given_back_or_changes():
     jobs = schedule(job("a"), job("b"))
     (choice,) = jobs.next(0, 1, first)
     assert keys(jobs.next(0, 9, first)) == ["b"]
@@ -111,7 +111,7 @@ def test_chosen_once():
     assert [choice.version for choice in jobs.next(0, 9, first)] == [5]
 
 
-def test_what_is_gone_is_not_chosen():
+def test_removed_tasks_and_queues_are_not_chosen():
     jobs = schedule(job("a"), job("b"), job("c", "other"))
     jobs.put(job("d"), Job(due=3.0), 9)
     jobs.remove(job("a"))
@@ -123,22 +123,22 @@ def test_what_is_gone_is_not_chosen():
     assert keys(jobs.next(9, 9, first)) == ["c"]
 
 
-def test_priorities():
+def test_higher_priority_is_chosen_first():
     jobs = schedule(job("a"), job("b"))
     jobs.put(job("urgent"), Job(priority=5), 3)
     jobs.put(job("some day"), Job(priority=-1), 4)
     assert keys(jobs.next(0, 9, first)) == ["urgent", "a", "b", "some day"]
 
 
-def test_at_once():
+def test_concurrency_limit_holds_across_nodes():
     jobs = schedule(*(job(key) for key in "abcde"), at_once=3)
     jobs.lives(7)
     jobs.put(job("a"), Job(holder=7), 6)
     jobs.turn(job("").queue, 0.0, 6)
     chosen = jobs.next(0, 9, first)
     assert (keys(chosen), {choice.turn.version for choice in chosen}) == (["b", "c"], {6})
-    assert jobs.next(0, 9, first) == []  # until the store tells of the turn
-    jobs.turn(job("").queue, 0.0, 8)  # another node was faster, with d
+    assert jobs.next(0, 9, first) == []  # until the watch delivers the `Turn` record
+    jobs.turn(job("").queue, 0.0, 8)  # another node was faster, and claimed d
     for choice in chosen:
         jobs.give_back(choice)
     jobs.put(job("d"), Job(holder=7), 8)
@@ -151,8 +151,8 @@ def test_at_once():
     assert len(jobs.next(0, 9, first)) == 3
 
 
-def test_a_rate():
-    """Ten tasks at two in a second."""
+def test_rate_limit_spaces_the_starts():
+    """Ten tasks at two per second."""
     jobs, now, begun = schedule(*(job(str(number)) for number in range(10)), rate=2.0), 100.0, []
     while len(begun) < 10:
         chosen = jobs.next(now, 9, first)
@@ -165,9 +165,9 @@ def test_a_rate():
     assert 104.3 < now < 104.6
 
 
-def test_patience():
-    """A node with one copy leaves the others to a node that has none, which does not come."""
-    copies = schedule(*(job(str(number)) for number in range(4)), patience=0.5)
+def test_node_that_is_ahead_delays_its_claims():
+    """A node with one replica yields the others to a node that has none, but never claims any."""
+    copies = schedule(*(job(str(number)) for number in range(4)), spread_delay=0.5)
     copies.me = 7
     copies.lives(7)
     copies.lives(8)

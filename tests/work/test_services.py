@@ -1,4 +1,4 @@
-"""Services of a cluster of one node, from their beginning to their end."""
+"""Services on a single-node cluster."""
 
 import asyncio
 
@@ -10,23 +10,24 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError, RemoteError
 from wetware.work.access import NodeAccess
+from wetware.work.core.replicas import Version
 from wetware.work.services import Service, services
 
 
 @pytest.fixture
 async def node(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.replica_runner.LASTS", 0.05)
-    monkeypatch.setattr("wetware.work.node.replica_runner.PATIENCE", 0.01)
-    monkeypatch.setattr("wetware.work.core.replicas.FIRST", 0.01)
+    monkeypatch.setattr("wetware.work.node.replica_runner.MIN_READY_SECONDS", 0.05)
+    monkeypatch.setattr("wetware.work.node.replica_runner.SPREAD_DELAY_SECONDS", 0.01)
+    monkeypatch.setattr("wetware.work.core.replicas.FIRST_RESTART_DELAY_SECONDS", 0.01)
     where = {"ns": "services", "runtime": RuntimeDirectory(tmp_path / "run")}
     async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
         yield node
 
 
-async def test_the_life_of_a_service(node):
+async def test_service_can_be_run_updated_scaled_and_removed(node):
     service = await node.service("sleepers")
     await service.run(SLEEP, replicas=2)
-    await service.run(SLEEP, copies=2)  # the same, by its former name
+    await service.run(SLEEP, copies=2)  # the same, with the argument's former name
     state = await service.ready()
     assert (state.ready, str(state), {copy.version for copy in state.copies}) == (2, "ready", {1})
     await service.update(EXIT_7)
@@ -45,16 +46,16 @@ async def test_the_life_of_a_service(node):
     state = await service.ready()
     assert (state.ready, state.version) == (1, 4)
     await service.remove()
-    while node.ps():  # noqa: ASYNC110 - its end is not told here
+    while node.ps():  # noqa: ASYNC110 - there is no event for its exit
         await asyncio.sleep(0.01)
     with pytest.raises(LocalError, match="no service"):
         await service.state()
 
 
-async def test_one_that_does_not_stay(node):
+async def test_state_reports_a_crash_loop_and_unmet_conditions(node):
     service = await node.service("leavers")
     await service.run(EXIT_7)
-    with pytest.raises(RemoteError, match=r"copy 0 has ended . times in a row: exited with code 7"):
+    with pytest.raises(RemoteError, match=r"replica 0 has exited . times in a row: exited with code 7"):
         await service.ready()
     access = NodeAccess(node.guests.store.service, node.blobs)
     assert [state.name for state in await services(access)] == ["leavers"]
@@ -67,9 +68,9 @@ async def test_one_that_does_not_stay(node):
 
 
 async def test_update_that_fixes_a_crash_loop_skips_the_backoff(node, monkeypatch):
-    monkeypatch.setattr("wetware.work.core.replicas.FIRST", 3600.0)
-    monkeypatch.setattr("wetware.work.core.replicas.LONGEST", 3600.0)
-    monkeypatch.setattr("wetware.work.services.TIMES", 1)
+    monkeypatch.setattr("wetware.work.core.replicas.FIRST_RESTART_DELAY_SECONDS", 3600.0)
+    monkeypatch.setattr("wetware.work.core.replicas.MAX_RESTART_DELAY_SECONDS", 3600.0)
+    monkeypatch.setattr("wetware.work.services.MAX_CONSECUTIVE_EXITS", 1)
     service = await node.service("mail")
     await service.run(EXIT_7)
     with pytest.raises(RemoteError):
@@ -103,7 +104,7 @@ async def test_revoking_an_account_ends_its_work(node):
     assert node.ps() == []
 
 
-async def test_what_copies_are_not_given(node, tmp_path):
+async def test_invalid_service_arguments_are_rejected(node, tmp_path):
     service = await node.service("none")
     for spec in (
         {"capabilities": {"f": print}},
@@ -117,3 +118,19 @@ async def test_what_copies_are_not_given(node, tmp_path):
             await service.run(SLEEP, **spec)
     with pytest.raises(LocalError, match="no service"):
         await service.scale(2)
+
+
+async def test_run_bundles_the_packages_of_a_script_header(node, tmp_path, monkeypatch):
+    fetched, program = [], tmp_path / "app.py"
+
+    def bundle(source, _report):
+        fetched.append(source)
+        return b"bundled"
+
+    monkeypatch.setattr("wetware.sandbox.packages.script_with_packages", bundle)
+    program.write_bytes(b'# /// script\n# dependencies = ["idna"]\n# ///\n')
+    service = await node.service("app")
+    await service.run(program, replicas=0)
+    assert Version.read((await service._records())["version/1"][0]).source == b"bundled"
+    await service.update(program, fetch_packages=False)
+    assert fetched == [program.read_bytes()]

@@ -1,4 +1,4 @@
-"""Services of clusters in virtual time, whose nodes die, are cut off, and are taken for dead."""
+"""Services on a simulated cluster whose nodes die, are partitioned, and are wrongly presumed dead."""
 
 import asyncio
 import contextlib
@@ -19,16 +19,16 @@ from wetware.process.reasons import Exited, Killed
 from wetware.work.access import NodeAccess
 from wetware.work.node import replica_runner, worker
 from wetware.work.node.replica_runner import CopyRunner
-from wetware.work.node.worker import SECONDS, Worker
+from wetware.work.node.worker import LEASE_SECONDS, Worker
 from wetware.work.services import Service
 
-NODES, COPIES = 4, 5
-BOUND = 10.0
-"""Seconds after the loss of a node in which all copies run again."""
+NODES, REPLICAS = 4, 5
+RECOVERY_SECONDS = 10.0
+"""The maximum seconds from the loss of a node until all replicas run again."""
 
 
 class Process:
-    """A process that tells a log of its beginning and its end."""
+    """A fake process that logs its start and its exit."""
 
     site = None
 
@@ -37,15 +37,15 @@ class Process:
         self._copy, self._fence = env["WW_COPY"], int(env["WW_FENCE"])
         self.address = f"{env['WW_FENCE']}@node"
         self._end = asyncio.get_running_loop().create_future()
-        self._tell(1)
+        self._record(1)
 
-    def _tell(self, change):
+    def _record(self, change):
         self._log.append((asyncio.get_running_loop().time(), change, self._copy, self._fence))
 
     def ended(self, reason):
         if not self._end.done():
             self._end.set_result(reason)
-            self._tell(-1)
+            self._record(-1)
 
     async def monitor(self):
         return await asyncio.shield(self._end)
@@ -58,7 +58,7 @@ class Process:
 
 
 class Node:
-    """A node: its processes are gone when it is."""
+    """A simulated node, whose processes die with it."""
 
     def __init__(self, store, chance, log):
         self.store, self._chance, self._log = store, chance, log
@@ -87,26 +87,26 @@ class Node:
 
 
 async def disturb(nodes, chance):
-    """Lose one node after the other, in all the ways there are."""
+    """Take out a random node in one of three ways, and wait for the recovery."""
     node = chance.choice(nodes)
     match chance.randrange(3):
         case 0:
             await node.die()
             await asyncio.sleep(chance.uniform(0.0, 20.0))
             node.start()
-        case 1:  # cut off: its leases end by their time, unless it comes back
+        case 1:  # partitioned: its leases expire unless it reconnects in time
             node.store.cut = True
             leases = list(node.store.leases)
             node.store._tell()
-            if (seconds := chance.uniform(1.0, 20.0)) > SECONDS:
-                await asyncio.sleep(SECONDS)
+            if (seconds := chance.uniform(1.0, 20.0)) > LEASE_SECONDS:
+                await asyncio.sleep(LEASE_SECONDS)
                 await node.store.end(leases)
-                seconds -= SECONDS
+                seconds -= LEASE_SECONDS
             await asyncio.sleep(seconds)
             node.store.cut = False
-        case 2:  # taken for dead, while it lives
+        case 2:  # presumed dead while it is alive
             await node.store.end(list(node.store.leases))
-    await asyncio.sleep(BOUND)
+    await asyncio.sleep(RECOVERY_SECONDS)
 
 
 async def history(seed, monkeypatch):
@@ -121,7 +121,7 @@ async def history(seed, monkeypatch):
     account = StoreService(lambda: store)
     account.home = "ada/1"
     service = Service(NodeAccess(account, None), "web")
-    await _until_done(service.run, b"first", replicas=COPIES)
+    await _until_done(service.run, b"first", replicas=REPLICAS)
     await _until_done(service.ready)
     began = loop.time()
     for _ in range(6):
@@ -133,33 +133,35 @@ async def history(seed, monkeypatch):
     await _until_done(service.update, b"second")
     await _settled(service)
     running = [process.program for node in nodes for process in node.processes if not process._end.done()]
-    assert running == [b"second"] * COPIES
+    assert running == [b"second"] * REPLICAS
     for program, kept in ((b"third", b"third"), (b"broken", b"third"), (b"fourth", b"fourth")):
         await _until_done(service.update, program, max_surge=1)
         async with asyncio.timeout(120):
             while not (state := await _until_done(service.state)).settled:
-                assert {copy.number for copy in state.copies if copy.state == "ready"} == set(range(COPIES))
-                assert len(state.copies) <= COPIES + 1
+                assert {copy.number for copy in state.copies if copy.state == "ready"} == set(range(REPLICAS))
+                assert len(state.copies) <= REPLICAS + 1
                 await asyncio.sleep(0.2)
         await asyncio.sleep(1)
         running = [each.program for node in nodes for each in node.processes if not each._end.done()]
-        assert running == [kept] * COPIES
+        assert running == [kept] * REPLICAS
     for node in nodes:
         await node.die()
 
 
 def check(log, began, ended):
-    """Never too many copies for longer than a lease, never too few for longer than the bound."""
+    """Assert that surplus replicas last at most one lease, and missing ones at most `RECOVERY_SECONDS`."""
     running, since, fences = 0, None, {}
     for time, change, copy, fence in [*log, (ended, 0, "", 0)]:
-        if since is not None and time > began and running != COPIES:
+        if since is not None and time > began and running != REPLICAS:
             lasted = time - max(since, began)
-            assert lasted <= (SECONDS if running > COPIES else BOUND), f"{running} copies for {lasted:.1f} s"
+            assert lasted <= (LEASE_SECONDS if running > REPLICAS else RECOVERY_SECONDS), (
+                f"{running} copies for {lasted:.1f} s"
+            )
         if change > 0:
-            assert fence > fences.get(copy, 0), "a later run of a copy had a smaller number"
+            assert fence > fences.get(copy, 0), "a fencing token decreased"
             fences[copy] = fence
         before, running = running, running + change
-        if (before > COPIES, before < COPIES) != (running > COPIES, running < COPIES):
+        if (before > REPLICAS, before < REPLICAS) != (running > REPLICAS, running < REPLICAS):
             since = time
 
 
@@ -177,11 +179,11 @@ async def _until_done(function, *arguments, **named):
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_never_too_many_and_not_too_few_for_long(seed, monkeypatch):
+def test_replica_count_recovers_after_node_failures(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 400))
-def test_many_clusters(seed, monkeypatch):
+def test_replica_count_recovers_with_many_seeds(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

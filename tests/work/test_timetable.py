@@ -1,4 +1,4 @@
-"""The times of schedules."""
+"""The run times of schedules."""
 
 import datetime as dt
 
@@ -13,37 +13,37 @@ def at(text):
 
 
 def taken(times, until):
-    """The jobs of a schedule whose nodes never sleep."""
+    """Return the jobs that a schedule adds if no run time is missed."""
     found = []
     while times.due <= at(until):
-        told, job, times = times.take(times.due)
-        found.append((told, job.item))
+        label, job, times = times.take(times.due)
+        found.append((label, job.item))
     return found
 
 
-def test_each_time_has_one_job():
+def test_each_run_time_adds_one_job():
     times = begin(Times(every=300.0, item="x"), at("2026-01-01T00:00:01Z"))
     assert taken(times, "2026-01-01T00:11Z") == [("2026-01-01T00:05:01Z", "x"), ("2026-01-01T00:10:01Z", "x")]
     times = begin(Times(cron="30 3 * * mon"), at("2026-01-01T00:00Z"))
-    assert [told for told, _ in taken(times, "2026-01-12T04:00Z")] == [
+    assert [label for label, _ in taken(times, "2026-01-12T04:00Z")] == [
         "2026-01-05T03:30:00Z",
         "2026-01-12T03:30:00Z",
     ]
 
 
 @pytest.mark.parametrize("times", [Times(every=60.0), Times(cron="* * * * *")])
-def test_missed_times(times):
+def test_only_the_last_missed_run_time_adds_a_job(times):
     times = begin(times, at("2026-01-01T00:00Z"))
-    told, _, times = times.take(at("2026-03-01T12:00:30Z"))
-    assert (told, times.due) == ("2026-03-01T12:00:00Z", at("2026-03-01T12:01Z"))
+    label, _, times = times.take(at("2026-03-01T12:00:30Z"))
+    assert (label, times.due) == ("2026-03-01T12:00:00Z", at("2026-03-01T12:01Z"))
 
 
 @pytest.mark.parametrize("line", ["30 2 * * *", "0 30 2 * * *"])
-def test_clock_changes(line):
+def test_cron_fires_once_across_daylight_saving_changes(line):
     """In Berlin, 2026-03-29 has no 2:30, and 2026-10-25 has it twice."""
     times = Times(cron=line, zone="Europe/Berlin")
     spring = taken(begin(times, at("2026-03-28T00:00Z")), "2026-03-30T12:00Z")
-    assert [told for told, _ in spring] == [
+    assert [label for label, _ in spring] == [
         "2026-03-28T01:30:00Z",
         "2026-03-29T01:00:00Z",
         "2026-03-30T00:30:00Z",
@@ -65,11 +65,11 @@ def test_aliases_and_weekend_ranges_become_standard_lines():
         (Times(), "every="),
         (Times(every=5.0, cron="* * * * *"), "every="),
         (Times(every=0.1), "a second"),
-        (Times(cron="daily"), "no cron line"),
+        (Times(cron="daily"), "invalid cron expression"),
         (Times(cron="0 0 * * *", zone="Mars/Olympus"), "time zone"),
-        (Times(cron="0 0 31 2 *"), "no cron line"),
+        (Times(cron="0 0 31 2 *"), "invalid cron expression"),
     ],
 )
-def test_what_is_no_schedule(times, why):
+def test_invalid_schedule_is_rejected(times, why):
     with pytest.raises(LocalError, match=why):
         begin(times, 0.0)

@@ -1,4 +1,4 @@
-"""Schedules on clusters in virtual time: nodes die, are cut off, lose answers, and their clocks differ."""
+"""Schedules on a simulated cluster with node failures, partitions, lost responses and clock skew."""
 
 import asyncio
 import contextlib
@@ -28,12 +28,12 @@ NODES = 3
 START = 1_800_000_000.0
 PERIODS = {"every": 20, "cron": 60}
 TROUBLE, PAUSE, CALM = 600, 300, 130
-"""Seconds of a cluster in trouble, then without a node, then in peace."""
+"""The seconds of the three phases: with faults, without any node, and without faults."""
 ahead = contextvars.ContextVar("seconds that a node's clock is ahead", default=0.0)
 
 
 async def history(seed, monkeypatch):
-    """The times for which each schedule has added a job, in the order of the writes."""
+    """Return the run times for which each schedule added a job, in write order."""
     chance, loop = random.Random(seed), asyncio.get_running_loop()
     store = SimulatedStore(chance, trouble=0.05)
     ways = [store.seen_by_one() for _ in range(NODES)]
@@ -86,19 +86,19 @@ async def history(seed, monkeypatch):
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(100, 300))]
 )
-def test_each_time_has_one_job(seed, monkeypatch):
+def test_each_run_time_adds_one_job_despite_faults(seed, monkeypatch):
     for name, times in virtual_time.run(history(seed, monkeypatch)).items():
         period = PERIODS[name]
         gaps = Counter(later - earlier for earlier, later in pairwise(times))
-        (without_nodes,) = gaps.keys() - {period}  # no time twice, none out of order, none left out
+        (without_nodes,) = gaps.keys() - {period}  # no duplicate, reordered or missing run times
         assert gaps[without_nodes] == 1
         assert abs(without_nodes - PAUSE) <= 2 * period
         assert times[0] <= START + period + 1
         assert times[-1] >= START + TROUBLE + PAUSE + CALM - 2 * period
 
 
-def test_a_clock_that_jumps_by_a_year(monkeypatch, caplog):
-    """The schedule is not moved to next year, and goes on when the clock is right again."""
+def test_clock_jump_of_a_year_pauses_schedules(monkeypatch, caplog):
+    """The schedule does not move to next year, and resumes when the clock is corrected."""
 
     async def times():
         loop, wrong = asyncio.get_running_loop(), [0.0]
@@ -121,5 +121,5 @@ def test_a_clock_that_jumps_by_a_year(monkeypatch, caplog):
 
     assert virtual_time.run(times()) == [20, 40, 80, 100, 120]
     assert "jumped ahead" in caplog.messages[0]
-    assert "begins no work" in caplog.messages[0]
+    assert "starts no work" in caplog.messages[0]
     assert "jumped back" in caplog.messages[1]

@@ -1,4 +1,4 @@
-"""Work and the programs in sandboxes: these look after it, and it calls objects by their names."""
+"""Guests that manage work through capabilities, and work that calls objects by name."""
 
 import asyncio
 
@@ -40,7 +40,7 @@ async def node(tmp_path):
         yield node
 
 
-async def test_a_program_looks_after_work(node):
+async def test_guest_manages_jobs_functions_and_services(node):
     jobs = await node.jobs("q")
     await jobs.use("1 // item")
     result = await node.run(QUEUE, capabilities={"jobs": jobs})
@@ -90,7 +90,7 @@ async def test_job_uses_durable_capabilities_and_no_more(node):
         await first.use("1", capabilities={"state": Store(state.capability)})
 
 
-async def test_what_a_program_cannot_do(node):
+async def test_guest_cannot_supply_code(node):
     given = {"jobs": await node.jobs("q"), "functions": node.functions, "web": await node.service("web")}
     for call in ("jobs.use('1', network=True)", "web.update(b'')"):
         assert (
@@ -105,16 +105,16 @@ async def test_what_a_program_cannot_do(node):
 
 async def test_a_job_waits_until_its_object_is_offered(node):
     async def order(item):
-        return await price(item)  # noqa: F821 - it is given
+        return await price(item)  # noqa: F821 - a granted capability
 
     jobs = await node.jobs("q")
     await jobs.use(order, capabilities={"price": "cluster/price"}, call_timeout=0)
     await jobs.add(["milk"])
     (impatient,) = [done async for done in jobs.results()]
-    assert "nobody offers 'cluster/price'" in impatient.stderr
+    assert "'cluster/price' has no provider" in impatient.stderr
     await jobs.use(order, capabilities={"price": "cluster/price"}, call_timeout=None)
     await jobs.add(["tea"])
-    while not node.ps():  # noqa: ASYNC110 - nobody tells
+    while not node.ps():  # noqa: ASYNC110 - there is no event for it
         await asyncio.sleep(0.01)
     await node.cap_store.set("cluster/price", exported(lambda item: f"{item}: 3"))
     assert [done.value async for done in jobs.results(impatient.version)] == ["tea: 3"]

@@ -1,4 +1,4 @@
-"""The bytes that the work of an account may hold."""
+"""The storage quota for an account's work."""
 
 import asyncio
 
@@ -15,20 +15,20 @@ from wetware.work.core.records import DONE, JOB, Place
 JOB_A, JOB_B, DONE_A = (Place("work/ada/q/", *each) for each in ((JOB, "a"), (JOB, "b"), (DONE, "a")))
 
 
-def test_nothing_is_added_beyond_the_limit():
+def test_write_over_the_quota_is_rejected_unless_it_frees_space():
     quota = WorkQuota({"ada": 100}.get)
     quota.take(JOB_A, b"x" * 60)
-    with pytest.raises(LimitError, match="may hold 100 bytes of the store, and would hold 152"):
+    with pytest.raises(LimitError, match="quota of 100 bytes: it would use 152"):
         quota.admit("ada", {str(JOB_B): b"x" * 60})
     quota.admit("ada", {str(JOB_B): b"x" * 60}, [str(JOB_A)])
     quota.admit("bob", {"work/bob/q/job/a": b"x" * 600})
     quota.take(JOB_A, b"x" * 200)
-    quota.admit("ada", {str(JOB_A): b"x" * 150})  # beyond the limit, and less than before
+    quota.admit("ada", {str(JOB_A): b"x" * 150})  # over the quota, but smaller than before
     quota.take(JOB_A, None)
     quota.admit("ada", {str(JOB_B): b"x" * 84})
 
 
-def test_results_stop_further_jobs():
+def test_results_that_fill_the_quota_stop_further_jobs():
     quota = WorkQuota({"ada": 100}.get)
     quota.take(JOB_A, b"x" * 200)
     assert quota.exceeded("ada") is None
@@ -38,10 +38,10 @@ def test_results_stop_further_jobs():
     assert quota.exceeded("ada") is None
 
 
-class TestAnAccount:
+class TestOnANode:
     pytestmark = PYTHON_GUESTS
 
-    async def test_by_its_policy(self, tmp_path):
+    async def test_policy_quota_rejects_jobs_until_results_are_removed(self, tmp_path):
         policy = Policy.parse('[login]\npolicy = "allow"\ngrant = "all"\nlimits = { jobs = "8KiB" }')
         where = {"ns": "quota", "runtime": RuntimeDirectory(tmp_path / "run")}
         async with (

@@ -1,22 +1,25 @@
-"""Records of work, as earlier and later versions read them."""
+"""The compatibility of stored records of work with earlier and later versions."""
+
+import math
 
 import pytest
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
+from wetware.work.core.functions import RUNTIME, Function, Report
 from wetware.work.core.records import JOB, PROGRAM, USE, Job, Place, Use, has_later_names
 
 STORED_USE = {"form": 1, "source": "item", "suffix": "", "spec": {"limits": {"memory": 9}}, "tries": 2}
 STORED_JOB = {"form": 1, "item": ["a", 1], "begun": 1, "holder": 7, "due": 0.0}
-"""The fields of the first version, all of which it wrote."""
+"""The fields of the first version, which wrote all of them."""
 
 
-def test_what_the_first_version_wrote():
+def test_records_of_the_first_version_are_readable():
     assert Use.read(plain_data.encode(STORED_USE)) == Use("item", spec={"limits": {"memory": 9}}, tries=2)
     assert Job.read(plain_data.encode(STORED_JOB)) == Job(item=["a", 1], begun=1, holder=7)
 
 
-def test_what_the_first_version_reads():
+def test_plain_records_use_only_fields_of_the_first_version():
     assert plain_data.decode(Job(item=3, begun=1, holder=7).content()).keys() <= STORED_JOB.keys()
     assert plain_data.decode(Use("item", tries=2).content()).keys() <= STORED_USE.keys()
     assert (Use("item").kind, Use("item", at_once=3).kind, Use("item", rate=0.5).kind) == (
@@ -26,14 +29,14 @@ def test_what_the_first_version_reads():
     )
 
 
-def test_names_that_earlier_nodes_do_not_look_up():
+def test_arguments_unknown_to_older_nodes_mark_the_record():
     assert not has_later_names({"network": True, "dirs": {}, "capabilities": {}})
     assert has_later_names({"secrets": {}})
     assert has_later_names({"capabilities": {}}, "capabilities")
     assert Use("item", named=True).kind == PROGRAM
 
 
-def test_places():
+def test_keys_are_parsed_into_places():
     place = Place("work/ada/mail/", JOB, "a/b")
     assert Place.of("work/ada/mail/job/a/b") == place
     assert (str(place), place.account) == ("work/ada/mail/job/a/b", "ada")
@@ -44,6 +47,33 @@ def test_places():
 
 
 @pytest.mark.parametrize("fields", [{"form": 2}, {"form": 1, "new": 3}, {"form": 1, "begun": "x"}, 7])
-def test_what_cannot_be_read(fields):
+def test_damaged_or_newer_record_raises(fields):
     with pytest.raises(LocalError, match="a record of work is"):
         Job.read(plain_data.encode(fields))
+
+
+@pytest.mark.parametrize("holder", [0, 7])
+def test_format_4_can_list_a_marked_function_but_never_starts_it(holder):
+    visible = {"turn": 1, "asks": {"1": ["ada", "pay?", 5.0]}, "lines": ["line 2"], "started": 4.0}
+    function = Function(
+        holder=holder, due=9.0, stays=["a call"], runtime=RUNTIME, unique=True, approvals=["1"], **visible
+    )
+    stored = plain_data.decode(function.content())
+    assert stored.keys() == {"form", "holder", "due", "stays", *visible}
+    assert (stored["holder"], stored["due"]) == (-1, math.inf)
+    assert Function.read(function.content()) == function
+
+
+def test_only_questions_to_people_that_differ_from_the_published_ones_have_changed():
+    asks = {"1": ("ada", "pay 1?"), "2": ("ada", "pay 2?"), "3": ("", "at 9:00"), "4": ("", "ok?")}
+    function = Function(runtime=RUNTIME).with_report(Report(asks), 0.0)
+    for record in (function, function.with_report(Report(), 0.0), function.suspended(Report(), 0.0, 0)):
+        repeated = {
+            **asks,
+            "2": ("ada", "pay 9?"),
+            "3": ("", "at 9:01"),
+            "4": ("ada", "ok?"),
+            "5": ("ada", ""),
+        }
+        assert Function.read(record.content()).changed_questions(Report(repeated)) == ["2", "4"]
+    assert function.suspended(Report(), 0.0, 4).closed == {}

@@ -1,4 +1,4 @@
-"""Secrets that nodes keep: who gets their values, and what the disks have of them."""
+"""Stored secrets: which work receives their values, and what is written to disk."""
 
 import asyncio
 import contextlib
@@ -14,7 +14,7 @@ from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.work.node import secret_store as kept_secrets
+from wetware.work.node import secret_store
 from wetware.work.node.secret_store import Envelope
 
 CAP = 120
@@ -35,66 +35,66 @@ async def started(folder, *keys, **more):
         yield node, cluster, node.features.work.secrets
 
 
-async def test_no_disk_has_the_value(tmp_path):
-    async with started(tmp_path, OLD) as (node, _, kept):
+async def test_value_is_stored_only_encrypted(tmp_path):
+    async with started(tmp_path, OLD) as (node, _, secrets):
         await node.secrets.set("mail", VALUE)
         assert await node.secrets.names() == ["mail"]
         assert [item async for item in node.store.items()] == []
-        record = await kept.records(ME).get("mail")
-        await kept.records("eve").put("mail", record.value)
+        record = await secrets.records(ME).get("mail")
+        await secrets.records("eve").put("mail", record.value)
         with pytest.raises(RemoteError, match="sealed"):
-            await kept.value("eve", "mail")
+            await secrets.value("eve", "mail")
     assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"horse" in path.read_bytes()]
-    async with started(tmp_path, NEW) as (_, _, kept):
+    async with started(tmp_path, NEW) as (_, _, secrets):
         with pytest.raises(RemoteError, match="a cluster key that this node does not have"):
-            await kept.value(ME, "mail")
-    async with started(tmp_path, OLD) as (node, _, kept):
-        assert await kept.value(ME, "mail") == VALUE
+            await secrets.value(ME, "mail")
+    async with started(tmp_path, OLD) as (node, _, secrets):
+        assert await secrets.value(ME, "mail") == VALUE
         await node.secrets.remove("mail")
         with pytest.raises(RemoteError, match="ww secret set mail"):
-            await kept.value(ME, "mail")
+            await secrets.value(ME, "mail")
 
 
-async def test_a_rotation(tmp_path):
-    """The old key is dropped at once, and is not there at the next start."""
-    async with started(tmp_path, OLD) as (node, cluster, kept):
+async def test_secret_survives_a_key_rotation(tmp_path):
+    """The old key is dropped at once, and is missing at the next start."""
+    async with started(tmp_path, OLD) as (node, cluster, secrets):
         await node.secrets.set("mail", VALUE)
         since = await node.store.revision()
         cluster.use_ring(KeyRing([NEW]))
-        async for event in kept.records(ME).watch("mail", since=since):
+        async for event in secrets.records(ME).watch("mail", since=since):
             if Envelope.read(event.value).sealer == NEW.id:
                 break
-    async with started(tmp_path, NEW) as (_, _, kept):
-        assert await kept.value(ME, "mail") == VALUE
+    async with started(tmp_path, NEW) as (_, _, secrets):
+        assert await secrets.value(ME, "mail") == VALUE
 
 
-async def test_a_rotation_deletes_the_blob_that_old_log_entries_open(tmp_path):
-    async with started(tmp_path, OLD) as (node, cluster, kept):
+async def test_rotation_deletes_the_blob_that_old_log_entries_could_decrypt(tmp_path):
+    async with started(tmp_path, OLD) as (node, cluster, secrets):
         for name in ("lost", "mail"):
             await node.secrets.set(name, VALUE)
-        lost, old = [Envelope.read(item.value) async for item in kept.records(ME).items()]
+        lost, old = [Envelope.read(item.value) async for item in secrets.records(ME).items()]
         store = (await node.guests.blobs.opened()).store
-        store.remove(BlobCid.parse(lost.blob))  # which must not stop the rotation of the other secret
-        assert await kept.count_sealed_with({OLD.id}) == 2
+        store.remove(BlobCid.parse(lost.blob))  # this must not stop the rotation of the other secret
+        assert await secrets.count_sealed_with({OLD.id}) == 2
         cluster.use_ring(KeyRing([NEW, OLD]))
         await until(lambda: BlobCid.parse(old.blob) not in store.cids())
-        assert await kept.count_sealed_with({OLD.id}) == 1
-        assert await kept.value(ME, "mail") == VALUE
+        assert await secrets.count_sealed_with({OLD.id}) == 1
+        assert await secrets.value(ME, "mail") == VALUE
         await node.secrets.remove("mail")
         assert store.cids() == []
 
 
-async def test_what_is_refused(tmp_path, monkeypatch):
-    monkeypatch.setattr(kept_secrets, "MOST", 1)
+async def test_invalid_secrets_and_uses_are_rejected(tmp_path, monkeypatch):
+    monkeypatch.setattr(secret_store, "MAX_SECRETS", 1)
     async with started(tmp_path, OLD) as (node, _, _):
         for name, value in (("a/b", "x"), ("", "x"), ("a", b"x"), ("a", "\0"), ("a", "\ud800")):
             with pytest.raises(LocalError):
                 await node.secrets.set(name, value)
-        with pytest.raises(LimitError, match="at most 65536 bytes"):
+        with pytest.raises(LimitError, match="maximum 65536"):
             await node.secrets.set("a", "x" * 70_000)
         await node.secrets.set("a", "1")
         await node.secrets.set("a", "2")
-        with pytest.raises(LimitError, match="at most 1 secrets"):
+        with pytest.raises(LimitError, match="maximum 1 per account"):
             await node.secrets.set("b", "1")
         jobs = await node.jobs("q")
         with pytest.raises(LocalError) as refused:
@@ -109,8 +109,8 @@ async def test_what_is_refused(tmp_path, monkeypatch):
 class TestWork:
     pytestmark = PYTHON_GUESTS
 
-    async def test_variables_and_headers(self, tmp_path):
-        """The node's own secret header stays as it is, and the account's leash holds."""
+    async def test_secrets_reach_work_as_variables_and_headers(self, tmp_path):
+        """The node's own secret header is not replaced, and the account's leash still applies."""
         leashed = Grant(everything=True, leashes={"http": {"most": 2}})
         async with WebServer({"/": "hello"}) as server:
             http = Http(server.at, secrets={server.at: {"X-Node": "of the node"}})
@@ -130,7 +130,7 @@ class TestWork:
         sent = [(asked.headers["authorization"], asked.headers["x-node"]) for asked in server.asked]
         assert sent == [(VALUE, "of the node")] * 2
 
-    async def test_an_account_without_the_grant(self, tmp_path):
+    async def test_job_of_an_account_without_the_secrets_grant_waits(self, tmp_path):
         policy = Policy("allow", Grant(frozenset({"exec", "jobs"})))
         async with started(tmp_path, OLD, policy=policy) as (node, _, _):
             await node.secrets.set("mail", VALUE)

@@ -1,4 +1,4 @@
-"""Clusters that do jobs, in virtual time: nodes die, are taken for dead, and lose answers of the store."""
+"""Jobs on a simulated cluster with node failures, lost leases, lost responses and full disks."""
 
 import asyncio
 import contextlib
@@ -43,7 +43,12 @@ async def history(seed, monkeypatch):
         reason = Exited(int(chance.random() < 0.1))
         return Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason, value=item)
 
+    async def rehearse(_node, _use):
+        if chance.random() < 0.5:
+            raise LimitError("no room", limit="processes")
+
     monkeypatch.setattr(job_runner, "_run", do)
+    monkeypatch.setattr(job_runner, "_run_nothing", rehearse)
     for module in (job_runner, worker):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
 
@@ -59,7 +64,8 @@ async def history(seed, monkeypatch):
         while True:
             await asyncio.sleep(chance.expovariate(1))
             which = chance.randrange(NODES)
-            if chance.random() < 0.5 and engine.leases:  # taken for dead, while it lives
+            engine.full = chance.random() < 0.2
+            if chance.random() < 0.5 and engine.leases:  # presumed dead while it is alive
                 await engine.end([chance.choice(sorted(engine.leases))])
             else:
                 nodes[which].cancel()
@@ -79,7 +85,7 @@ async def history(seed, monkeypatch):
         while len(found) < JOBS:
             with contextlib.suppress(BrokenError):
                 async for done in jobs.results(last):
-                    assert done.key not in found, "a result was told twice"
+                    assert done.key not in found, "a result was delivered twice"
                     found[done.key], last = done, done.version
     trouble.cancel()
     for task in nodes:
@@ -88,7 +94,7 @@ async def history(seed, monkeypatch):
     assert found.keys() == set(keys)
     assert {done.value for done in found.values() if done.ok} <= set(keys)
     written = Counter(key for key in engine.written if f"/{DONE}" in key)
-    assert set(written.values()) == {1}, "a result was written over another"
+    assert set(written.values()) == {1}, "a result was overwritten"
     return runs, found
 
 
@@ -96,18 +102,18 @@ async def _until_done(function, *arguments, **named):
     while True:
         try:
             return await function(*arguments, **named)
-        except BrokenError:
+        except (BrokenError, LimitError):
             await asyncio.sleep(0.1)
 
 
 @pytest.mark.parametrize("seed", range(4))
 def test_no_job_is_lost_and_each_has_one_result(seed, monkeypatch):
     runs, found = virtual_time.run(history(seed, monkeypatch))
-    assert sum(runs.values()) > JOBS  # some were begun again
+    assert sum(runs.values()) > JOBS  # some jobs were retried
     assert all(done.begun <= TRIES for done in found.values())
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 400))
-def test_many_clusters(seed, monkeypatch):
+def test_no_job_is_lost_with_many_seeds(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

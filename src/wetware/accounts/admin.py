@@ -11,6 +11,7 @@ import contextlib
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base import plain_data
 from wetware.cluster.core.policy import TENANTS, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
@@ -22,7 +23,7 @@ from wetware.work.core.records import WORK
 from wetware.work.node import secret_store
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Policy
@@ -42,7 +43,7 @@ _COUNTED_KEYS: Final = "held/"
 class AccountsServer(Accounts_Server):
     """The accounts of a node, as one of them may see them."""
 
-    __slots__ = ("_account", "_guests", "_monitor", "_policy", "_secrets", "_store")
+    __slots__ = ("_account", "_guests", "_monitor", "_policy", "_refusal", "_secrets", "_store")
 
     def __init__(
         self,
@@ -52,7 +53,9 @@ class AccountsServer(Accounts_Server):
         policy: Policy,
         account: PeerId,
         monitor: Callable[[], Server],
+        refusal: Callable[[str, Mapping[str, Any]], Awaitable[str]],
     ) -> None:
+        self._refusal = refusal
         self._monitor = monitor
         self._guests = guests
         self._store = store
@@ -72,6 +75,14 @@ class AccountsServer(Accounts_Server):
     async def monitor(self, *, context: Any) -> Any:
         return {"monitor": self._monitor()}
 
+    async def work_refusal(self, *, spec: Any, context: Any) -> Any:
+        self._policy.decide(self._account)
+        try:
+            arguments = dict(plain_data.decode(bytes(spec)))
+        except (ValueError, TypeError, RecursionError):
+            raise LocalError("invalid spec: send a mapping as plain data") from None
+        return {"reason": await self._refusal(str(self._account), arguments)}
+
     async def list(self, *, context: Any) -> Any:
         self._require_operator()
         usage, accounts = await self._usage(""), set(self._policy.accounts)
@@ -88,7 +99,7 @@ class AccountsServer(Accounts_Server):
             "blobs": limits.blobs,
             "store": limits.store.get(""),
             "jobs": limits.store.get("") if limits.jobs is None else limits.jobs,
-            "secrets": secret_store.MOST,
+            "secrets": secret_store.MAX_SECRETS,
         }
         return {
             "id": str(account),

@@ -44,4 +44,8 @@ class AccountsExtension(Extension):
 
         # Every account gets it for `whoami`. The other methods check the grant at each call.
         store, secrets = self._kv.store, self._work.secrets
-        return {"accounts": AccountsServer(self._guests, store, secrets, self._policy, account, monitor)}
+        return {
+            "accounts": AccountsServer(
+                self._guests, store, secrets, self._policy, account, monitor, self._work.refusal
+            )
+        }

@@ -33,6 +33,7 @@ _DURATION_UNITS = {
         ("m min mins minute minutes", 60.0),
         ("h hr hrs hour hours", 3600.0),
         ("d day days", 86400.0),
+        ("w week weeks", 7 * 86400.0),
     )
     for spelling in spellings.split()
 }

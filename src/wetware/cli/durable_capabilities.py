@@ -1,4 +1,4 @@
-"""The option `--capability` of work that outlives the command."""
+"""The `--capability` option of jobs, services and durable functions."""
 
 from __future__ import annotations
 

@@ -10,31 +10,35 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 import click
 
+from wetware.base.text import decoded
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.durable_capabilities import capabilities_given, capability_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.function_table import FunctionTable
+from wetware.cli.job import attempt_tables
 from wetware.cli.joining import client_options, connected
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Text
+from wetware.cli.work_options import read_input, source_options, source_spec
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from wetware.cluster_client import ClusterClient
 
-__all__ = ["answer", "cancel", "function", "ls", "rm", "show", "start"]
+__all__ = ["answer", "cancel", "function", "ls", "register", "rm", "show", "start"]
 
 T = TypeVar("T")
+_CONNECTION = ("peers", "ns", "cluster_key", "timeout")
 
 
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
         "start": ("wetware.cli.function", "start", "Start a function."),
+        "register": ("wetware.cli.function", "register", "Register a function, to be started by name."),
         "ls": ("wetware.cli.function", "ls", "List functions and what they wait for."),
         "show": ("wetware.cli.function", "show", "Show a function's state, output and result."),
-        "answer": ("wetware.cli.function", "answer", "Give an answer that a function expects."),
+        "answer": ("wetware.cli.function", "answer", "Send an answer that a function is waiting for."),
         "cancel": ("wetware.cli.function", "cancel", "Cancel functions, and keep their results."),
         "rm": ("wetware.cli.function", "rm", "Remove functions and their results."),
     }
@@ -55,7 +59,7 @@ class Outcome:
 
     @property
     def exit_code(self) -> int:
-        """0, whatever the state of the function is."""
+        """Always 0, regardless of the function's state."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -63,7 +67,7 @@ class Outcome:
         return self.shown
 
     def to_json(self) -> dict[str, object]:
-        """Return the facts."""
+        """Return the JSON object."""
         return self.facts
 
 
@@ -102,31 +106,53 @@ def _source(file: str) -> str:
 @click.argument("file")
 @click.argument("arguments", nargs=-1)
 @click.option("--name", default="", help="The name of this start. Repeating the same start changes nothing.")
-@click.option("--network", is_flag=True, help="Give the HTTP and connections that its node grants you.")
-@capability_option
+@source_options
 @client_options
 @json_option
-def start(
-    *,
-    file: str,
-    arguments: tuple[str, ...],
-    name: str,
-    network: bool,
-    capability: tuple[str, ...],
-    **options: Any,
-) -> Outcome:
+def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> Outcome:
     """Start the last function in FILE, or a registered function, and print the name of this start.
 
     Each of the ARGUMENTS is JSON, or else text.
     """
-    source = _source(file)
+    source, options = _source(file), {key: given.pop(key) for key in _CONNECTION}
 
     async def call(client: ClusterClient) -> str:
-        spec: Any = await capabilities_given(client, capability) | ({"network": True} if network else {})
+        spec = await source_spec(client, given)
         return await client.functions.start(source, *map(_value, arguments), name=name, **spec)
 
     started = _with_client(call, options)
     return Outcome([Text(started)], {"name": started})
+
+
+@click.command(
+    short_help="Register a function, to be started by name.", epilog="Example: ww function register refund.py"
+)
+@click.argument("file", metavar="FILE")
+@click.option("--name", default="", help="The name to register; by default the function's own.")
+@click.option("--remove", is_flag=True, help="Remove the registration whose name is given as FILE.")
+@source_options
+@client_options
+@json_option
+def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
+    """Register the last function in FILE, and print its name.
+
+    `ww function start NAME` and programs with the capability `functions` can then start it.
+    """
+    options = {key: given.pop(key) for key in _CONNECTION}
+
+    async def call(client: ClusterClient) -> Outcome:
+        if not remove:
+            source = decoded(read_input(file), file, python=True)
+            registered = await client.functions.register(
+                source, name=name, **await source_spec(client, given)
+            )
+            return Outcome([Text(registered)], {"name": registered})
+        if file not in await client.functions.registered():
+            raise CommandError(f"no function is registered as {file!r}", exit_code=ExitCode.NOT_FOUND)
+        await client.functions.unregister(file)
+        return Outcome([], {"name": file})
+
+    return _with_client(call, options)
 
 
 @click.command(short_help="List functions and what they wait for.", epilog="Example: ww function ls")
@@ -149,7 +175,7 @@ def ls(**options: Any) -> FunctionTable:
 @client_options
 @json_option
 def show(*, name: str, wait: bool, **options: Any) -> Outcome:
-    """Show what function NAME waits for or has returned, and what it has printed."""
+    """Show the state, output and return value of function NAME."""
 
     async def call(client: ClusterClient) -> Outcome:
         functions = client.functions
@@ -172,7 +198,12 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
         texts = [
             Text(text.removesuffix("\n")) for text in (stdout, stderr, value and f"value: {value}") if text
         ]
-        return Outcome([*table.blocks(), *texts], {**facts, "stdout": stdout, "stderr": stderr})
+        attempts = () if result is None else result.attempts
+        facts["attempts"] = [each._asdict() for each in attempts]
+        return Outcome(
+            [*table.blocks(), *attempt_tables(attempts), *texts],
+            {**facts, "stdout": stdout, "stderr": stderr},
+        )
 
     return _with_client(call, options)
 
@@ -187,7 +218,8 @@ def _as_json(value: object) -> object:
 
 
 @click.command(
-    short_help="Give an answer that a function expects.", epilog="Example: ww function answer april/1 12"
+    short_help="Send an answer that a function is waiting for.",
+    epilog="Example: ww function answer april/1 12",
 )
 @click.argument("address")
 @click.argument("value", default="null")
@@ -203,7 +235,7 @@ def answer(*, address: str, value: str, **options: Any) -> Outcome:
 
 
 class Cancelled(Removal):
-    """Functions that were cancelled, and those that had ended or did not exist."""
+    """Functions that were cancelled, and those that had finished or did not exist."""
 
     KEY = "cancelled"
 
@@ -215,7 +247,7 @@ class Cancelled(Removal):
 @client_options
 @json_option
 def cancel(*, names: tuple[str, ...], **options: Any) -> Cancelled:
-    """Cancel functions that have not ended. Each has ten seconds to run its `finally` blocks."""
+    """Cancel unfinished functions. Each has ten seconds to run its `finally` blocks."""
 
     async def call(client: ClusterClient) -> Cancelled:
         done = [name for name in dict.fromkeys(names) if await client.functions.cancel(name)]
@@ -235,7 +267,7 @@ class Removed(Removal):
 @client_options
 @json_option
 def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
-    """End functions at once, without cleanup, and remove their results."""
+    """Stop functions at once, without cleanup, and delete their results."""
 
     async def call(client: ClusterClient) -> Removed:
         known = {state.name async for state in client.functions.states()}

@@ -1,4 +1,4 @@
-"""The functions of an account that wait, as `ww work ls functions` shows them."""
+"""Command results for durable functions: their list, and their output so far."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class FunctionTable:
 
     @property
     def exit_code(self) -> int:
-        """0, also without a function."""
+        """Always 0, even if there are no functions."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -39,7 +39,7 @@ class FunctionTable:
         return [Table("functions", ("name", "state", "waits for", "at"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return each function."""
+        """Return the state of each function."""
         return {
             "functions": [
                 {
@@ -53,7 +53,7 @@ class FunctionTable:
 
 @dataclass(frozen=True, slots=True)
 class WrittenSoFar:
-    """The output of a function that waits."""
+    """The output of an unfinished function."""
 
     stdout: str
     stderr: str
@@ -61,7 +61,7 @@ class WrittenSoFar:
 
     @property
     def exit_code(self) -> int:
-        """0."""
+        """Always 0."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -80,4 +80,10 @@ def _waits_for(function: FunctionState) -> str:
     if function.until is not None:
         found.append(format_duration(max(0.0, function.until - time.time())))
     where = ", in its process" if function.state == "running" else ""
-    return "; ".join([*found, *(what + where for what in function.stays)])
+    return "; ".join(
+        [
+            *found,
+            *(what + where for what in function.stays),
+            *(f"warning: {each}" for each in function.warnings),
+        ]
+    )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import sys
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
@@ -19,19 +18,28 @@ from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.job_items import FORMATS, read_items
 from wetware.cli.joining import client_options, connected
-from wetware.cli.options import DURATION, environment_given, environment_options, limit_options, limits_of
+from wetware.cli.options import DURATION
 from wetware.cli.ps import created
 from wetware.cli.removal import Removal
+from wetware.cli.render import note
 from wetware.cli.results import Block, Fields, Silent, Table, Text, counted
 from wetware.cli.work import queue_argument, why_it_waits
+from wetware.cli.work_options import (
+    file_option,
+    files_given,
+    read_input,
+    secret_option,
+    source_options,
+    source_spec,
+)
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-    from wetware.work.jobs import JobResult, Jobs, JobState
+    from wetware.work.jobs import Attempt, JobResult, Jobs, JobState
 
-__all__ = ["add", "cancel", "job", "schedule", "show", "use"]
+__all__ = ["add", "attempt_tables", "cancel", "job", "schedule", "show", "use"]
 
 T = TypeVar("T")
 
@@ -44,9 +52,9 @@ class _Commands(LazyGroup):
         "add": ("wetware.cli.job", "add", "Add jobs from arguments, a file or stdin."),
         "ls": ("wetware.cli.work", "ls", "List queues, or the jobs of one."),
         "show": ("wetware.cli.job", "show", "Show a job's state, attempts and result."),
-        "logs": ("wetware.cli.work", "logs", "Show what a job has written."),
+        "logs": ("wetware.cli.work", "logs", "Show the output of a job."),
         "cancel": ("wetware.cli.job", "cancel", "Cancel waiting or running jobs."),
-        "retry": ("wetware.cli.work", "retry", "Have failed jobs done again."),
+        "retry": ("wetware.cli.work", "retry", "Retry failed jobs."),
         "rm": ("wetware.cli.work", "rm", "Remove jobs and their results."),
         "schedule": ("wetware.cli.job", "schedule", "Add a job at regular times."),
     }
@@ -65,27 +73,6 @@ def _with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], A
     return asyncio.run(run())
 
 
-def _read(name: str) -> bytes:
-    try:
-        return sys.stdin.buffer.read() if name == "-" else Path(name).read_bytes()
-    except OSError as error:
-        raise CommandError(f"cannot read {name}: {error.strerror}", exit_code=ExitCode.NOT_FOUND) from None
-
-
-def _files(paths: Sequence[str]) -> dict[str, bytes]:
-    files = {Path(path).name: _read(path) for path in paths}
-    if len(files) < len(paths):
-        raise click.UsageError("two --file options have the same file name")
-    return files
-
-
-_file_option = click.option(
-    "--file",
-    "files",
-    type=click.Path(),
-    multiple=True,
-    help="Put a file into the job's directory. Repeatable.",
-)
 _priority_option = click.option("--priority", type=int, default=0, help="Higher priorities start first.")
 
 
@@ -95,57 +82,49 @@ _priority_option = click.option("--priority", type=int, default=0, help="Higher 
 @queue_argument
 @click.argument("file", type=click.Path())
 @click.option(
-    "--max-attempts", type=click.IntRange(1), default=1, help="How often a job may start; by default once."
+    "--max-attempts",
+    type=click.IntRange(1),
+    default=1,
+    help="The maximum number of attempts for each job; by default 1.",
 )
 @click.option("--concurrency", type=click.IntRange(1), help="The maximum number of jobs that run at a time.")
 @click.option("--rate", help="The maximum rate of starts, such as 10/m.")
 @click.option("--keep", type=DURATION, help="How long results are stored; by default until removed.")
-@_file_option
-@click.option("--package", "packages", multiple=True, help="A package that may be imported. Repeatable.")
-@click.option(
-    "--secret", "secrets", metavar="VARIABLE=NAME", multiple=True, help="Pass a secret. Repeatable."
-)
-@click.option("--network", is_flag=True, help="Allow the HTTP and connections that the node grants you.")
-@environment_options
-@limit_options
+@secret_option
+@source_options
 @client_options
 @json_option
 def use(*, queue: str, file: str, **given: Any) -> Silent:
-    """Run FILE for each job of QUEUE, for at most 30 seconds unless the limits say otherwise.
+    """Set FILE as the program that runs for each job of QUEUE.
 
-    Python source finds the job's item in the variable `item`, and its last expression is the job's value. A
-    WebAssembly program gets the item as its arguments.
+    Python source reads the job's item from the variable `item`, and its last expression is the job's value. A
+    WebAssembly program gets the item as its arguments. Unlike with `ww run`, the default --deadline is 30
+    seconds.
     """
     options = {name: given.pop(name) for name in _CONNECTION}
     spec = {name: given.pop(name) for name in ("max_attempts", "concurrency", "rate", "keep")}
-    if not all("=" in each for each in given["secrets"]):
-        raise click.UsageError("--secret takes VARIABLE=NAME, such as MAIL_TOKEN=mail")
-    optional = {
-        "files": _files(given.pop("files")),
-        "packages": list(given.pop("packages")),
-        "secrets": dict(each.split("=", 1) for each in given.pop("secrets")),
-        "network": given.pop("network"),
-        "env": environment_given(given),
-        "limits": limits_of(given),
-    }
-    spec |= {name: value for name, value in optional.items() if value}
-    content = _read(file)
+    content = read_input(file)
     program = decoded(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
-    _with_queue(queue, options, lambda jobs: jobs.use(program, **spec))
+
+    async def declare() -> None:
+        async with connected(reconnect=True, **options) as client:
+            await (await client.jobs(queue)).use(program, **spec, **await source_spec(client, given))
+
+    asyncio.run(declare())
     return Silent()
 
 
 @dataclass(frozen=True, slots=True)
 class Added(Silent):
-    """The number of new jobs, and of keys that existed already."""
+    """The number of new jobs, and of keys that already existed."""
 
     added: int
     existing: int
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> Sequence[Block]:
-        """Return the numbers, in words."""
-        existing = f"; {self.existing} existed already" if self.existing else ""
+        """Return a one-line summary."""
+        existing = f"; {self.existing} already existed" if self.existing else ""
         return [Text(f"added {counted(self.added, 'job', 'jobs')}{existing}")]
 
     def to_json(self) -> dict[str, object]:
@@ -160,9 +139,14 @@ class Added(Silent):
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @click.option("--from", "source", type=click.Path(), help="Read items from a file; - is stdin.")
-@click.option("--format", "form", type=click.Choice(FORMATS), help="By default by the suffix, or else lines.")
+@click.option(
+    "--format",
+    "form",
+    type=click.Choice(FORMATS),
+    help="The input format. The default follows the file suffix; for stdin it is lines.",
+)
 @click.option("--key", "field", metavar="FIELD", help="The field with each job's key; by default the first.")
-@_file_option
+@file_option
 @_priority_option
 @click.option("--delay", type=DURATION, help="How long the jobs wait before they may start.")
 @client_options
@@ -170,21 +154,34 @@ class Added(Silent):
 def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> Added:
     """Add a job for each KEY, which is also its item, and for each item of a file."""
     if not keys and source is None:
-        raise click.UsageError("name keys, or a file with --from (- for stdin)")
+        raise click.UsageError("give job keys, or a file with --from (- for stdin)")
     items: dict[str, Any] = {key: key for key in keys}
     if source is not None:
         items |= read_items(
-            _read(source), "stdin" if source == "-" else source, given["form"], given["field"]
+            read_input(source), "stdin" if source == "-" else source, given["form"], given["field"]
         )
-    files = dict.fromkeys(items, _files(given["files"]))
+    files = dict.fromkeys(items, files_given(given["files"]))
 
     async def add_all(jobs: Jobs) -> int:
         added = await jobs.add(items, priority=given["priority"], delay=given["delay"] or 0, files=files)
         await jobs.warn_if_waiting()
+        if not await jobs.has_program():
+            note(
+                f"the queue {queue} has no program, so its jobs wait: set one with `ww job use {queue} FILE`"
+            )
         return added
 
     added = _with_queue(queue, given, add_all)
     return Added(added, len(items) - added)
+
+
+def attempt_tables(attempts: Sequence[Attempt]) -> list[Table]:
+    """Return a table of the attempts, or no table if there are none."""
+    rows = [
+        (str(number), node, created(start), format_duration(max(end - start, 0)) if end else "", error)
+        for number, node, start, end, error in attempts
+    ]
+    return [Table("attempts", ("attempt", "node", "started", "duration", "error"), rows)] if rows else []
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,15 +200,10 @@ class Shown(Silent):
             files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
             rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
             rows += [("files", files)]
-        attempts = [
-            (str(number), node, created(start), format_duration(max(end - start, 0)) if end else "", error)
-            for number, node, start, end, error in state.attempts
-        ]
-        table = Table("attempts", ("attempt", "node", "started", "duration", "error"), attempts)
-        return [Fields([row for row in rows if row[1]]), *([table] if attempts else [])]
+        return [Fields([row for row in rows if row[1]]), *attempt_tables(state.attempts)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the same; bytes in the value are `{"$bytes": BASE64}`."""
+        """Return the job as JSON. Bytes in the value become `{"$bytes": BASE64}`."""
         state, result = self.state, self.result
         value = plain_data.encode(result and result.value, large_numbers=True)
         return {
@@ -251,7 +243,7 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Shown:
 def _save(files: Mapping[str, bytes], directory: Path) -> None:
     for name, content in files.items():
         path = directory / name
-        if not path.resolve().is_relative_to(directory.resolve()):  # the job has chosen the name
+        if not path.resolve().is_relative_to(directory.resolve()):  # the name comes from untrusted code
             raise LocalError(f"the file {name!r} would be saved outside of {directory}")
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -272,7 +264,7 @@ class Cancelled(Removal):
 @client_options
 @json_option
 def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
-    """Cancel jobs that have not ended. They count as failed, and `ww job retry` adds them again."""
+    """Cancel unfinished jobs. They count as failed, and `ww job retry` adds them again."""
 
     async def cancel_all(jobs: Jobs) -> Cancelled:
         cancelled = [key for key in keys if await jobs.cancel(key)]
@@ -287,9 +279,9 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
 @queue_argument
 @click.argument("key")
 @click.argument("item", required=False)
-@click.option("--every", type=DURATION, help="The time between two jobs.")
-@click.option("--cron", default="", help="A cron line such as '0 3 * * mon-fri', or @daily.")
-@click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron line.")
+@click.option("--every", type=DURATION, help="The interval between two jobs.")
+@click.option("--cron", default="", help="A cron expression such as '0 3 * * mon-fri', or @daily.")
+@click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron expression.")
 @click.option("--skip-if-running", is_flag=True, help="Add no job while the previous one has not ended.")
 @_priority_option
 @click.option("--remove", is_flag=True, help="Remove the schedule.")

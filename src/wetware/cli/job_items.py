@@ -5,6 +5,8 @@ from __future__ import annotations
 import csv
 import io
 import json
+import re
+from itertools import zip_longest
 from typing import Any, Final
 
 from wetware.base.text import decoded
@@ -13,6 +15,7 @@ from wetware.errors import LocalError
 __all__ = ["FORMATS", "read_items"]
 
 FORMATS: Final = ("lines", "json", "jsonl", "csv")
+_SPREADSHEET_SIGNATURES: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 
 
 def read_items(content: bytes, name: str, form: str | None, key: str | None) -> dict[str, Any]:
@@ -24,7 +27,10 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
         form: one of `FORMATS`.
         key: the field that holds the job's key; by default the first one.
     """
-    text, suffix = decoded(content, name), name.rpartition(".")[2].lower()
+    if content.startswith(_SPREADSHEET_SIGNATURES):
+        raise LocalError(f"{name} is a spreadsheet or an archive: save it as CSV")
+    # Some DOS programs end a file with Ctrl-Z.
+    text, suffix = decoded(content, name).removesuffix("\x1a"), name.rpartition(".")[2].lower()
     form = form or {"ndjson": "jsonl", "tsv": "csv"}.get(suffix, suffix)
     lines = [(number, line.strip()) for number, line in enumerate(text.split("\n"), 1) if line.strip()]
     rows: Any = [line for _, line in lines]
@@ -56,15 +62,34 @@ def _json(text: str, name: str) -> Any:
 
 
 def _csv(text: str, name: str) -> list[dict[str, str]]:
-    # Spreadsheets separate with semicolons in locales that have a decimal comma.
-    reader = csv.DictReader(io.StringIO(text), delimiter=max(",;\t", key=text.partition("\n")[0].count))
-    rows = []
+    first, _, rest = text.partition("\n")
+    if declared := re.fullmatch(r'"?sep=(.)"?', first, re.IGNORECASE):  # Excel's hint
+        delimiter, text = declared[1], f"\n{rest}"
+    else:  # spreadsheets use semicolons in locales that have a decimal comma
+        delimiter = max(",;\t", key=first.count)
+    csv.field_size_limit(max(len(text), csv.field_size_limit()))
+    # Without `strict`, an unclosed quote would swallow all further rows.
+    reader = csv.reader(io.StringIO(text), delimiter=delimiter, strict=True)
+    header: list[str] = []
+    rows, line = [], 1
     try:
-        for row in reader:
-            if None in row:
-                raise LocalError(f"line {reader.line_num} of {name} has more fields than the header")
-            if any(row.values()):
+        for fields in reader:
+            if any(fields) and not header:
+                header = fields
+                if repeated := [each for each in header if each and header.count(each) > 1]:
+                    raise LocalError(f"{name} has several columns called {repeated[0]!r}: rename them")
+            elif any(fields):
+                if len(fields) > len(header):
+                    raise LocalError(f"line {line} of {name} has more fields than the header")
+                if sum(bool(value) for column, value in zip(header, fields, strict=False) if not column) > 1:
+                    raise LocalError(
+                        f"line {line} of {name} has values in several unnamed columns: name them"
+                    )
+                row: dict[str, Any] = {}
+                for column, value in zip_longest(header, fields):
+                    row[column] = row.get(column) or value
                 rows.append(row)
+            line = reader.line_num + 1
     except csv.Error as error:
-        raise LocalError(f"line {reader.line_num} of {name} is not valid CSV: {error}") from None
+        raise LocalError(f"line {line} of {name} is not valid CSV: {error}; check its quotes") from None
     return rows

@@ -1,4 +1,4 @@
-"""Programs by CID in place of a file: they come from a node of the cluster that keeps them."""
+"""Lets commands take a program's CID in place of a file, and fetches the program from a node's cache."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ if TYPE_CHECKING:
 
 __all__ = ["cid_of", "fetch", "find_holder"]
 
-_SHORTEST = 60
-"""The fewest characters of a program's CID. Hardly a file name is as long without a dot or a slash."""
+_MIN_CID_LENGTH = 60
+"""The minimum length of a program's CID. Few file names are this long without a dot or a slash."""
 
 
 def cid_of(file: str) -> Cid | None:
-    """The CID that was given in place of a file; None where a file is meant.
+    """Return the CID that was given in place of a file, or None if the argument is a file name.
 
     Raises:
-        click.UsageError: the text begins like a CID, but is invalid.
+        click.UsageError: the text looks like a CID, but is invalid.
     """
-    if len(file) < _SHORTEST or file[0] not in "zb" or not file.isalnum() or Path(file).exists():
+    if len(file) < _MIN_CID_LENGTH or file[0] not in "zb" or not file.isalnum() or Path(file).exists():
         return None
     from wetware.wasm.loading.cid import Cid, InvalidCidError
 
@@ -41,42 +41,42 @@ def cid_of(file: str) -> Cid | None:
 
 
 async def find_holder(cluster: Fleet, cid: Cid) -> BytecodeCache:
-    """The bytecode cache of a node that keeps this program.
+    """Return the bytecode cache of a node that has this program.
 
     Raises:
-        CommandError: no node that answers has the program.
+        CommandError: no reachable node has the program.
     """
 
     async def ask(node: RemoteNode) -> BytecodeCache | None:
         cache = (await node.ask(node.executor.bytecode_cache())).cache
         return cache if (await node.ask(cache.has(cid=cid.binary))).has else None
 
-    found, silent = await cluster.ask_all(cluster.rows, ask)
+    found, unreachable = await cluster.ask_all(cluster.rows, ask)
     for row in (cluster.here, *cluster.rows):
         if cache := found.get(row.peer):
             return cache
-    unasked = f"; {len(silent)} could not be reached ({silent[0].why})" if silent else ""
+    suffix = f"; {len(unreachable)} could not be reached ({unreachable[0].why})" if unreachable else ""
     raise CommandError(
-        f"no node of the cluster has the program {cid}{unasked}",
+        f"no node of the cluster has the program {cid}{suffix}",
         exit_code=ExitCode.NOT_FOUND,
         hint="nodes cache programs only while they have space: run it from its file",
     )
 
 
 async def fetch(cid: Cid) -> bytes:
-    """The bytes of a program that a node keeps.
+    """Fetch a program from a node's cache.
 
-    Which cluster is asked, the environment says: `WW_PEERS`, `WW_NS`, `WW_CLUSTER_KEY`, `WW_TIMEOUT`.
+    The environment selects the cluster: `WW_PEERS`, `WW_NS`, `WW_CLUSTER_KEY` and `WW_TIMEOUT`.
 
     Raises:
-        CommandError: no node was reached, or none has it.
+        CommandError: no node was reached, or none has the program.
     """
     from wetware.cli.fleet import fleet
     from wetware.cluster.net.dialer import UnreachableError
     from wetware.host.program_fetch import Fetcher
 
     try:
-        async with fleet(**_reach()) as cluster:
+        async with fleet(**_client_options_from_environment()) as cluster:
             return await Fetcher().fetch(cid, await find_holder(cluster, cid))
     except UnreachableError as problem:
         raise CommandError(
@@ -85,8 +85,8 @@ async def fetch(cid: Cid) -> bytes:
         ) from None
 
 
-def _reach() -> dict[str, Any]:
-    """The values of a client's options, as the environment sets them."""
+def _client_options_from_environment() -> dict[str, Any]:
+    """Return the client options as the environment sets them."""
     from wetware.cli.joining import client_options
 
     command = click.command("run")(client_options(lambda: None))

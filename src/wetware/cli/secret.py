@@ -1,4 +1,4 @@
-"""`ww secret`: values that the cluster keeps encrypted for jobs, services and functions."""
+"""`ww secret`: values that the cluster stores encrypted for jobs, services and functions."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
 from wetware.cli.removal import Removal
+from wetware.cli.render import note
 from wetware.cli.results import Block, Silent, Table
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ __all__ = ["Names", "ls", "rm", "secret", "set_"]
 
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
-        "set": ("wetware.cli.secret", "set_", "Keep a secret."),
+        "set": ("wetware.cli.secret", "set_", "Store a secret."),
         "ls": ("wetware.cli.secret", "ls", "List the names of secrets."),
         "rm": ("wetware.cli.secret", "rm", "Remove secrets."),
     }
@@ -32,7 +33,7 @@ class _Commands(LazyGroup):
 
 @click.group(cls=_Commands, epilog="Example: ww secret set mail < token.txt")
 def secret() -> None:
-    """Values that the cluster keeps encrypted, and gives to jobs and services by name (docs/secrets.md)."""
+    """Manage encrypted values that jobs and services receive by name (docs/secrets.md)."""
 
 
 def _value(name: str) -> str:
@@ -42,24 +43,28 @@ def _value(name: str) -> str:
     return decoded(content, "standard input").removesuffix("\n")
 
 
-@click.command("set", short_help="Keep a secret.", epilog="Example: ww secret set mail < token.txt")
+@click.command("set", short_help="Store a secret.", epilog="Example: ww secret set mail < token.txt")
 @click.argument("name")
 @client_options
 @json_option
 def set_(*, name: str, **options: Any) -> Silent:
-    """Keep what stdin has, without its last end of line, as the secret NAME; a terminal is asked for it.
+    """Store standard input, without its final newline, as the secret NAME.
 
-    The value is no argument, since other users can read command lines.
+    On a terminal, prompt for the value.
+
+    The value cannot be an argument, since other users can read command lines.
     """
     value = _value(name)
     if not value:
         raise click.UsageError(f"the value of {name} is empty: give it on standard input")
+    if value != value.strip():
+        note(f"the value of {name} starts or ends with whitespace or an empty line, which is stored with it")
 
-    async def keep() -> None:
+    async def store() -> None:
         async with connected(reconnect=True, **options) as client:
             await client.secrets.set(name, value)
 
-    asyncio.run(keep())
+    asyncio.run(store())
     return Silent()
 
 
@@ -72,7 +77,7 @@ class Names:
 
     @property
     def exit_code(self) -> int:
-        """0, also without a secret."""
+        """Always 0, even if there are no secrets."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -90,11 +95,11 @@ class Names:
 def ls(**options: Any) -> Names:
     """List the names of this account's secrets. No command shows a value."""
 
-    async def ask() -> Names:
+    async def fetch() -> Names:
         async with connected(reconnect=True, **options) as client:
             return Names(await client.secrets.names())
 
-    return asyncio.run(ask())
+    return asyncio.run(fetch())
 
 
 class Removed(Removal):
@@ -108,14 +113,14 @@ class Removed(Removal):
 @client_options
 @json_option
 def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
-    """Remove secrets. What runs keeps the values that it has."""
+    """Remove secrets. Running work keeps the values that it has."""
 
     async def remove() -> Removed:
         async with connected(reconnect=True, **options) as client:
-            there = await client.secrets.names()
-            found = [name for name in names if name in there]
+            existing = await client.secrets.names()
+            found = [name for name in names if name in existing]
             for name in found:
                 await client.secrets.remove(name)
-            return Removed(found, [name for name in names if name not in there])
+            return Removed(found, [name for name in names if name not in existing])
 
     return asyncio.run(remove())

@@ -1,11 +1,10 @@
-"""`ww service`: programs of which the cluster keeps so many copies running."""
+"""`ww service`: programs of which the cluster keeps a number of replicas running."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 from dataclasses import asdict, dataclass
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
@@ -13,17 +12,11 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.durable_capabilities import capabilities_given, capability_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
-from wetware.cli.network import headers_by_host
 from wetware.cli.nodes import COMMON, SHORTEST, where_option
 from wetware.cli.options import (
-    GRANT,
     PROGRAM,
-    VOLUME,
-    environment_given,
-    environment_options,
     limit_options,
     limits_of,
 )
@@ -31,6 +24,7 @@ from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Shortened, Silent, Table, Text
 from wetware.cli.script_packages import with_packages
 from wetware.cli.serving import serving_given, serving_options
+from wetware.cli.work_options import resource_options, resources_given, secret_option
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
@@ -40,107 +34,77 @@ if TYPE_CHECKING:
 
 __all__ = ["Output", "Services", "Started", "logs", "ls", "rm", "run", "scale", "service", "update"]
 
-MOST = 100
-KEPT = 1 << 20
-"""Bytes of each stream that are shown, which is what nodes keep."""
+MAX_REPLICAS = 100
+MAX_LOG_BYTES = 1 << 20
+"""The maximum size of each stream in `logs`, which is as much as nodes retain."""
 
 
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
-        "run": ("wetware.cli.service", "run", "Keep copies of a program running."),
-        "ls": ("wetware.cli.service", "ls", "List services, or the copies of one."),
-        "scale": ("wetware.cli.service", "scale", "Change the number of copies."),
-        "update": ("wetware.cli.service", "update", "Replace the program, one copy after the other."),
-        "logs": ("wetware.cli.service", "logs", "Show what the copies have written."),
-        "rm": ("wetware.cli.service", "rm", "End services."),
+        "run": ("wetware.cli.service", "run", "Keep replicas of a program running."),
+        "ls": ("wetware.cli.service", "ls", "List services, or the replicas of one."),
+        "scale": ("wetware.cli.service", "scale", "Change the number of replicas."),
+        "update": ("wetware.cli.service", "update", "Replace the program, one replica at a time."),
+        "logs": ("wetware.cli.service", "logs", "Show the output of the replicas."),
+        "rm": ("wetware.cli.service", "rm", "Stop and remove services."),
     }
 
 
 @click.group(cls=_Commands, epilog="Example: ww service run web --replicas 3 app.py")
 def service() -> None:
-    """Programs that the cluster keeps running, whichever of its nodes are there (docs/services.md)."""
+    """Run programs as replicated services that survive the loss of nodes (docs/services.md)."""
 
 
 name_argument = click.argument("name")
 
 
 class _Named(click.Command):
-    """A command with a name before its options, after which a program and its own arguments come."""
+    """A command of the form `NAME [OPTIONS] FILE [ARGUMENTS]`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Read the arguments. The parser reads no options after the first argument: that is the program."""
+        """Pass a leading NAME as an option, since click parses no options after a positional argument."""
         if args and not args[0].startswith("-"):
             args = ["--name", *args]
         return super().parse_args(ctx, args)
 
     @staticmethod
     def named(given: dict[str, Any]) -> tuple[str, str]:
-        """The name and the program's file; the program's arguments stay in `given`."""
+        """Pop and return the service's name and the program file. The program's arguments stay in `given`."""
         name, file = given.pop("name"), given.pop("file")
         if name is None:  # options came first
             if not given["arguments"]:
-                raise click.UsageError("a service has a name and a program: NAME FILE")
+                raise click.UsageError("a service needs a name and a program: NAME FILE")
             name, (file, *given["arguments"]) = file, given["arguments"]
         return name, file
 
 
 _name_option = click.option("--name", hidden=True, allow_from_autoenv=False)
-_GIVEN = (
+_PROGRAM_OPTIONS = (
     where_option,
-    environment_options,
-    click.option(
-        "--dir",
-        "directories",
-        type=GRANT,
-        metavar="HOST[:GUEST]",
-        multiple=True,
-        help="Send a directory of this machine along, to be read only. Repeatable.",
-    ),
-    click.option(
-        "--volume",
-        "volumes",
-        type=VOLUME,
-        metavar="VOLUME[:GUEST]",
-        multiple=True,
-        help="Give a directory that each node has as a volume. Repeatable.",
-    ),
-    click.option("--network", is_flag=True, help="Give the HTTP and connections that its node grants you."),
-    click.option(
-        "--secret",
-        "secrets",
-        metavar="VARIABLE=NAME",
-        multiple=True,
-        help="Set an environment variable to the value of a secret (`ww secret`). Repeatable.",
-    ),
-    click.option(
-        "--http-secret",
-        metavar="HEADER=NAME@HOST",
-        multiple=True,
-        help="With --network: send HOST a header that no copy sees, with the value of a secret. Repeatable.",
-    ),
-    capability_option,
+    resource_options,
+    secret_option,
     click.option(
         "--max-surge",
         type=click.IntRange(0, 1),
         help="1: a new replica is ready before an update stops the old one.",
     ),
     serving_options,
-    click.option("--isolated", is_flag=True, help="Run each copy in an operating-system process of its own."),
+    click.option("--isolated", is_flag=True, help="Run each replica in its own operating-system process."),
     limit_options,
     click.option(
         "--no-fetch",
         is_flag=True,
-        help="Do not fetch the packages that the head of a Python file names (# /// script).",
+        help="Do not fetch the packages in a Python file's `# /// script` header.",
     ),
-    click.option("--detach", "-d", is_flag=True, help="Do not wait until the copies are ready."),
+    click.option("--detach", "-d", is_flag=True, help="Do not wait until the replicas are ready."),
     client_options,
     json_option,
 )
 
 
-def _given(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add what `run` and `update` say of a program."""
-    for option in reversed(_GIVEN):
+def _program_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options that `run` and `update` share."""
+    for option in reversed(_PROGRAM_OPTIONS):
         command = option(command)
     return command
 
@@ -151,7 +115,7 @@ async def _service(name: str, options: Mapping[str, Any]) -> AsyncIterator[tuple
         yield client, await client.service(name)
 
 
-_REACH = ("peers", "ns", "cluster_key", "timeout")
+_CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
 
 
 def _json(state: ServiceState) -> dict[str, object]:
@@ -167,7 +131,7 @@ def _row(copy: CopyState) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """Services, or the copies of one."""
+    """A list of services, or the replicas of one."""
 
     services: Sequence[ServiceState]
     copies: bool = False
@@ -175,19 +139,19 @@ class Services:
 
     @property
     def exit_code(self) -> int:
-        """0, in whatever state they are."""
+        """Always 0, regardless of their state."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
         """Return the table."""
         if not self.copies:
             rows = [(each.name, f"{each.ready} of {each.wished}", str(each)) for each in self.services]
-            return [Table("services", ("service", "copies", "state"), rows)]
+            return [Table("services", ("service", "replicas", "state"), rows)]
         copies = [_row(copy) for each in self.services for copy in each.copies]
-        return [Table("copies", ("copy", "state", "process", "address", "last end"), copies)]
+        return [Table("replicas", ("replica", "state", "process", "address", "last exit"), copies)]
 
     def to_json(self) -> dict[str, object]:
-        """Return each service with its copies."""
+        """Return each service with its replicas."""
         return {
             "services": [{**asdict(each), "ready": each.ready, "state": str(each)} for each in self.services]
         }
@@ -200,79 +164,62 @@ class Started(Silent):
     state: ServiceState
 
     def blocks(self) -> Sequence[Block]:
-        """Return where it answers requests, if it does."""
+        """Return the addresses at which the replicas serve HTTP, if any."""
         addresses = [copy.address for copy in self.state.copies if copy.address]
         return [Text("\n".join(addresses))] if addresses else []
 
     @property
     def stream(self) -> Literal["stdout", "stderr"]:
-        """The stream of the addresses."""
+        """The addresses go to stdout, for scripts."""
         return "stdout"
 
     def to_json(self) -> dict[str, object]:
-        """Return the service with its copies."""
+        """Return the service with its replicas."""
         return _json(self.state)
 
 
 async def _program(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
-    """The arguments of `Service.run` and `update` that the options stand for."""
-    from wetware.services.blobs.client import Blobs
-    from wetware.work.access import ClientAccess
-
+    """Convert the options to the arguments of `Service.run` and `Service.update`."""
     path = Path(file)
     program = path if given.pop("no_fetch") else await asyncio.to_thread(with_packages, path, path.name)
-    access, dirs = ClientAccess(client), dict[str, Any]()
-    for volume in given.pop("volumes"):
-        if volume.inside or volume.writable:
-            raise click.UsageError("a service is given whole volumes, to be read: --volume VOLUME[:GUEST]")
-        dirs[volume.guest] = volume.volume
-    for grant in given.pop("directories"):
-        if grant.writable:
-            raise click.UsageError("a directory that is sent along can only be read")
-        dirs[grant.guest] = await access.blobs(partial(Blobs.put, content=grant.host, pin=False))
     spec: dict[str, Any] = {
         "program": program,
+        "fetch_packages": False,  # done above, with progress messages
         "where": given.pop("where"),
         "max_surge": given.pop("max_surge"),
-        **await capabilities_given(client, given.pop("capability")),
         "args": list(given.pop("arguments")),
-        "env": environment_given(given),
-        "dirs": dirs,
-        "network": given.pop("network"),
+        **await resources_given(client, given),
         "isolation": "process" if given.pop("isolated") else "shared",
     }
-    if secrets := given.pop("secrets"):
-        if not all("=" in text for text in secrets):
-            raise click.UsageError("--secret takes VARIABLE=NAME, such as MAIL_TOKEN=mail")
-        spec["secrets"] = dict(text.split("=", 1) for text in secrets)
-    if headers := given.pop("http_secret"):
-        spec["secret_headers"] = headers_by_host(headers, "NAME")
     if (serve := serving_given(given)) is not None:
         spec["serve"] = serve
     return {**spec, "limits": limits_of(given)}
 
 
-def _changed(name: str, change: Callable[..., Any], given: dict[str, Any]) -> Started:
-    """Change a service, and wait until its copies are ready."""
+def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any]) -> Started:
+    """Change a service, and wait until its replicas are ready."""
     from wetware.cli.waiting import Waiting
     from wetware.errors import RemoteError
 
-    detach, options = given.pop("detach", False), {key: given.pop(key) for key in _REACH}
+    detach, options = given.pop("detach", False), {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
     async def do() -> Started:
-        async with _service(name, options) as (client, wanted):
-            await change(client, wanted)
+        async with _service(name, options) as (client, handle):
+            await change(client, handle)
             if detach:
-                return Started(await wanted.state())
+                return Started(await handle.state())
             with Waiting() as waiting:
-                waiting.begin(f"waiting for the copies of {name}, which start in any case", after=1.0)
+                waiting.begin(
+                    f"waiting for the replicas of {name}; they start even if you stop waiting", after=1.0
+                )
                 try:
-                    return Started(await wanted.ready())
+                    return Started(await handle.ready())
                 except RemoteError as problem:
                     raise CommandError(
                         str(problem),
                         exit_code=ExitCode.FAILED,
-                        hint=f"`ww service update {name} FILE` replaces it, `ww service rm {name}` ends it",
+                        hint=f"fix it with `ww service update {name} [OPTIONS] FILE`, repeating all "
+                        f"options such as --serve; or remove it with `ww service rm {name}`",
                     ) from None
 
     return asyncio.run(do())
@@ -282,92 +229,95 @@ def _changed(name: str, change: Callable[..., Any], given: dict[str, Any]) -> St
     cls=_Named,
     context_settings={"allow_interspersed_args": False},
     options_metavar="NAME [OPTIONS]",
-    short_help="Keep copies of a program running.",
+    short_help="Keep replicas of a program running.",
     epilog="Example: ww service run web --replicas 3 --serve 127.0.0.1:0 app.py",
 )
 @_name_option
-@click.option("--replicas", type=click.IntRange(0, MOST), help="The number of replicas; 1 for a new service.")
+@click.option(
+    "--replicas", type=click.IntRange(0, MAX_REPLICAS), help="The number of replicas; 1 for a new service."
+)
 @click.argument("file", type=PROGRAM)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
-@_given
+@_program_options
 def run(*, replicas: int | None, **given: Any) -> Started:
-    """Keep copies of FILE (.wasm, .wat, .py, or a folder) running as service NAME, with ARGUMENTS.
+    """Create or update the service NAME, which runs FILE (.wasm, .wat, .py, or a folder) with ARGUMENTS.
 
-    They run on as many nodes as there are, until `ww service rm`. One that ends, or whose node is lost, is
-    started again. Each finds its number as WW_COPY, and the number of its run, which grows, as WW_FENCE.
+    Its replicas are spread over the nodes, and run until `ww service rm`. A replica that exits or loses its
+    node is restarted. Each gets its number in WW_COPY, and a fencing token in WW_FENCE.
     """
     name, file = _Named.named(given)
 
-    async def change(client: ClusterClient, wanted: Service) -> None:
-        await wanted.run(replicas=replicas, **await _program(client, file, given))
+    async def change(client: ClusterClient, handle: Service) -> None:
+        await handle.run(replicas=replicas, **await _program(client, file, given))
 
-    return _changed(name, change, given)
+    return _change_and_wait(name, change, given)
 
 
 @click.command(
     cls=_Named,
     context_settings={"allow_interspersed_args": False},
     options_metavar="NAME [OPTIONS]",
-    short_help="Replace the program, one copy after the other.",
+    short_help="Replace the program, one replica at a time.",
     epilog="Example: ww service update web --serve 127.0.0.1:0 app.py",
 )
 @_name_option
 @click.argument("file", type=PROGRAM)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
-@_given
+@_program_options
 def update(**given: Any) -> Started:
-    """Replace the program of service NAME by FILE, one copy after the other.
+    """Replace the program of service NAME with FILE, one replica at a time.
 
-    All options are given anew. Where a new copy does not become ready, the service goes back to what it was.
+    Repeat all options: none is inherited from the previous version. If a new replica does not become ready,
+    the update is rolled back.
     """
     name, file = _Named.named(given)
 
-    async def change(client: ClusterClient, wanted: Service) -> None:
-        await wanted.update(**await _program(client, file, given))
+    async def change(client: ClusterClient, handle: Service) -> None:
+        await handle.update(**await _program(client, file, given))
 
-    return _changed(name, change, given)
+    return _change_and_wait(name, change, given)
 
 
-@click.command(short_help="Change the number of copies.", epilog="Example: ww service scale web 5")
+@click.command(short_help="Change the number of replicas.", epilog="Example: ww service scale web 5")
 @name_argument
-@click.argument("copies", type=click.IntRange(0, MOST))
+@click.argument("copies", metavar="REPLICAS", type=click.IntRange(0, MAX_REPLICAS))
 @client_options
 @json_option
 def scale(*, name: str, copies: int, **options: Any) -> Started:
-    """Change the number of copies of service NAME."""
-    return _changed(name, lambda _client, wanted: wanted.scale(copies), options)
+    """Change the number of replicas of service NAME."""
+    return _change_and_wait(name, lambda _client, handle: handle.scale(copies), options)
 
 
-@click.command(short_help="List services, or the copies of one.", epilog="Example: ww service ls web")
+@click.command(short_help="List services, or the replicas of one.", epilog="Example: ww service ls web")
 @click.argument("name", required=False)
 @client_options
 @json_option
 def ls(*, name: str | None, **options: Any) -> Services:
-    """List the services of this account, or the copies of service NAME."""
+    """List the services of this account, or the replicas of service NAME."""
 
-    async def ask() -> Services:
+    async def fetch() -> Services:
         async with connected(reconnect=True, **options) as client:
             if name is None:
                 return Services(await client.services())
             return Services([await (await client.service(name)).state()], copies=True)
 
-    return asyncio.run(ask())
+    return asyncio.run(fetch())
 
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """The output of copies, by their numbers."""
+    """The output of replicas, by number."""
 
     texts: Mapping[int, str]
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
-        """0, also without output."""
+        """Always 0, even if there is no output."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the lines, each with the number of its copy if there are several."""
+        """Return the lines, prefixed with the replica's number if there are several."""
         several = len(self.texts) > 1
         lines = [
             f"{number}: {line}" if several else line
@@ -377,60 +327,62 @@ class Output:
         return [Text("\n".join(lines))] if lines else []
 
     def to_json(self) -> dict[str, object]:
-        """Return the output of each copy."""
+        """Return the output of each replica."""
         return {"copies": {str(number): text for number, text in self.texts.items()}}
 
 
-@click.command(short_help="Show what the copies have written.", epilog="Example: ww service logs web")
+@click.command(short_help="Show the output of the replicas.", epilog="Example: ww service logs web")
 @name_argument
-@click.option("--copy", type=click.IntRange(0, MOST), help="Only that of this copy.")
+@click.option(
+    "--replica", "--copy", "copy", type=click.IntRange(0, MAX_REPLICAS), help="Show only this replica."
+)
 @client_options
 @json_option
 def logs(*, name: str, copy: int | None, **options: Any) -> Output:
-    """Show what the copies of service NAME have written, or have written last before they ended.
+    """Show the output of the replicas of service NAME. For a replica that has exited, show its last output.
 
-    `ww logs --follow PID@NODE` follows one of them; `ww service ls NAME` shows their processes.
+    To follow one replica, find its process with `ww service ls NAME`, and run `ww logs --follow PID@NODE`.
     """
 
-    async def ask() -> Output:
-        async with _service(name, options) as (client, wanted):
-            copies = [each for each in (await wanted.state()).copies if copy in (None, each.number)]
-            return Output({each.number: await _written(client, each) for each in copies})
+    async def fetch() -> Output:
+        async with _service(name, options) as (client, handle):
+            copies = [each for each in (await handle.state()).copies if copy in (None, each.number)]
+            return Output({each.number: await _output_of(client, each) for each in copies})
 
-    return asyncio.run(ask())
+    return asyncio.run(fetch())
 
 
-async def _written(client: ClusterClient, copy: CopyState) -> str:
+async def _output_of(client: ClusterClient, copy: CopyState) -> str:
     from wetware.errors import WetwareError
     from wetware.work.node.last_output import last_output
 
     if copy.process:
-        with contextlib.suppress(WetwareError):  # it has ended meanwhile
-            return await last_output(await client.process(copy.process), KEPT)
+        with contextlib.suppress(WetwareError):  # it has exited meanwhile
+            return await last_output(await client.process(copy.process), MAX_LOG_BYTES)
     return copy.said
 
 
 class Removed(Removal):
-    """Services that have ended, and those that did not exist."""
+    """Services that were removed, and those that did not exist."""
 
     KEY = "removed"
 
 
-@click.command(short_help="End services.", epilog="Example: ww service rm web")
+@click.command(short_help="Stop and remove services.", epilog="Example: ww service rm web")
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
 @client_options
 @json_option
 def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
-    """End services, with all of their copies."""
+    """Remove services, and stop all their replicas."""
     from wetware.errors import LocalError
 
     async def remove() -> Removed:
         removed, missing = list[str](), list[str]()
         async with connected(reconnect=True, **options) as client:
             for name in names:
-                wanted = await client.service(name)
+                handle = await client.service(name)
                 try:
-                    await wanted.remove()
+                    await handle.remove()
                 except LocalError:
                     missing.append(name)
                 else:

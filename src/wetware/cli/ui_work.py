@@ -106,6 +106,9 @@ class _OperatorAccess:
 
         return await self._health.ask_monitor(through)
 
+    async def refusal(self, _spec: object, /) -> str:
+        return ""  # the page declares no work
+
 
 class WorkViews:
     """Builds the JSON of the views.

@@ -1,9 +1,10 @@
-"""`ww work`: the jobs that the cluster does."""
+"""`ww work`: list, inspect, retry and remove jobs. `ww job` has the same commands, and more."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections import Counter
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
@@ -18,6 +19,7 @@ from wetware.cli.function_table import FunctionTable, WrittenSoFar
 from wetware.cli.joining import client_options, connected
 from wetware.cli.ps import created
 from wetware.cli.removal import Removal
+from wetware.cli.render import note
 from wetware.cli.results import Block, Table, Text, counted
 from wetware.work.core.functions import FUNCTIONS
 from wetware.work.core.timetable import EVERY
@@ -25,6 +27,7 @@ from wetware.work.core.timetable import EVERY
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
+    from wetware.cluster_client import ClusterClient
     from wetware.work.core.timetable import Times
     from wetware.work.core.waiting import Waiting
     from wetware.work.jobs import JobResult, Jobs, JobState
@@ -35,8 +38,8 @@ __all__ = ["Again", "Output", "Queues", "States", "logs", "ls", "retry", "rm", "
 class _Commands(LazyGroup):
     table: ClassVar[Mapping[str, tuple[str, str, str]]] = {  # type: ignore[misc]  # each group has its own
         "ls": ("wetware.cli.work", "ls", "List queues, or the jobs of one."),
-        "logs": ("wetware.cli.work", "logs", "Show what a job has written."),
-        "retry": ("wetware.cli.work", "retry", "Have failed jobs done again."),
+        "logs": ("wetware.cli.work", "logs", "Show the output of a job."),
+        "retry": ("wetware.cli.work", "retry", "Retry failed jobs."),
         "rm": ("wetware.cli.work", "rm", "Remove jobs and their results."),
     }
 
@@ -53,7 +56,7 @@ class _SharedCommand(click.Command):
 
 @click.group(cls=_Commands, epilog="Example: ww work ls summaries")
 def work() -> None:
-    """Jobs that the cluster does, whoever has asked for them (docs/jobs.md)."""
+    """List, inspect, retry and remove durable jobs; `ww job` has further commands (docs/jobs.md)."""
 
 
 queue_argument = click.argument("queue")
@@ -65,8 +68,13 @@ async def _jobs(queue: str, options: dict[str, Any]) -> AsyncIterator[Jobs]:
         yield await client.jobs(queue)
 
 
+async def _note_if_missing(client: ClusterClient, queue: str) -> None:
+    if queue not in await client.queues():
+        note(f"there is no queue {queue!r}; `ww job ls` lists the queues")
+
+
 def _progress(count: Counter[str]) -> str:
-    """The part of the jobs that have a result."""
+    """Return the percentage of jobs that have finished."""
     return f"{100 * (count['done'] + count['failed']) // count.total()} %" if count.total() else ""
 
 
@@ -79,7 +87,7 @@ class Queues:
 
     @property
     def exit_code(self) -> int:
-        """0, also without a queue."""
+        """Always 0, even if there are no queues."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -92,18 +100,19 @@ class Queues:
         return [Table("queues", ("queue", *states, "progress"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the numbers by queue and state."""
+        """Return the number of jobs by queue and state."""
         return {"queues": {name: dict(count) for name, count in self.queues.items()}}
 
 
 def why_it_waits(job: JobState) -> str:
     """Return why nodes do not start a job, and since when."""
-    return "; ".join(
-        f"{each} (since {created(each.since)})" if each.since else str(each) for each in job.waiting
-    )
+    reasons = [f"{each} (since {created(each.since)})" if each.since else str(each) for each in job.waiting]
+    if time.time() < job.due < time.time() + 1e10:  # a later date could not be formatted
+        reasons.insert(0, f"{'next attempt' if job.begun else 'not before'} {created(job.due)}")
+    return "; ".join(reasons)
 
 
-def _rhythm(times: Times) -> str:
+def _describe_times(times: Times) -> str:
     return f"every {format_duration(times.every)}" if times.every else f"{times.cron} ({times.zone})"
 
 
@@ -118,7 +127,7 @@ class States:
 
     @property
     def exit_code(self) -> int:
-        """0, also without a job."""
+        """Always 0, even if there are no jobs."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -130,12 +139,12 @@ class States:
         jobs = Table("jobs", ("key", "state", "tries", "end"), rows)
         if not self.schedules:
             return [jobs]
-        times = [(key, _rhythm(each), created(each.due)) for key, each in self.schedules.items()]
+        times = [(key, _describe_times(each), created(each.due)) for key, each in self.schedules.items()]
         held = [Text(f"{each.task} waits: {each}") for each in self.waiting if each.task.startswith(EVERY)]
         return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
 
     def to_json(self) -> dict[str, object]:
-        """Return each job."""
+        """Return the jobs and the schedules."""
         return {
             "jobs": [
                 {
@@ -148,7 +157,8 @@ class States:
                 for job in self.jobs
             ],
             "schedules": [
-                {"key": key, "times": _rhythm(each), "next": each.due} for key, each in self.schedules.items()
+                {"key": key, "times": _describe_times(each), "next": each.due}
+                for key, each in self.schedules.items()
             ],
         }
 
@@ -160,14 +170,18 @@ class States:
 @client_options
 @json_option
 def ls(*, queue: str | None, **options: Any) -> Queues | States | FunctionTable:
-    """List the queues of this account, or the jobs of QUEUE; `functions` has those that wait."""
+    """List the queues of this account, or the jobs of QUEUE.
 
-    async def ask() -> Queues | States | FunctionTable:
+    The queue `functions` lists durable functions.
+    """
+
+    async def fetch() -> Queues | States | FunctionTable:
         async with connected(reconnect=True, **options) as client:
             if queue == FUNCTIONS and (functions := [each async for each in client.functions.states()]):
                 return FunctionTable(functions)
             if queue is not None:
                 jobs = await client.jobs(queue)
+                await _note_if_missing(client, queue)
                 return States(
                     [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
                 )
@@ -179,23 +193,23 @@ def ls(*, queue: str | None, **options: Any) -> Queues | States | FunctionTable:
                 found[name] = Counter[str](states)
             return Queues(found)
 
-    return asyncio.run(ask())
+    return asyncio.run(fetch())
 
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """The output of a job, and how it has ended."""
+    """The output and the exit reason of a job."""
 
     result: JobResult
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
-        """0, however the job has ended."""
+        """Always 0, even if the job failed."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the output, and the reason of the end."""
+        """Return the output and the exit reason."""
         texts = (self.result.stdout, self.result.stderr, str(self.result.reason))
         return [Text(text.removesuffix("\n")) for text in texts if text]
 
@@ -211,7 +225,7 @@ class Output:
 
 @click.command(
     cls=_SharedCommand,
-    short_help="Show what a job has written.",
+    short_help="Show the output of a job.",
     epilog="Example: ww work logs summaries ada",
 )
 @queue_argument
@@ -219,9 +233,9 @@ class Output:
 @client_options
 @json_option
 def logs(*, queue: str, key: str, **options: Any) -> Output | WrittenSoFar:
-    """Show what the last try of job KEY has written: the end of each stream, once the job has ended."""
+    """Show the tail of stdout and stderr from the last attempt of job KEY, once the job has finished."""
 
-    async def ask() -> JobResult | WrittenSoFar | None:
+    async def fetch() -> JobResult | WrittenSoFar | None:
         async with connected(reconnect=True, **options) as client:
             if queue == FUNCTIONS:
                 if (written := await client.functions.output(key)) is not None:
@@ -230,32 +244,32 @@ def logs(*, queue: str, key: str, **options: Any) -> Output | WrittenSoFar:
                     return result
             return await (await client.jobs(queue)).result(key)
 
-    result = asyncio.run(ask())
+    result = asyncio.run(fetch())
     if isinstance(result, WrittenSoFar):
         return result
     if result is None:
         raise CommandError(
-            f"{queue} has no result of {key!r}",
+            f"{queue} has no result for {key!r}",
             exit_code=ExitCode.NOT_FOUND,
-            hint=f"`ww work ls {queue}` shows what there is",
+            hint=f"`ww work ls {queue}` lists its jobs",
         )
     return Output(result)
 
 
 @dataclass(frozen=True, slots=True)
 class Again:
-    """The number of jobs that are done again."""
+    """The number of jobs that are retried."""
 
     count: int
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
     def exit_code(self) -> int:
-        """0, also for none."""
+        """Always 0, even if there are none."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the number, in words."""
+        """Return a one-line summary."""
         return [Text(f"{counted(self.count, 'job', 'jobs')} again")]
 
     def to_json(self) -> dict[str, object]:
@@ -263,21 +277,19 @@ class Again:
         return {"again": self.count}
 
 
-@click.command(
-    cls=_SharedCommand, short_help="Have failed jobs done again.", epilog="Example: ww work retry summaries"
-)
+@click.command(cls=_SharedCommand, short_help="Retry failed jobs.", epilog="Example: ww work retry summaries")
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @client_options
 @json_option
 def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> Again:
-    """Have jobs that have failed done again, as if they were new: those that are named, or all."""
+    """Retry the failed jobs with these keys, or all failed jobs. Their attempts are counted from zero."""
 
-    async def ask() -> Again:
+    async def fetch() -> Again:
         async with _jobs(queue, options) as jobs:
             return Again(await jobs.retry(*keys))
 
-    return asyncio.run(ask())
+    return asyncio.run(fetch())
 
 
 class Removed(Removal):
@@ -293,26 +305,31 @@ class Removed(Removal):
 )
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
-@click.option("--all", "everything", is_flag=True, help="The whole queue, with its program.")
+@click.option(
+    "--all", "everything", is_flag=True, help="Remove the whole queue, with its program and schedules."
+)
 @client_options
 @json_option
 def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -> Removed:
     """Remove jobs and their results. Running jobs are stopped."""
     if bool(keys) == everything:
-        raise click.UsageError("name jobs, or say --all")
+        raise click.UsageError("give either job keys or --all")
 
     async def remove() -> Removed:
         async with connected(reconnect=True, **options) as client:
             jobs: Any = await client.jobs(queue)
-            there = {state.key async for state in jobs.states()}
+            await _note_if_missing(client, queue)
+            existing = {state.key async for state in jobs.states()}
             functions = None
-            if queue == FUNCTIONS and not there:
+            if queue == FUNCTIONS and not existing:
                 jobs = functions = client.functions
-                there = {state.name async for state in jobs.states()}
+                existing = {state.name async for state in jobs.states()}
             if everything:
-                await (jobs.clear() if functions is None else functions.remove(*there))
-                return Removed(sorted(there), [])
+                await (jobs.clear() if functions is None else functions.remove(*existing))
+                return Removed(sorted(existing), [])
             await jobs.remove(*keys)
-            return Removed([key for key in keys if key in there], [key for key in keys if key not in there])
+            return Removed(
+                [key for key in keys if key in existing], [key for key in keys if key not in existing]
+            )
 
     return asyncio.run(remove())

@@ -6,20 +6,18 @@
                 continue
             await shop.pay(order)
 
-The host calls `begin` in the first snippet of an interpreter that stays, and `go_on` in each later one. What
-both return says what the function waits for; with only such waits left, the host saves the session, and ends
-its process.
+The host calls `begin` in the first snippet of a persistent interpreter, and `go_on` in each later one. Both
+return a report of what the function waits for. If it can be suspended, the host saves the session and ends
+the process. Invariants:
 
-Rules that hold here:
-
-1. A turn ends when nothing is left to do but to wait for a time that is further away than `SOON`, or for
-   answers that the host brings.
-2. What waits in another way would not survive the end of the process: calls under way, connections, files of
-   granted directories, blocks of `connect`. A turn ends after `patience` seconds then, and says which lines
-   wait; the function goes on between turns.
-3. Timers of the event loop go on while the session is saved.
-4. Below `time.sleep` no turn can end: it tells the host its line first.
-5. A saved session includes its interpreter, so later hosts resume it: the interface for the host only grows.
+1. A turn ends when the function waits only for answers, or for timers more than `MIN_SUSPEND_SECONDS` away.
+2. Other waits would not survive the end of the process: calls in progress, connections, files in granted
+   directories, and `connect` blocks. Then the snippet returns after `patience` seconds with the
+   waiting lines, and the function keeps running between snippets.
+3. The event loop's clock advances while the session is saved.
+4. A snippet cannot return during `time.sleep`, so that call first reports its line to the host.
+5. A saved session includes its interpreter, and later hosts resume it. So the interface for the host (names,
+   arguments and report keys) must stay backward compatible.
 """
 
 from __future__ import annotations
@@ -47,23 +45,23 @@ if TYPE_CHECKING:
 
 __all__ = ["Approval", "Reply", "approve", "ask", "begin", "expect", "go_on", "result", "sleep"]
 
-SOON: Final = 1.0
-"""Seconds for which a function waits in its process."""
-MOST_LINES: Final = 8
-"""The most lines that a turn tells."""
-MOST_WAITS: Final = 50
-"""The most answers that a function can wait for at a time."""
-PLACE: Final = "\0place "
-"""The beginning of the line on standard error that tells the host where the function sleeps."""
-_OURS: Final = ("wetware.", "asyncio.")
+MIN_SUSPEND_SECONDS: Final = 1.0
+"""A function is not suspended for a shorter wait than this."""
+MAX_REPORTED_LINES: Final = 8
+"""The maximum number of source lines in a report."""
+MAX_OPEN_WAITS: Final = 50
+"""The maximum number of answers that a function can wait for at a time."""
+SLEEP_MARKER: Final = "\0place "
+"""The prefix of the line on stderr that reports where the function is sleeping."""
+_RUNTIME_MODULES: Final = ("wetware.", "asyncio.")
 
 
 class _Wait(NamedTuple):
     """A wait for an answer from outside.
 
     Attributes:
-        answer: the answer, once it is there.
-        to: who is asked; empty for an answer of whoever knows its address.
+        answer: resolves to the answer.
+        to: the person who is asked; empty if any program that knows the address may answer.
         what: the question.
         approval: True if the answer must be yes or no.
     """
@@ -75,11 +73,11 @@ class _Wait(NamedTuple):
 
 
 class _Function:
-    """The function of this process, between its turns and in them.
+    """The state of this process's function, across all its turns.
 
     Args:
         name: the prefix of its answer addresses.
-        loop: the event loop, which stays.
+        loop: the persistent event loop.
     """
 
     def __init__(self, name: str, loop: GuestLoop) -> None:
@@ -88,26 +86,26 @@ class _Function:
         self._loop = loop
         self._waits: dict[str, _Wait] = {}
         self._count = 0
-        self._ended_at = 0.0  # the last turn, in seconds of the calendar and of the loop
+        self._ended_at = 0.0  # the end of the last turn, by the wall clock and by the loop's clock
         self._loop_ended_at = 0.0
         self._ahead = 0.0
-        self._over: asyncio.Future[None] | None = None
-        self._patience: asyncio.TimerHandle
+        self._turn_ended: asyncio.Future[None] | None = None
+        self._report_timer: asyncio.TimerHandle
         self._stays: Sequence[str] | None = None
         self._globals = sys.modules["__main__"].__dict__
         self._underscore: list[Any] = []
         self._files: set[str] = set()
         self._shown: list[dict[str, str | bytes]] = []
 
-    # --- what the function calls
+    # --- called by the function
     def wait(self, to: str, what: str, *, approval: bool = False) -> tuple[str, asyncio.Future[Any]]:
-        """A new wait for an answer, by its number. Raises `LimitError` where there are too many."""
-        if len(self._waits) >= MOST_WAITS:
+        """Open a wait, and return its number and its future. Raises `LimitError` if too many are open."""
+        if len(self._waits) >= MAX_OPEN_WAITS:
             raise LimitError(
-                f"a function waits for {MOST_WAITS} answers at a time: ask again when one has come",
+                f"too many open waits (maximum {MAX_OPEN_WAITS}): wait for an answer before asking again",
                 limit="waits",
                 used=len(self._waits),
-                allowed=MOST_WAITS,
+                allowed=MAX_OPEN_WAITS,
             )
         self._count += 1
         number = str(self._count)
@@ -115,41 +113,41 @@ class _Function:
         self._waits[number].answer.add_done_callback(lambda _: self._waits.pop(number, None))
         return number, self._waits[number].answer
 
-    # --- what the host calls
-    async def turn(self, answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
-        """Go on until all that is left is to wait; what the function waits for."""
+    # --- called by the host
+    async def turn(self, answers: Mapping[str, Any], report_interval: float) -> dict[str, Any]:
+        """Deliver answers, run until the function only waits, and return the report for the host."""
         loop = self._loop
-        self._pass_time()
+        self._advance_clock()
         if self._underscore:  # the interpreter has stored the previous snippet's value under this name
             self._globals["_"] = self._underscore.pop()
         for number, content in answers.items():
             wait = self._waits.get(number)
             if wait is not None and not wait.answer.done():
                 wait.answer.set_result(content)
-        self._over = loop.create_future()
+        self._turn_ended = loop.create_future()
         self._stays = None
-        self._patience = loop.call_later(patience, self._end)
+        self._report_timer = loop.call_later(report_interval, self._end)
         self.task.add_done_callback(self._end)
-        loop.on_idle = self._look
+        loop.on_idle = self._on_idle
         try:
-            await self._over
+            await self._turn_ended
         finally:
             loop.on_idle = None
-            self._patience.cancel()
+            self._report_timer.cancel()
             self.task.remove_done_callback(self._end)
         self._underscore = [self._globals["_"]] if "_" in self._globals else []
         self._hold_outputs()
-        return self._told()
+        return self._report()
 
     def _hold_outputs(self) -> None:
-        """Keep this turn's files and pictures out of its reply: they belong to the function's result."""
+        """Keep this turn's files and images out of its reply: they belong to the function's result."""
         flush_files()
         if host.files():
             self._files.update(name for name, _ in host.changed_files())
         self._shown += display.taken(sys.maxsize)[0]
 
     def release_outputs(self) -> None:
-        """Put the files and pictures of all turns into the next reply."""
+        """Put the files and images of all turns into the next reply."""
         display.restore(self._shown)
         for name in self._files:
             # A reply carries only files that were written since the previous one.
@@ -158,7 +156,7 @@ class _Function:
                 file.seek(0)
                 file.write(first) if first else file.truncate(0)
 
-    def _told(self) -> dict[str, Any]:
+    def _report(self) -> dict[str, Any]:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
             return {"done": True}
@@ -167,69 +165,77 @@ class _Function:
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in self._waits.items()},
             "approvals": [number for number, wait in self._waits.items() if wait.approval],
-            "rests": self._rests(),
-            "stays": list(self._stays or ())[:MOST_LINES],
+            "rests": self._can_suspend(),
+            "stays": list(self._stays or ())[:MAX_REPORTED_LINES],
             "lines": _lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
         }
 
     def _end(self, _done: object = None) -> None:
-        if self._over is not None and not self._over.done():
-            self._over.set_result(None)
+        if self._turn_ended is not None and not self._turn_ended.done():
+            self._turn_ended.set_result(None)
 
-    def _look(self) -> bool:
-        """The loop has nothing to do but to wait; whether the turn ends with that."""
-        if self._rests():
+    def _on_idle(self) -> bool:
+        """End the turn if the function can be suspended, and return whether it did.
+
+        The idle loop calls this.
+        """
+        if self._can_suspend():
             self._end()
             return True
         return False
 
-    def _rests(self) -> bool:
-        """Tell whether all that is left can go on from a saved session."""
+    def _can_suspend(self) -> bool:
+        """Return whether everything that the function waits for survives in a saved session."""
         due = self._due()
-        if self.task.done() or self._loop.asks_host or (due is not None and due < self._loop.time() + SOON):
+        if (
+            self.task.done()
+            or self._loop.asks_host
+            or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS)
+        ):
             return False
-        if self._stays is None:  # looked up once a turn: it takes a system call for each descriptor
+        if self._stays is None:  # checked once per turn, since it takes a system call for each descriptor
             self._stays = [*moving.note(), *(["a block of `connect`"] if uses_host() else [])]
         return not self._stays
 
     def _due(self) -> float | None:
-        """The time of the first timer, as the loop counts it; None where there is none."""
-        timers: list[asyncio.TimerHandle] = self._loop._scheduled  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio's own
+        """Return when the first timer expires, by the loop's clock, or None if there is no timer."""
+        timers: list[asyncio.TimerHandle] = self._loop._scheduled  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it
         return min(
-            (timer.when() for timer in timers if not timer.cancelled() and timer is not self._patience),
+            (timer.when() for timer in timers if not timer.cancelled() and timer is not self._report_timer),
             default=None,
         )
 
-    def _pass_time(self) -> None:
-        """Have the loop's clock go on by the time for which the session was saved."""
+    def _advance_clock(self) -> None:
+        """Advance the loop's clock by the time that the session spent saved."""
         if not self._ended_at:
             return
         saved = time.time() - self._ended_at - (self._loop.time() - self._loop_ended_at)
         if saved > 0:
             ahead = self._ahead = self._ahead + saved
-            self._loop.time = lambda: time.monotonic() + ahead  # type: ignore[method-assign]  # only loops of functions pay for it
+            # patched here, so that other loops pay nothing
+            self._loop.time = lambda: time.monotonic() + ahead  # type: ignore[method-assign]
 
 
 def _lines(tasks: set[asyncio.Task[Any]]) -> list[str]:
-    """The lines at which tasks wait, oldest task first."""
+    """Return the source lines at which the tasks wait, oldest task first."""
     found = (
         _line_of(task) for task in sorted(tasks, key=lambda task: (len(task.get_name()), task.get_name()))
     )
-    return list(dict.fromkeys(filter(None, found)))[:MOST_LINES]
+    return list(dict.fromkeys(filter(None, found)))[:MAX_REPORTED_LINES]
 
 
-_pause: Final = time.sleep
+_real_sleep: Final = time.sleep
 
 
 def _sleep(seconds: Any, /) -> None:
-    """`time.sleep`, which tells the host first where it holds the process."""
-    if seconds > SOON:
-        host.print_bytes(2, f"{PLACE}{_text_of(sys._getframe(1))}\n".encode())  # noqa: SLF001 - as `inspect` does
-    _pause(seconds)
+    """Replace `time.sleep`: report the calling line to the host, then block."""
+    if seconds > MIN_SUSPEND_SECONDS:
+        host.print_bytes(2, f"{SLEEP_MARKER}{_text_of(sys._getframe(1))}\n".encode())  # noqa: SLF001 - as `inspect` does
+    _real_sleep(seconds)
 
 
-def _is_ours(frame: FrameType) -> bool:
-    return str(frame.f_globals.get("__name__")).startswith(_OURS)
+def _is_runtime_frame(frame: FrameType) -> bool:
+    return str(frame.f_globals.get("__name__")).startswith(_RUNTIME_MODULES)
 
 
 def _text_of(frame: FrameType) -> str:
@@ -239,13 +245,13 @@ def _text_of(frame: FrameType) -> str:
 
 
 def _line_of(task: asyncio.Task[Any]) -> str:
-    """The innermost line of a task that is neither asyncio's nor ours."""
+    """Return the innermost line of a task outside of asyncio and wetware."""
     inner: Any = task.get_coro()
     found: FrameType | None = None
     while inner is not None:
         kind = next((kind for kind in ("cr", "gi", "ag") if hasattr(inner, f"{kind}_frame")), "")
         frame = getattr(inner, f"{kind}_frame", None)
-        if frame is not None and not _is_ours(frame):
+        if frame is not None and not _is_runtime_frame(frame):
             found = frame
         inner = getattr(inner, "gi_yieldfrom" if kind == "gi" else f"{kind}_await", None)
     return "" if found is None else _text_of(found)
@@ -256,7 +262,7 @@ _begun: Final[list[_Function]] = []
 
 def _mine() -> _Function:
     if not _begun:
-        raise LocalError("only a function that `functions.start` has begun can wait for this")
+        raise LocalError("this call works only inside a durable function: start one with `functions.start`")
     return _begun[0]
 
 
@@ -268,7 +274,7 @@ async def begin(
     named: Mapping[str, Any],
     patience: float,
 ) -> dict[str, Any]:
-    """Call a function, and go on until all that is left is to wait; what it waits for (`_Function.turn`)."""
+    """Call a function, run it until it only waits, and return the report for the host."""
     loop = cast("GuestLoop", asyncio.get_running_loop())
     mine = _Function(name, loop)
     _begun[:] = [mine]
@@ -283,12 +289,12 @@ async def begin(
 
 
 async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
-    """Go on with answers, by the numbers of their waits: as `begin`."""
+    """Resume the function with answers by wait number, and return the report for the host."""
     return await _mine().turn(answers, patience)
 
 
 def result() -> Any:
-    """The value that the function has returned. Raises what it has raised."""
+    """Return the function's value, or raise its exception."""
     _mine().release_outputs()
     return _mine().task.result()
 
@@ -367,10 +373,10 @@ async def sleep(duration: float | str | timedelta) -> None:
 
 
 class Reply:
-    """An answer that comes later, from whoever is told its address.
+    """An awaitable answer that another program sends later.
 
     Attributes:
-        address: what `functions.answer` takes.
+        address: the address to pass to `functions.answer`.
     """
 
     def __init__(self, address: str, answer: asyncio.Future[Any]) -> None:
@@ -385,10 +391,10 @@ class Reply:
 
 
 def expect(what: object = "") -> Reply:
-    """An answer that somebody gives later: `await shop.order(item, answer_to=str(reply))`, `await reply`.
+    """Open a wait for an answer from another program: pass it `reply.address`, then `await reply`.
 
     Args:
-        what: what is waited for, in words.
+        what: a description of the answer, for listings.
     """
     mine = _mine()
     number, answer = mine.wait("", str(what))

@@ -2,7 +2,7 @@
 # The accounts of a node: their grants, limits and usage.
 
 interface Accounts {
-  # Every session has one. All methods except `whoami` and `monitor` need the grant `accounts`.
+  # Every session has one. All methods except `whoami`, `monitor` and `workRefusal` need the grant `accounts`.
 
   whoami @0 () -> (account :Account);
 
@@ -18,6 +18,10 @@ interface Accounts {
 
   monitor @4 () -> (monitor :Monitor);
   # Needs no grant.
+
+  workRefusal @5 (spec :Data) -> (reason :Text);
+  # Why this node would not start a job, replica or function of the caller's account with these stored arguments (plain
+  # data); empty if it would.
 }
 
 interface Monitor {

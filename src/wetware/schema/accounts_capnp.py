@@ -81,8 +81,27 @@ class Accounts_MonitorResults_Pipeline(_rt.Pipeline):
     monitor: _rt.Pipelined[Monitor] = _rt.pipelined(0)
 class Accounts_MonitorResults_Promise(Accounts_MonitorResults_Pipeline, _rt.PendingCall[Accounts_MonitorResults]): __slots__ = ()
 
+class Accounts_WorkRefusalParams(_rt.StructReader, size=(0, 1), id=0xcf6750773abbab0a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_WorkRefusalParams_Builder"
+    spec: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_WorkRefusalParams_Fields]) -> Accounts_WorkRefusalParams_Builder:
+        return _rt.new_message(Accounts_WorkRefusalParams_Builder, fields)
+class Accounts_WorkRefusalParams_Builder(Accounts_WorkRefusalParams, _rt.StructBuilder): __slots__ = ()
+
+class Accounts_WorkRefusalResults(_rt.StructReader, size=(0, 1), id=0x9a7c2800105b5afb):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_WorkRefusalResults_Builder"
+    reason: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_WorkRefusalResults_Fields]) -> Accounts_WorkRefusalResults_Builder:
+        return _rt.new_message(Accounts_WorkRefusalResults_Builder, fields)
+class Accounts_WorkRefusalResults_Builder(Accounts_WorkRefusalResults, _rt.StructBuilder): __slots__ = ()
+class Accounts_WorkRefusalResults_Promise(_rt.PendingCall[Accounts_WorkRefusalResults]): __slots__ = ()
+
 class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
-    """Every session has one. All methods except `whoami` and `monitor` need the grant `accounts`."""
+    """Every session has one. All methods except `whoami`, `monitor` and `workRefusal` need the grant `accounts`."""
     __slots__ = ()
     WhoamiParams: _rt.TypeAlias = "_rt.Empty"
     WhoamiResults: _rt.TypeAlias = "Accounts_WhoamiResults"
@@ -94,6 +113,8 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     SecretsNeedingResults: _rt.TypeAlias = "Accounts_SecretsNeedingResults"
     MonitorParams: _rt.TypeAlias = "_rt.Empty"
     MonitorResults: _rt.TypeAlias = "Accounts_MonitorResults"
+    WorkRefusalParams: _rt.TypeAlias = "Accounts_WorkRefusalParams"
+    WorkRefusalResults: _rt.TypeAlias = "Accounts_WorkRefusalResults"
     Server: _rt.TypeAlias = "Accounts_Server"
     @_rt.method(0)
     def whoami(self) -> Accounts_WhoamiResults_Promise: ...
@@ -114,6 +135,12 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     @_rt.method(4)
     def monitor(self) -> Accounts_MonitorResults_Promise:
         """Needs no grant."""
+        ...
+    @_rt.method(5)
+    def work_refusal(self, **params: _rt.Unpack[Accounts_WorkRefusalParams_Fields]) -> Accounts_WorkRefusalResults_Promise:
+        """Why this node would not start a job, replica or function of the caller's account with these stored arguments (plain
+        data); empty if it would.
+        """
         ...
 class Accounts_Server(_rt.Server, client=Accounts):
     __slots__ = ()
@@ -137,6 +164,10 @@ class Accounts_Server(_rt.Server, client=Accounts):
     async def monitor(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Accounts_MonitorResults, Accounts_MonitorResults_Fields]: ...
+    @_rt.abstractmethod
+    async def work_refusal(
+        self, *, spec: memoryview, context: _rt.CallContext,
+    ) -> _rt.Returns[Accounts_WorkRefusalResults, Accounts_WorkRefusalResults_Fields]: ...
 
 class Monitor_OverviewResults(_rt.StructReader, size=(0, 1), id=0xfd4d6562edb43419):
     __slots__ = ()
@@ -304,6 +335,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Accounts_MonitorResults_Fields = _rt.TypedDict("Accounts_MonitorResults_Fields", {
         "monitor": "Monitor | Monitor_Server | None",
+    }, total=False)
+    Accounts_WorkRefusalParams_Fields = _rt.TypedDict("Accounts_WorkRefusalParams_Fields", {
+        "spec": "_rt.Bytes | None",
+    }, total=False)
+    Accounts_WorkRefusalResults_Fields = _rt.TypedDict("Accounts_WorkRefusalResults_Fields", {
+        "reason": "str",
     }, total=False)
     Monitor_OverviewResults_Fields = _rt.TypedDict("Monitor_OverviewResults_Fields", {
         "json": "str",

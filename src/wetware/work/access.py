@@ -1,9 +1,11 @@
-"""The ways of a program to its account's work and to blobs: through a client, or on a node."""
+"""Connects the API of durable work to an account's records and blobs, through a client or on a node."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
+from wetware.base import plain_data
+from wetware.capnp.rpc.exceptions import CallError
 from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_KEYS
@@ -12,63 +14,92 @@ from wetware.work.core.records import WORK
 from wetware.work.core.replicas import SERVICE
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Mapping
 
+    from wetware.client.remote import RemoteNode
     from wetware.kv.server import StoreService
     from wetware.work_methods import RemoteWorkMethods
+
+    _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
 __all__ = ["Access", "ClientAccess", "NodeAccess", "named"]
 
 T = TypeVar("T")
 
+_CHECKED_ARGUMENTS: Final = ("limits", "network", "dirs", "secrets", "secret_headers", "serve", "grants")
+"""The arguments that a node's policy can refuse. The others may be large, so they are not sent."""
+
 
 class Access(Protocol):
-    """The ways to an account's work. Questions may be asked twice: all of them can be."""
+    """A connection to an account's work. Requests may be retried, so they must be idempotent."""
 
-    async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:
-        """The answer to a question to the account's part of the records."""
+    async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+        """Run a request against the account's records of work."""
 
-    async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
-        """The answer to a question to the blobs of a node."""
+    async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
+        """Run a request against the blobs of a node."""
+
+    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+        """Return why the connected node would not start work with these arguments; empty if it would."""
 
 
 class ClientAccess:
-    """The ways of a client, which asks another node when one is lost."""
+    """An `Access` through a client, which fails over to another node."""
 
     def __init__(self, client: RemoteWorkMethods) -> None:
         self._client = client
 
-    async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:
-        return await self._client.repeat(lambda node: question(node.work))
+    async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+        return await self._client.repeat(lambda node: request(node.work))
 
-    async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
-        return await self._client.repeat(lambda node: question(blobs_of(node.session)))
+    async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
+        return await self._client.repeat(lambda node: request(blobs_of(node.session)))
+
+    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+        from wetware.schema.accounts_capnp import Accounts
+
+        checked = plain_data.encode({name: spec[name] for name in _CHECKED_ARGUMENTS if name in spec})
+
+        async def call_node(node: RemoteNode) -> str:
+            if not node.session.accounts:  # nodes of format 4 cannot check in advance
+                return ""
+            accounts = node.session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
+            return (await node.ask(accounts.work_refusal(spec=checked))).reason
+
+        try:
+            return await self._client.repeat(call_node)
+        except CallError:  # the check is only advice: the write that follows reports real failures
+            return ""
 
 
 class NodeAccess:
-    """The ways of a node's own account. Raises `LocalError` where the node is in no cluster."""
+    """An `Access` for a node's own account. Raises `LocalError` if the node is not in a cluster."""
 
-    def __init__(self, service: StoreService[Any], blobs: Blobs) -> None:
+    def __init__(self, service: StoreService[Any], blobs: Blobs, check: _Check | None = None) -> None:
         self.account = service.home.partition("/")[0]
         if not self.account:
-            raise LocalError("work is done by a cluster: open one with `Cluster(node)`")
+            raise LocalError("jobs, services and functions need a cluster: open one with `Cluster(node)`")
         self._work = Store(service.own(f"{WORK}{self.account}/"))
         self._blobs = blobs
+        self._check = check
 
-    async def work(self, question: Callable[[Store], Awaitable[T]], /) -> T:
-        return await question(self._work)
+    async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
+        return await request(self._work)
 
-    async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
-        return await question(self._blobs)
+    async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
+        return await request(self._blobs)
+
+    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+        return "" if self._check is None else await self._check(self.account, spec)
 
 
 async def named(work: Store) -> tuple[list[str], list[str]]:
-    """The names of an account's queues, and those of its services."""
+    """Return the names of an account's queues, and those of its services."""
     found: list[str] = []
     after = ""
     while page := (await work.capability.list(prefix="", after=after, limit=1)).items:
         found.append(page[0].key.partition("/")[0])
-        after = f"{found[-1]}/\U0010ffff"  # behind all of its records
+        after = f"{found[-1]}/\U0010ffff"  # skips the remaining records of this name
     services = set[str]()
     for first in range(0, len(found), MAX_KEYS):
         keys = [f"{name}/{SERVICE}" for name in found[first : first + MAX_KEYS]]

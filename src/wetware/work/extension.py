@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import time
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.host.extension import Extension
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.extension import SandboxExtension
     from wetware.work.monitor.follower import IndexFollower
     from wetware.work.node.accounts import WorkAccounts
+    from wetware.work.node.admission import Admission
     from wetware.work.node.secret_store import KeptSecrets
 
 __all__ = ["WorkExtension"]
@@ -45,7 +46,7 @@ class WorkExtension(Extension):
         self._guests = guests
         self._kv = kv
         self._sandbox = sandbox
-        self._revoked_in_worker: Callable[[PeerId, str], None] | None = None
+        self._admission: Admission | None = None  # while the worker runs
 
     @cached_property
     def secrets(self) -> KeptSecrets:
@@ -83,6 +84,13 @@ class WorkExtension(Extension):
 
         return FunctionQuestions.for_account(self._records, self._cluster.policy, account)
 
+    async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
+        """Return why this node would not start an account's work with these arguments; empty if it would."""
+        from wetware.work.node.admission import Admission
+
+        reason = await (self._admission or Admission(self._accounts)).refusal(account, spec)
+        return reason and f"node {self._cluster.heartbeat().peer}: {reason}"
+
     def _records(self) -> Store | None:
         from wetware.kv.client import Store
 
@@ -93,7 +101,9 @@ class WorkExtension(Extension):
         from wetware.work.node.accounts import WorkAccounts
 
         self._cluster = cluster
-        self._accounts = WorkAccounts(cluster.policy, cluster.sessions, self._kv.store.service, self.secrets)
+        self._accounts = WorkAccounts(
+            cluster.policy, cluster.sessions, self._kv.store.service, self.secrets, cluster.serve
+        )
         self._kv.store.backups.after_restore["secrets"] = self.secrets.check_restored
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
@@ -105,8 +115,8 @@ class WorkExtension(Extension):
 
     def revoke(self, account: PeerId, reason: str) -> None:
         # The handles of `capabilities` belong to the key-value store, which revokes them.
-        if self._revoked_in_worker is not None:
-            self._revoked_in_worker(account, reason)
+        if self._admission is not None:
+            self._admission.revoke(account, reason)
 
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:
@@ -133,14 +143,13 @@ class WorkExtension(Extension):
         from wetware.work.node.admission import Admission
         from wetware.work.node.runners import do_work
 
-        admission = Admission(self._accounts)
-        self._revoked_in_worker = admission.revoke
+        admission = self._admission = Admission(self._accounts)
         try:
             await do_work(
                 store.service, self._accounts, self._cluster.heartbeat, admission, self._sandbox.sessions
             )
         finally:
-            self._revoked_in_worker = None
+            self._admission = None
 
     def policy_changed(self, previous: Policy) -> None:
         self._guests.task(self._accounts.reload_limits())

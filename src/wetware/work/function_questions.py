@@ -1,6 +1,6 @@
-"""The questions of functions to people, in a cluster's store, as a `Source` of `leashes/approvals/`.
+"""Presents the questions of durable functions as a `Source` for `leashes/approvals/`.
 
-Who may answer is decided there.
+That package decides who may answer.
 """
 
 from __future__ import annotations
@@ -23,18 +23,26 @@ if TYPE_CHECKING:
     from wetware.kv.client import Store
     from wetware.work.core.functions import Wait
 
-__all__ = ["FunctionQuestions"]
+__all__ = ["FunctionQuestions", "reaches"]
 
-REST: Final = 1.0
-"""Seconds between two looks at the questions: each reads the records of all functions."""
+POLL_INTERVAL_SECONDS: Final = 1.0
+"""The minimum time between two listings, each of which reads the records of all functions."""
+
+
+def reaches(policy: Policy, asker: str, recipient: PeerId) -> bool:
+    """Return whether an account's questions reach a recipient. A tenant gets none from other tenants."""
+    if asker == str(recipient) or not policy.decide(recipient).tenant:
+        return True
+    grant = policy.grant_of(PeerId.parse(asker))
+    return grant is not None and not grant.tenant
 
 
 class FunctionQuestions:
-    """The questions of all functions to people; a `Source`.
+    """The open questions of durable functions to people; a `Source`.
 
     Args:
-        store: gives the part of the store that has the records of work; None while there is no store.
-        includes: whether the questions of an account's functions are included.
+        store: returns the records of work, or None while the cluster has no store.
+        includes: returns whether the questions of an account's functions are included.
     """
 
     def __init__(
@@ -51,21 +59,15 @@ class FunctionQuestions:
     ) -> FunctionQuestions:
         """Return the questions that may reach an account: a tenant gets none from other tenants."""
 
-        def includes(asker: str) -> bool:
-            if asker == str(account) or not policy.decide(account).tenant:
-                return True
-            grant = policy.grant_of(PeerId.parse(asker))
-            return grant is not None and not grant.tenant
-
         def name_of(asker: str) -> str:
             return next((name for name, peer in policy.names.items() if str(peer) == asker), asker)
 
-        questions = cls(store, includes)
+        questions = cls(store, lambda asker: reaches(policy, asker, account))
         questions.name_of = name_of
         return questions
 
     async def list(self) -> Sequence[Question]:
-        """The questions without an answer, oldest first."""
+        """Return the unanswered questions, oldest first."""
         found = [wait async for _, wait in self._waits()]
         names = {account: self.name_of(account) for account in {wait.place.account for wait in found}}
         return [
@@ -81,15 +83,15 @@ class FunctionQuestions:
         ]
 
     async def answer(self, question: str, answer: object) -> bool:
-        """Answer a question; False where it is not open any more."""
+        """Answer a question. Return False if it is no longer open."""
         async for store, wait in self._waits():
             if wait.id == question:
-                return await give_answer(store, wait.address, answer, as_person=True)
+                return await give_answer(store, wait.address, answer, shown=wait)
         return False
 
     async def changed(self) -> None:
-        """Wait until a function may have asked something, or has an answer."""
-        await asyncio.sleep(REST)
+        """Wait until a function may have asked a question or received an answer."""
+        await asyncio.sleep(POLL_INTERVAL_SECONDS)
         store = self._store()
         if store is None:
             return
@@ -104,11 +106,11 @@ class FunctionQuestions:
             return
 
     async def _waits(self) -> AsyncIterator[tuple[Store, Wait]]:
-        """The waits for people's answers, with the part of the store in which they lie."""
+        """Yield each open question to a person, with the store prefix of its account's functions."""
         store = self._store()
         account = ""
         while store is not None:
-            # behind all records of the account before
+            # Skip the remaining records of the previous account.
             page = await store.capability.list(
                 prefix=WORK, after=f"{WORK}{account}/\U0010ffff" if account else "", limit=1
             )
@@ -123,7 +125,7 @@ class FunctionQuestions:
                 place = Place(functions_of(account), FUNCTION, item.key.removeprefix(FUNCTION))
                 try:
                     waits = waits_in(place, Function.read(item.value))
-                except LocalError:  # it is damaged, or of a later version
+                except LocalError:  # it is damaged, or from a later version
                     continue
                 for wait in waits:
                     if wait.to and f"{place.key}/{wait.number}" not in answered:

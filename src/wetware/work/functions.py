@@ -9,18 +9,16 @@
     await client.functions.start(refund, orders, name="april", capabilities={"shop": "cluster/shop"})
     print(await client.functions.wait("april"))        # from any machine, at any time
 
-Rules that hold here:
+A function outlives its caller, so it holds its resources by name (`node/names.py`). `answer` serves only
+`expect`: questions to people are answered through `leashes/approvals/`, like all approval requests.
 
-1. A function has what it is given by name, as of `names.py`: whoever has started it may be gone.
-2. `answer` gives answers that the function expects from whoever knows their address. What it asks a person
-   is answered as all questions are (`leashes/approvals/`).
-
-`tests/work/test_functions.py` holds it to that.
+Tests: `tests/work/test_functions.py`.
 """
 
 from __future__ import annotations
 
 import contextlib
+import logging
 import re
 import secrets
 import time
@@ -41,6 +39,7 @@ from wetware.spawn.host_objects import exported
 from wetware.work.answers import give_answer, remove_all
 from wetware.work.core.functions import (
     ANSWER,
+    ATTEMPTS,
     BUILT_IN,
     CANCEL,
     DIGEST,
@@ -59,7 +58,8 @@ from wetware.work.core.functions import (
 )
 from wetware.work.core.records import has_later_names
 from wetware.work.guest_objects import FunctionsObject
-from wetware.work.jobs import JobResult, Jobs
+from wetware.work.jobs import JobResult
+from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
 from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
 
@@ -80,19 +80,21 @@ T = TypeVar("T")
 MAX_START_BYTES: Final = MAX_TRANSACTION - 8192
 """The maximum size of a function's source, arguments and settings, which one transaction writes."""
 _NEEDS_RUNTIME: Final = re.compile(r"\b(approve|timedelta)\b")
-LONGEST_NAME: Final = 100
+MAX_NAME_LENGTH: Final = 100
+
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 class FunctionSpec(NamedSpec, total=False):
     """The inputs, rights and limits of a function.
 
     Attributes:
-        values: variables, by name.
-        files: files in its memory, by name.
+        values: global variables, by name.
+        files: in-memory files, by name.
         packages: the packages that it may import.
-        imports: modules that are imported already.
+        imports: modules to import in advance.
         limits: the limits of its process.
-        env: all environment variables.
+        env: the complete environment.
     """
 
     values: Mapping[str, object]
@@ -108,13 +110,14 @@ class FunctionState:
     """The state of a function.
 
     Attributes:
-        name: the name of the function.
-        state: `waiting`, for a time or an answer; `running`; `done` or `failed`.
-        until: the time until which it waits, in seconds since 1970; None where it waits for answers alone.
-        asks: the answers that it waits for: who is asked, and what; by their addresses.
-        lines: the lines at which it waits.
+        name: the name of this start.
+        state: `waiting` (for a timer, an answer or a node), `running`, `done` or `failed`.
+        until: when its next timer expires, in seconds since the epoch; None if it has no timer.
+        asks: its open waits by address, each with the person who is asked (if any) and the question.
+        lines: the source lines at which it waits.
         stays: what keeps it from being suspended or, if it is waiting, from being started.
-        reason: how it has ended; None before.
+        reason: its exit reason; None until it has finished.
+        warnings: why some of its questions may never be answered.
     """
 
     name: str
@@ -124,21 +127,23 @@ class FunctionState:
     lines: tuple[str, ...] = ()
     stays: tuple[str, ...] = ()
     reason: ExitReason | None = None
+    warnings: tuple[str, ...] = ()
 
 
-class _Results(Jobs):
+class _Results(QueueRecords):
     _tasks = FUNCTION
     _results = ENDED
+    _attempts = ATTEMPTS
 
-    async def _whole(self, key: str, version: int, content: bytes) -> JobResult:
-        return await super()._whole(key, version, Ended.read(content).result)
+    async def _load_result(self, key: str, version: int, content: bytes) -> JobResult:
+        return await super()._load_result(key, version, Ended.read(content).result)
 
 
 class Functions:
-    """The functions of an account.
+    """The durable functions of an account: `client.functions` or `node.functions`.
 
     Args:
-        access: the ways to the account's work.
+        access: the connection to the account's work.
     """
 
     def __init__(self, access: Access) -> None:
@@ -147,11 +152,11 @@ class Functions:
 
     @property
     def capability(self) -> Server:
-        """The object that a program gets where this is among its `capabilities`: see `FunctionsObject`."""
+        """The capability that a guest receives if this is among its `capabilities`; see `FunctionsObject`."""
         return exported(FunctionsObject(self))
 
-    async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: question(work.narrowed(f"{FUNCTIONS}/")))
+    async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
+        return await self._access.work(lambda work: request(work.narrowed(f"{FUNCTIONS}/")))
 
     async def start(
         self,
@@ -160,14 +165,14 @@ class Functions:
         name: str = "",
         **spec: Unpack[FunctionSpec],
     ) -> str:
-        """Start a function, and return its name. Repeating the same call changes nothing.
+        """Start a function, and return its name. With a `name`, this call is idempotent.
 
         Args:
-            function: a function of this program, whose source is sent; source, whose last function is called;
-                or the name of a registered function.
-            *arguments: its arguments: plain data.
-            name: the name of this start; by default, a new one.
-            **spec: what it is given: see `FunctionSpec`.
+            function: a Python function, whose source is sent; source, whose last function is called; or the
+                name of a registered function.
+            *arguments: its arguments, as plain data.
+            name: the name of this start; by default, a new unique one.
+            **spec: its inputs, rights and limits: see `FunctionSpec`.
 
         Raises:
             LocalError: an argument cannot be stored, or the name was used with other source or arguments.
@@ -182,17 +187,18 @@ class Functions:
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a registered function, like `start`, but never run `function` as source."""
         key = f"{REGISTERED}{function}"
-        valid = function.isidentifier() and len(function) <= LONGEST_NAME
+        valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
         if not valid or (found := await self._ask(lambda store: store.get(key))) is None:
             raise LocalError(
-                f"no function is registered as {function[:LONGEST_NAME]!r}: see `functions.register`"
+                f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
         return await self._start(replace(Given.read(found.value), arguments=list(arguments)), name)
 
     async def _start(self, given: Given, name: str) -> str:
-        name = name or f"{given.name[: LONGEST_NAME - 9]}-{secrets.token_hex(4)}"
+        name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
         content = _content(given)
+        self._queue.warn(await self._access.refusal(given.spec))
         task = Function(started=time.time(), named=has_later_names(given.spec))
         if "grants" in given.spec or _NEEDS_RUNTIME.search(given.source):
             task = replace(task, runtime=RUNTIME, unique=True)  # an older node would fail it
@@ -205,27 +211,31 @@ class Functions:
         stored = await self._ask(lambda store: store.get(f"{DIGEST}{name}"))
         if stored is None or stored.value != digest:
             raise LocalError(
-                f"function {name!r} has other source or arguments: use another name, or remove it"
+                f"function {name!r} was started with other source, arguments or settings: "
+                "use another name, or remove it"
             )
         return name
 
     async def register(
         self, function: Callable[..., Any] | str, *, name: str = "", **spec: Unpack[FunctionSpec]
     ) -> str:
-        """Store a function that programs holding this object may start, and return its name.
+        """Store a function that guests with this capability may start, and return its name.
 
         Registering a name again affects only later starts.
 
         Args:
             function: a function or source, as for `start`.
             name: an identifier; by default, the function's own name.
-            **spec: what each start is given: see `FunctionSpec`.
+            **spec: the inputs, rights and limits of each start: see `FunctionSpec`.
         """
         given = _given(function, spec, "register")
         name = name or given.name
-        if not (str(name).isidentifier() and len(name) <= LONGEST_NAME):
-            raise LocalError(f"invalid name {name!r}: use an identifier of up to {LONGEST_NAME} characters")
+        if not (str(name).isidentifier() and len(name) <= MAX_NAME_LENGTH):
+            raise LocalError(
+                f"invalid name {name!r}: use an identifier of up to {MAX_NAME_LENGTH} characters"
+            )
         put = {f"{REGISTERED}{name}": _content(given)}
+        self._queue.warn(await self._access.refusal(given.spec))
         await self._ask(partial(Store.commit, put=put, blobs=blobs_in(given.spec)))
         return name
 
@@ -261,28 +271,37 @@ class Functions:
             yield FunctionState(name, "done" if reason == Exited(0) else "failed", reason=reason)
 
     async def result(self, name: str) -> JobResult | None:
-        """The result of a function; None as long as it has not ended."""
+        """Return the result of a function, or None if it has not finished."""
         return await self._queue.result(name)
 
     async def wait(self, name: str) -> JobResult:
-        """The result of a function, once it has ended. Raises `LocalError` where there is none."""
+        """Wait until a function has finished, and return its result.
+
+        Raises `LocalError` if it does not exist.
+        """
+        warned: set[str] = set()
         while True:
             since = await self._ask(Store.revision)
             if (found := await self.result(name)) is not None:
                 return found
-            if await self._ask(lambda store: store.get(f"{FUNCTION}{name}")) is None:
+            if (record := await self._ask(lambda store: store.get(f"{FUNCTION}{name}"))) is None:
                 if (found := await self.result(name)) is not None:
                     return found
                 raise LocalError(f"there is no function {name!r}")
+            await self._queue.warn_if_waiting()
+            with contextlib.suppress(LocalError):
+                for warning in set(map(str, Function.read(record.value).warnings)) - warned:
+                    warned.add(warning)
+                    _log.warning("the function %r may wait forever: %s", name, warning)
             with contextlib.suppress(CompactedError):
                 await self._ask(partial(Store.changes, prefix=f"{FUNCTION}{name}", since=since))
 
     def results(self, after: int = 0, *, follow: bool = False) -> AsyncIterator[JobResult]:
-        """The results of all functions, as of `Jobs.results`."""
+        """Yield the results of all functions, like `Jobs.results`."""
         return self._queue.results(after, follow=follow)
 
     async def output(self, name: str) -> tuple[str, str] | None:
-        """The end of both output streams of a function that has not ended. None without such a function."""
+        """Return the stdout and stderr so far of an unfinished function, or else None."""
 
         async def read(store: Store) -> tuple[Item | None, Item | None]:
             return await store.get(f"{FUNCTION}{name}"), await store.get(f"{STATE}{name}")
@@ -304,7 +323,10 @@ class Functions:
             LocalError: the wait is over or has an answer, or there is no such function.
         """
         if not await self._ask(partial(give_answer, address=str(address), answer=answer)):
-            raise LocalError(f"no function expects the answer {address!r}")
+            raise LocalError(
+                f"no function expects the answer {address!r}: it was already answered, its wait is over, "
+                "or the function does not exist"
+            )
 
     async def cancel(self, *names: str) -> int:
         """Cancel functions, and return how many of them had not ended.
@@ -316,7 +338,7 @@ class Functions:
         return sum([await self._ask(partial(_cancel, name=name)) for name in dict.fromkeys(names)])
 
     async def remove(self, *names: str) -> None:
-        """End functions, and remove them with their results; ended ones, too."""
+        """Stop functions without cleanup, and delete them and their results."""
         for name in names:
             _check_name(name)
             await self._ask(partial(_remove, name=name))
@@ -326,21 +348,21 @@ def _given(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: 
     """Validate a function and its settings; return their record, without arguments."""
     if "secrets" in spec:
         raise LocalError(
-            "the memory of a function is saved, and would have its `secrets` unencrypted: give "
-            "`secret_headers`, which it never sees, or have it call an object that holds them"
+            "a function cannot take `secrets`, since its memory is saved unencrypted: use "
+            "`secret_headers`, which it never sees, or let it call an object that holds them"
         )
-    kept = stored_spec(spec, FunctionSpec, method)
-    variables = [*(spec.get("capabilities") or ()), *(kept.get("values") or ()), *BUILT_IN]
+    stored = stored_spec(spec, FunctionSpec, method)
+    variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN]
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")
         reject_file_name(source)
         called = last_function(source)
     else:
         source, called = source_of(function, variables), function.__name__
-    # They come last, so that the same start has the same bytes in all versions.
-    if objects := kept.pop("capabilities", None):
-        kept["capabilities"] = objects
-    return Given(source, called, [], kept)
+    # The capabilities come last, so that the same start has the same bytes in all versions.
+    if objects := stored.pop("capabilities", None):
+        stored["capabilities"] = objects
+    return Given(source, called, [], stored)
 
 
 def _content(given: Given) -> bytes:
@@ -378,7 +400,9 @@ def _active_state(name: str, content: bytes, answered: set[str], reasons: list[W
         )
     )
     state: Any = "running" if task.holder or not (task.turn or stays) else "waiting"
-    return FunctionState(name, state, until, asks, tuple(task.lines), stays)
+    return FunctionState(
+        name, state, until, asks, tuple(task.lines), stays, warnings=tuple(task.warnings) if asks else ()
+    )
 
 
 def _age(since: float) -> str:
@@ -401,13 +425,13 @@ async def _remove(store: Store, name: str) -> None:
     await store.delete(*(f"{kind}{name}" for kind in (FUNCTION, GIVEN, STATE)))
     for kind in (ANSWER, EARLY, CANCEL):  # before the name can be used again
         await remove_all(store, f"{kind}{name}/")
-    await store.delete(f"{ENDED}{name}", f"{DIGEST}{name}")
+    await store.delete(f"{ENDED}{name}", f"{DIGEST}{name}", f"{ATTEMPTS}{name}")
 
 
 def _check_name(name: object) -> None:
     if not (
-        isinstance(name, str) and 0 < len(name) <= LONGEST_NAME and "/" not in name and name.isprintable()
+        isinstance(name, str) and 0 < len(name) <= MAX_NAME_LENGTH and "/" not in name and name.isprintable()
     ):
         raise LocalError(
-            f"invalid function name {name!r}: use 1 to {LONGEST_NAME} printable characters, without a slash"
+            f"invalid function name {name!r}: use 1 to {MAX_NAME_LENGTH} printable characters, and no slash"
         )

@@ -1,14 +1,11 @@
-"""Queues, functions and services as objects that programs in sandboxes can be handed.
+"""Queues, functions, services and store prefixes as capabilities for sandboxed programs.
 
     await node.run("await jobs.add({'ada': 1})", capabilities={"jobs": jobs})
 
-Rules that hold here:
+A guest can inspect, add, answer, retry and remove work. It cannot supply code, which would run with all
+rights and secrets of the account. Return values are plain data, and lists have at most `PAGE_SIZE` entries.
 
-1. A program can look at the work, add to it, answer, retry and remove it. It cannot supply code: that
-   would run with all rights and secrets of the account (test_what_a_program_cannot_do).
-2. Answers are plain data, and lists have at most `PAGE` entries.
-
-The named test is in `tests/work/test_work_of_guests.py`.
+Tests: `tests/work/test_work_of_guests.py`.
 """
 
 from __future__ import annotations
@@ -36,13 +33,13 @@ __all__ = ["FunctionsObject", "QueueObject", "ServiceObject", "StoreObject"]
 P = ParamSpec("P")
 T = TypeVar("T")
 
-PAGE: Final = 1000
+PAGE_SIZE: Final = 1000
 MAX_ADD_BYTES: Final = (16 << 20) + 4096
 """The maximum size of the arguments of `add`: the largest item, with its key."""
 
 
-def _reported(method: Callable[P, Awaitable[T]]) -> Callable[P, Awaitable[T]]:
-    """A method whose errors have the types that `exported` tells to the caller with their text."""
+def _with_builtin_errors(method: Callable[P, Awaitable[T]]) -> Callable[P, Awaitable[T]]:
+    """Convert a method's errors to the built-in types whose messages `exported` passes on to the guest."""
 
     @wraps(method)
     async def called(*arguments: P.args, **named: P.kwargs) -> T:
@@ -61,12 +58,13 @@ def _reported(method: Callable[P, Awaitable[T]]) -> Callable[P, Awaitable[T]]:
 def _result(done: JobResult | None) -> dict[str, Any] | None:
     if done is None:
         return None
-    told = {
+    fields = {
         name: getattr(done, name) for name in ("key", "version", "begun", "ok", "value", "stdout", "stderr")
     }
     item = str(done.item) if isinstance(done.item, BlobCid) else done.item
-    told |= {"value_repr": done.value_repr, "display": list(done.display), "files": dict(done.files)}
-    return {**told, "item": item, "reason": str(done.reason)}
+    fields |= {"value_repr": done.value_repr, "display": list(done.display), "files": dict(done.files)}
+    fields["attempts"] = [attempt._asdict() for attempt in done.attempts]
+    return {**fields, "item": item, "reason": str(done.reason)}
 
 
 def _state(fields: dict[str, Any]) -> dict[str, Any]:
@@ -84,35 +82,41 @@ class QueueObject:
     def __init__(self, jobs: Jobs) -> None:
         self._jobs = jobs
 
-    @_reported
-    async def add(self, jobs: dict[str, Any] | list[str], priority: int = 0, delay: float | str = 0.0) -> int:
-        """Add jobs; returns how many of them are new."""
-        return await self._jobs.add(jobs, priority=priority, delay=delay)
+    @_with_builtin_errors
+    async def add(
+        self,
+        jobs: dict[str, Any] | list[str],
+        priority: int = 0,
+        delay: float | str = 0.0,
+        files: dict[str, dict[str, bytes | str]] | None = None,
+    ) -> int:
+        """Add jobs, and return how many of them are new."""
+        return await self._jobs.add(jobs, priority=priority, delay=delay, files=files)
 
     add.max_argument_bytes = MAX_ADD_BYTES  # type: ignore[attr-defined]  # read by `exported`
 
-    @_reported
+    @_with_builtin_errors
     async def states(self, after: str = "") -> list[dict[str, Any]]:
-        """The states of the jobs whose keys follow `after`, by key."""
+        """Return a page of the states of the jobs whose keys follow `after`."""
         found = {state.key: state async for state in self._jobs.states() if state.key > after}
-        return [_state(found[key]._asdict()) for key in sorted(found)[:PAGE]]
+        return [_state(found[key]._asdict()) for key in sorted(found)[:PAGE_SIZE]]
 
-    @_reported
+    @_with_builtin_errors
     async def result(self, key: str) -> dict[str, Any] | None:
-        """The result of a job; None where there is none."""
+        """Return the result of a job, or None if it has none."""
         return _result(await self._jobs.result(key))
 
-    @_reported
+    @_with_builtin_errors
     async def next_result(self, after: int = 0) -> dict[str, Any] | None:
-        """The first result with a larger version, once there is one; None when no job is left."""
+        """Wait for the first result with a version above `after`. Return None if no job is left."""
         return await _next_result(self._jobs.results(after))
 
-    @_reported
+    @_with_builtin_errors
     async def retry(self, *keys: str) -> int:
-        """Have jobs that have failed done again; returns their number."""
+        """Add failed jobs again, and return their number."""
         return await self._jobs.retry(*keys)
 
-    @_reported
+    @_with_builtin_errors
     async def remove(self, *keys: str) -> None:
         """Remove jobs and their results."""
         await self._jobs.remove(*keys)
@@ -124,47 +128,48 @@ class FunctionsObject:
     def __init__(self, functions: Functions) -> None:
         self._functions = functions
 
-    @_reported
+    @_with_builtin_errors
     async def start(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a function that the owner has registered, and return the name of this start."""
         return await self._functions.start_registered(function, *arguments, name=name)
 
-    @_reported
+    @_with_builtin_errors
     async def cancel(self, *names: str) -> int:
         """Cancel functions, and return how many of them had not ended."""
         return await self._functions.cancel(*names)
 
-    @_reported
+    @_with_builtin_errors
     async def states(self, after: str = "") -> list[dict[str, Any]]:
-        """The states of the functions whose names follow `after`, by name."""
+        """Return a page of the states of the functions whose names follow `after`."""
         found = {state.name: state async for state in self._functions.states() if state.name > after}
         return [
-            _state({**asdict(found[name]), "reason": found[name].reason}) for name in sorted(found)[:PAGE]
+            _state({**asdict(found[name]), "reason": found[name].reason})
+            for name in sorted(found)[:PAGE_SIZE]
         ]
 
-    @_reported
+    @_with_builtin_errors
     async def result(self, name: str) -> dict[str, Any] | None:
-        """The result of a function; None as long as it has not ended."""
+        """Return the result of a function, or None if it has not finished."""
         return _result(await self._functions.result(name))
 
-    @_reported
+    @_with_builtin_errors
     async def wait(self, name: str) -> dict[str, Any] | None:
-        """The result of a function, once it has ended."""
+        """Wait until a function has finished, and return its result."""
         return _result(await self._functions.wait(name))
 
-    @_reported
+    @_with_builtin_errors
     async def output(self, name: str) -> tuple[str, str] | None:
-        """The end of both output streams of a function that has not ended."""
+        """Return the stdout and stderr so far of an unfinished function."""
         return await self._functions.output(name)
 
-    @_reported
+    @_with_builtin_errors
     async def answer(self, address: str, answer: Any = None) -> None:
-        """Give an answer that a function expects. Questions to people are not answered here."""
+        """Answer a function's `expect`. This cannot answer questions to people."""
         await self._functions.answer(address, answer)
 
-    @_reported
+    @_with_builtin_errors
     async def remove(self, *names: str) -> None:
-        """End functions, and remove them with their results."""
+        """Stop functions, and delete them and their results."""
         await self._functions.remove(*names)
 
 
@@ -178,29 +183,29 @@ class StoreObject:
     def __init__(self, store: Store) -> None:
         self._store = store
 
-    @_reported
+    @_with_builtin_errors
     async def get(self, key: str) -> dict[str, Any] | None:
         """Return an item, or None if the key does not exist."""
         item = await self._store.get(key)
         return None if item is None else _item(item)
 
-    @_reported
+    @_with_builtin_errors
     async def items(self, prefix: str = "", after: str = "") -> list[dict[str, Any]]:
         """Return a page of the items whose keys follow `after`; an empty page is the end."""
         page = await self._store.capability.list(prefix=prefix, after=after)
         return [_item(item_of(found)) for found in page.items]
 
-    @_reported
+    @_with_builtin_errors
     async def put(self, key: str, value: bytes | str) -> int:
         """Write a value, and return its version."""
         return await self._store.put(key, value)
 
-    @_reported
+    @_with_builtin_errors
     async def delete(self, *keys: str) -> None:
         """Delete keys together."""
         await self._store.delete(*keys)
 
-    @_reported
+    @_with_builtin_errors
     async def commit(
         self,
         expect: dict[str, int] | None = None,
@@ -217,13 +222,13 @@ class ServiceObject:
     def __init__(self, service: Service) -> None:
         self._service = service
 
-    @_reported
+    @_with_builtin_errors
     async def state(self) -> dict[str, Any]:
-        """The state of the service and its copies."""
+        """Return the state of the service and its replicas."""
         state = await self._service.state()
         return {**asdict(state), "ready": state.ready, "state": str(state)}
 
-    @_reported
+    @_with_builtin_errors
     async def scale(self, replicas: int | None = None, *, copies: int | None = None) -> None:
         """Change the number of replicas; `copies` is the former name of the argument."""
         count = copies if replicas is None else replicas
@@ -231,7 +236,7 @@ class ServiceObject:
             raise ValueError("scale() needs the number of replicas")
         await self._service.scale(count)
 
-    @_reported
+    @_with_builtin_errors
     async def remove(self) -> None:
-        """End all copies, and forget the service."""
+        """Stop all replicas and delete the service."""
         await self._service.remove()

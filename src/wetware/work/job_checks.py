@@ -1,9 +1,11 @@
-"""Checks of the arguments of a queue's methods: a node can run whatever passes them."""
+"""Validates the arguments of a queue's methods, so that nodes receive only work that they can run."""
 
 from __future__ import annotations
 
+import ast
 import asyncio
 import inspect
+import logging
 import math
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -23,6 +25,8 @@ __all__ += ["check_types", "distinct_keys", "source_of"]
 MAX_KEY_BYTES: Final = 940
 """The maximum size of a queue's name and a job's key together; the store's keys also hold the account."""
 _MAX_INTEGER: Final = 2**53
+
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 def check_key(queue: str, key: object, *, reserve: int = 0) -> None:
@@ -52,8 +56,8 @@ def check_size(what: str, content: bytes, maximum: int) -> None:
     """Raise `LimitError` if content is too large."""
     if len(content) > maximum:
         raise LimitError(
-            f"{what} is too large: {len(content)} bytes (maximum {maximum}); send a blob, and give its CID "
-            "in `dirs`",
+            f"{what} is too large: {len(content)} bytes (maximum {maximum}); upload it as a blob, "
+            "and pass its CID in `dirs`",
             limit="work-bytes",
             used=len(content),
             allowed=maximum,
@@ -113,29 +117,48 @@ def check_types(kind: type, **arguments: object) -> None:
             raise LocalError(f"invalid {name} {value!r:.60}: use a {kind.__name__}")
 
 
-async def source_of(program: object, kept: Mapping[str, Any]) -> tuple[str | bytes, str]:
+async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | bytes, str]:
     """Return the source of a queue's program, or the content and the suffix of its file."""
     suffix, source = "", program if isinstance(program, str) else b""
     if inspect.isfunction(program):
         source = call_of(
             program,
             ITEM,
-            [*(kept.get("values") or ()), *(kept.get("capabilities") or ()), *(kept.get("grants") or ())],
+            [
+                *(stored.get("values") or ()),
+                *(stored.get("capabilities") or ()),
+                *(stored.get("grants") or ()),
+            ],
         )
     elif isinstance(program, Path) or _names_file(program):
         path = Path(str(program))
         suffix, source = path.suffix, await asyncio.to_thread(_read, path)
     elif not isinstance(program, str):
-        raise LocalError("jobs run a function, Python source, or the file of a program")
+        raise LocalError("invalid program: pass a function, Python source, or the path of a program file")
     else:
         reject_file_name(program)
-    if isinstance(source, bytes) and any(map(kept.get, ("values", "files", "packages", "imports"))):
+        _warn_about_source(program.removeprefix("\ufeff"))
+    if isinstance(source, bytes) and any(map(stored.get, ("values", "files", "packages", "imports"))):
         raise LocalError("a program file takes no values, files, packages or imports: pass Python source")
     return source.removeprefix("\ufeff") if isinstance(source, str) else source, suffix
 
 
+def _warn_about_source(source: str) -> None:
+    """Log likely mistakes. A syntax error is only a warning, since guests may run a newer Python."""
+    try:
+        last = ast.parse(source).body[-1:]
+    except SyntaxError as error:
+        _log.warning("the program has a syntax error in line %s: %s", error.lineno, error.msg)
+    except (ValueError, RecursionError, MemoryError):  # the job reports it
+        pass
+    else:
+        if last and isinstance(last[0], ast.FunctionDef | ast.AsyncFunctionDef):
+            call = f"{'await ' * isinstance(last[0], ast.AsyncFunctionDef)}{last[0].name}(item)"
+            _log.warning("the program ends with a function that it never calls: add the line `%s`", call)
+
+
 def _names_file(program: object) -> bool:
-    """Whether text is the name of a program's file, and no source."""
+    """Return whether a string names a program file, rather than being source."""
     return (
         isinstance(program, str)
         and program.endswith((".py", ".wasm", ".wat"))
@@ -148,4 +171,4 @@ def _read(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
-        raise LocalError(f"{path} cannot be read: {error.strerror or error}") from None
+        raise LocalError(f"cannot read {path}: {error.strerror or error}") from None

@@ -1,4 +1,4 @@
-"""Turns the stored records of jobs into results and states. One unreadable record fails no listing."""
+"""Decodes the stored records of jobs into results and states. An unreadable record never fails a listing."""
 
 from __future__ import annotations
 
@@ -57,12 +57,13 @@ def read_state(item: Item, runs: Item | None, reasons: Iterable[Waiting]) -> Job
         job, reasons = Job(), [Waiting(JOB, "", str(error))]
     state = JobState(key, "running" if job.holder else "waiting", job.begun)
     state.attempts = read_attempts(runs)[: job.begun]
+    state.due = job.due if job.due >= 1 else 0.0  # smaller values only store the order of jobs
     state.waiting = () if job.holder else tuple(each for each in reasons if each.covers(JOB, key))
     return state
 
 
 def read_result(key: str, version: int, content: bytes) -> JobResult:
-    """A result; a value that is a blob is left out."""
+    """Decode a result, without the parts that are stored as a blob."""
     key = key.partition("/")[2]
     try:
         fields = unpack(content)

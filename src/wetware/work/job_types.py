@@ -19,18 +19,18 @@ __all__ = ["Attempt", "JobResult", "JobSpec", "JobState"]
 
 
 class JobSpec(NamedSpec, total=False):
-    """The inputs, rights and limits of each job: those of `RunSpec` for which nobody has to be there.
+    """The inputs, rights and limits of each job: the arguments of `run` that need no live caller.
 
     Attributes:
         stdin: the content of standard input.
-        values: variables of source, by name.
-        files: files in the memory of source, by name.
-        packages: the packages that source may import.
-        imports: modules that are imported already.
+        values: global variables for Python source, by name.
+        files: in-memory files for Python source, by name.
+        packages: the packages that the source may import.
+        imports: modules to import in advance.
         limits: the limits of each job.
-        env: all environment variables.
-        secrets: further environment variables, each with the name of the secret that has its value.
-        isolation: "process" for an operating-system process of its own.
+        env: the complete environment.
+        secrets: further environment variables, each with the name of the secret that provides its value.
+        isolation: "process" to run each job in its own operating-system process.
     """
 
     stdin: str | bytes
@@ -45,14 +45,14 @@ class JobSpec(NamedSpec, total=False):
 
 
 class Attempt(NamedTuple):
-    """One attempt at a job.
+    """One attempt at a job, or at a turn of a durable function.
 
     Attributes:
         number: its number, from 1.
         node: the peer id of the node that ran it.
         started: its start, in seconds since the epoch.
         ended: its end; None while it runs, or if its node was lost.
-        error: why it failed; empty if it has not.
+        error: why it failed; empty if it did not.
     """
 
     number: int
@@ -64,13 +64,13 @@ class Attempt(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobResult(Result):
-    """The result of a job: that of its last try.
+    """The result of a job's last attempt, or of a durable function.
 
     Attributes:
-        key: the key of the job.
-        version: the number of the result: later ones are larger.
-        begun: the number of attempts.
-        attempts: the last 20 attempts; empty if a node of an earlier version ran the job.
+        key: the job's key, or the function's name.
+        version: a cursor for `results`. Later results have higher versions.
+        begun: the number of attempts; for a function, the number of turns.
+        attempts: the last 20 attempts; empty if a node of an earlier version wrote the result.
     """
 
     key: str
@@ -90,17 +90,19 @@ class JobState(_JobFields):
     """The state of a job.
 
     Attributes:
-        key: the key of the job.
+        key: the job's key.
         state: `waiting`, `running`, `done` or `failed`.
-        begun: how often it was begun.
-        reason: how its last attempt ended; None for a job without a result.
-        waiting: for a waiting job, the nodes that do not start it, with why and since when.
+        begun: the number of attempts so far.
+        reason: the exit reason of its last attempt; None if it has no result yet.
+        waiting: for a waiting job, which nodes do not start it, why, and since when.
         attempts: its attempts so far.
+        due: the earliest start of a job that was delayed or will be retried, in seconds since the epoch.
     """
 
     # These are not fields of the tuple, so that programs that unpack its four fields keep working.
     waiting: tuple[Waiting, ...] = ()
     attempts: tuple[Attempt, ...] = ()
+    due: float = 0.0
 
     def __repr__(self) -> str:
         fields = super().__repr__()

@@ -1,23 +1,21 @@
-"""Jobs: work that a cluster keeps until some node has done it, whatever becomes of whoever has asked.
+"""Durable job queues: the cluster stores each job until it finishes, even if the client or a node fails.
 
-    jobs = await client.jobs("summaries")                 # node.jobs(…) for an embedder
-    await jobs.use(summarise, max_attempts=2)                   # a function, source, or a program's file
-    await jobs.add({"ada": ["/data", "ada"], …})          # a key twice is one job
+    jobs = await client.jobs("summaries")                 # or node.jobs(…)
+    await jobs.use(summarise, max_attempts=2)             # a function, source, or a program file
+    await jobs.add({"ada": ["/data", "ada"], …})          # a repeated key adds no second job
     async for done in jobs.results(after=last): ...       # from any machine, at any time
 
-Rules that hold here:
+Invariants:
 
-1. All of it lies in the cluster's store: there is no driver (`work/core/records.py`).
-2. A result is told once to whoever goes on from the version of the last one (test_results_go_on).
-3. What outlives its caller cannot call the caller: jobs are given names and data, never functions or objects
-   (test_what_jobs_are_not_given).
+1. All state is in the key-value store; there is no coordinator (`work/core/records.py`).
+2. A caller that resumes `results` from the version of its last result receives each result exactly once.
+3. A job outlives its caller, so it receives names and data, never the caller's functions or objects.
 
-The named tests are in `tests/work/test_jobs.py`.
+Tests: `tests/work/test_jobs.py`.
 """
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import logging
 import time
@@ -25,13 +23,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from wetware.base import plain_data
 from wetware.base.renamed import renamed_keywords
 from wetware.errors import LocalError, WetwareError
-from wetware.kv.client import Store, item_of
-from wetware.kv.core.transaction import MAX_KEYS, CompactedError, Item
+from wetware.kv.client import Store
+from wetware.kv.core.transaction import MAX_KEYS
 from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -53,7 +51,7 @@ from wetware.work.core.records import (
 from wetware.work.core.records import ITEM as ITEM_BLOB
 from wetware.work.core.replicas import SERVICE
 from wetware.work.core.timetable import EVERY, Times, begin, standard_cron
-from wetware.work.core.waiting import WAITING, Waiting
+from wetware.work.core.waiting import Waiting
 from wetware.work.guest_objects import QueueObject
 from wetware.work.job_checks import (
     check_integer,
@@ -68,13 +66,13 @@ from wetware.work.job_checks import (
 )
 from wetware.work.job_records import read_attempts, read_keep, read_result, read_runs, read_state
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
-from wetware.work.node.names import content_of
-from wetware.work.results import pack, unpack
+from wetware.work.queue_records import QueueRecords
+from wetware.work.results import pack
 from wetware.work.stored_spec import blobs_in, seconds_of, stored_spec
 
 if TYPE_CHECKING:
     import datetime as dt
-    from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
+    from collections.abc import AsyncIterator, Callable, Iterable
     from zoneinfo import ZoneInfo
 
     from wetware.capnp.runtime import Server
@@ -82,65 +80,43 @@ if TYPE_CHECKING:
 
 __all__ = ["Attempt", "JobResult", "JobSpec", "JobState", "Jobs"]
 
-T = TypeVar("T")
 
-MOST_PROGRAM: Final = 512 * 1024
-"""The most bytes of a program."""
-INLINE: Final = 256 * 1024
-"""The most bytes of an item that the store itself keeps; a larger one is a blob."""
-MOST: Final = 16 * 1024 * 1024
-"""The most bytes of what a job is given."""
-_MANY: Final = 32
-"""Jobs that are left, beyond which changes gather."""
-_GATHER: Final = 0.02
-"""Seconds in which changes gather while many jobs are left: an answer for each would slow the node."""
-_AT_ONCE: Final = MAX_KEYS // 4
-"""Jobs of one transaction, which names two keys of each to compare and writes one, or deletes four."""
+MAX_PROGRAM_BYTES: Final = 512 * 1024
+MAX_INLINE_ITEM_BYTES: Final = 256 * 1024
+"""The maximum size of an item in the job's record. A larger item is stored as a blob."""
+MAX_ITEM_BYTES: Final = 16 * 1024 * 1024
+_BATCH_SIZE: Final = MAX_KEYS // 4
+"""The number of jobs per transaction, which compares two keys of each job and writes one, or deletes four."""
 
 
-_ORDER_STEP: Final = 1e-6
+_ORDER_STEP_SECONDS: Final = 1e-6
 """Seconds between the due times of jobs that are added together, which stores their order."""
-_TIME_IN_KEY: Final = len(" 2026-12-23T03:00:00Z")
+_TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
 _KINDS_OF_A_JOB: Final = (JOB, DONE, OLD, ITEM_BLOB, RUNS)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class Jobs:
-    """A queue of jobs.
+class Jobs(QueueRecords):
+    """A durable queue of jobs. Get one from `client.jobs(name)` or `node.jobs(name)`.
 
     Args:
-        access: the ways to the account's work.
+        access: the connection to the account's work.
         name: the name of the queue.
     """
-
-    _tasks: ClassVar[str] = JOB
-    _results: ClassVar[str] = DONE
-    """The beginnings of the keys of what is to be done, and of results; `functions.py` has others."""
 
     def __init__(self, access: Access, name: str) -> None:
         check_types(str, name=name)
         if not name or "/" in name:
             raise LocalError(f"invalid queue name {name!r}: use a non-empty string without a slash")
         check_key("", name, reserve=1)
-        self.name = name
-        self._access = access
-        self._warned: set[str] = set()
+        super().__init__(access, name)
         self._used = False
 
     @property
     def capability(self) -> Server:
-        """The object that a program gets where this is among its `capabilities`: see `QueueObject`."""
+        """The capability that a guest receives for this queue; see `QueueObject`."""
         return exported(QueueObject(self))
-
-    async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: question(work.narrowed(f"{self.name}/")))
-
-    async def _items(self, prefix: str) -> list[Item]:
-        async def listed(store: Store) -> list[Item]:
-            return [item async for item in store.items(prefix)]
-
-        return await self._ask(listed)
 
     @renamed_keywords(tries="max_attempts", at_once="concurrency")
     async def use(
@@ -153,54 +129,59 @@ class Jobs:
         keep: float | str | dt.timedelta | None = None,
         **spec: Unpack[JobSpec],
     ) -> None:
-        """Set the program and the settings of the queue. They apply to waiting jobs and stored results, too.
+        """Set the program and the settings of the queue. They also apply to waiting jobs and stored results.
+
+        This call is idempotent. It logs a warning if the connected node would refuse the jobs.
 
         Args:
-            program: Python source, which finds the job's item as `item`; a plain function, which is called
-                with the item; or the file of a program, whose arguments are the item: a text, or a list of
-                texts.
-            max_attempts: how often a job may start: it is retried if it fails or its node is lost.
+            program: Python source, which reads the job's item from `item`; a plain function, which is called
+                with the item; or a program file, which gets the item (a string or a list of strings) as its
+                arguments.
+            max_attempts: how often a job may start. With 1, execution is at-most-once. With more, a job is
+                retried if it fails or its node is lost, so it must be idempotent.
             concurrency: the maximum number of jobs that run at a time in the whole cluster.
-            rate: the most jobs that are begun in a second; or a text such as "10/m".
-            keep: the time for which results are kept, such as "7 days"; by default until they are removed.
-            **spec: what each job is given: see `JobSpec`.
+            rate: the maximum number of starts per second, or a string such as "10/m".
+            keep: how long results are retained, such as "7 days"; by default, until they are removed.
+            **spec: the inputs, rights and limits of each job: see `JobSpec`.
 
         Raises:
-            LocalError: something cannot be kept for later, or the file cannot be read.
+            LocalError: an argument is invalid or cannot be stored, or the file cannot be read.
             LimitError: the program is too large.
         """
-        kept = stored_spec(spec, JobSpec, "use")
+        stored = stored_spec(spec, JobSpec, "use")
         check_integer("max_attempts", max_attempts, 1)
         if concurrency is not None:
             check_integer("concurrency", concurrency, 1)
-        files_of(kept.get("files") or {})
-        source, suffix = await source_of(program, kept)
+        files_of(stored.get("files") or {})
+        source, suffix = await source_of(program, stored)
         use = Use(
             source,
             suffix,
-            kept,
+            stored,
             max_attempts,
             concurrency or 0,
             0.0 if rate is None else rate_of(rate),
             0.0 if keep is None else seconds_of(keep),
-            named=has_later_names(kept, "capabilities"),
-            grants="grants" in kept,
+            named=has_later_names(stored, "capabilities"),
+            grants="grants" in stored,
         )
         content = use.content()
-        check_size("the program of a queue", content, MOST_PROGRAM)
+        check_size("the program of a queue", content, MAX_PROGRAM_BYTES)
         before = await self._get(USE, PROGRAM)
         self._used = True
+        self.warn(await self._access.refusal(stored))
         if [item.value for item in before.values()] == [content]:
             return
         other = PROGRAM if use.kind == USE else USE
-        # The results go first: if this call is interrupted, repeating it finds the old setting and goes on.
+        # Update the results first: if this call is interrupted, a retry still finds the old setting and
+        # finishes the work.
         if use.keep != next((read_keep(item) for item in before.values()), None):
             await self._set_expiry(use.keep)
         change = partial(
-            Store.commit, expect={SERVICE: 0}, put={use.kind: content}, delete=[other], blobs=blobs_in(kept)
+            Store.commit, expect={SERVICE: 0}, put={use.kind: content}, delete=[other], blobs=blobs_in(stored)
         )
         if not await self._ask(change):
-            raise LocalError(f"{self.name!r} is the name of a service: give the queue another one")
+            raise LocalError(f"{self.name!r} is the name of a service: choose another name for the queue")
 
     async def _set_expiry(self, keep: float) -> None:
         """Make the stored results expire `keep` seconds after their end; with 0, never."""
@@ -208,17 +189,17 @@ class Jobs:
             await self._delete([item.key for item in await self._items(OLD)])
             return
         runs, done = await self._by_key(RUNS), list((await self._by_key(DONE)).items())
-        for first in range(0, len(done), _AT_ONCE):
-            some = dict(done[first : first + _AT_ONCE])
-            while some:
+        for first in range(0, len(done), _BATCH_SIZE):
+            batch = dict(done[first : first + _BATCH_SIZE])
+            while batch:
                 put = {}
-                for key, item in some.items():
+                for key, item in batch.items():
                     ends = [attempt.ended for attempt in read_attempts(runs.get(key), item.version)]
                     put[f"{OLD}{key}"] = Task(due=((ends and ends[-1]) or time.time()) + keep).content()
-                expect = {item.key: item.version for item in some.values()}
+                expect = {item.key: item.version for item in batch.values()}
                 if outcome := await self._ask(partial(Store.commit, expect=expect, put=put)):
                     break
-                some = {item.key.removeprefix(DONE): item for item in outcome.found}
+                batch = {item.key.removeprefix(DONE): item for item in outcome.found}
 
     async def add(
         self,
@@ -250,27 +231,27 @@ class Jobs:
             raise LocalError("invalid files: use files={KEY: {NAME: CONTENT}} with the keys of these jobs")
         own = {key: files_of(each) for key, each in (files or {}).items()}
         records = {
-            key: Job(item=item, priority=priority, due=due + position * _ORDER_STEP)
+            key: Job(item=item, priority=priority, due=due + position * _ORDER_STEP_SECONDS)
             for position, (key, item) in enumerate(items.items())
         }
         contents = {key: job.content() for key, job in records.items()}
         for key, content in contents.items():
-            check_size(f"the item of {key!r}", content, MOST)
-        added, some, size = 0, dict[str, bytes](), 0
+            check_size(f"the item of {key!r}", content, MAX_ITEM_BYTES)
+        added, batch, size = 0, dict[str, bytes](), 0
         try:
             for key, content in contents.items():
-                alone = len(content) > INLINE or bool(own.get(key))
-                if some and (alone or len(some) == _AT_ONCE or size + len(content) > MOST_PROGRAM):
-                    added += await self._add(some)
-                    some, size = {}, 0
+                alone = len(content) > MAX_INLINE_ITEM_BYTES or bool(own.get(key))
+                if batch and (alone or len(batch) == _BATCH_SIZE or size + len(content) > MAX_PROGRAM_BYTES):
+                    added += await self._add(batch)
+                    batch, size = {}, 0
                 if alone:
                     added += await self._add_with_blobs(
-                        key, records[key], own.get(key), large=len(content) > INLINE
+                        key, records[key], own.get(key), large=len(content) > MAX_INLINE_ITEM_BYTES
                     )
                 else:
-                    some[key] = content
+                    batch[key] = content
                     size += len(content) + 3 * len(key)
-            added += await self._add(some) if some else 0
+            added += await self._add(batch) if batch else 0
         except WetwareError as error:
             # Each batch is a transaction of its own, so the caller must not assume that nothing happened.
             if added:
@@ -306,21 +287,6 @@ class Jobs:
             await self._ask(partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs))
         )
 
-    async def waiting(self) -> list[Waiting]:
-        """Return the nodes that do not start jobs or schedules of this queue, with why and since when."""
-        found = []
-        for item in await self._items(WAITING):
-            with contextlib.suppress(LocalError):
-                found.append(Waiting.read(item.value))
-        return found
-
-    async def warn_if_waiting(self) -> None:
-        """Log a warning for each new entry of `waiting`."""
-        for each in await self.waiting():
-            if str(each) not in self._warned:
-                self._warned.add(str(each))
-                _log.warning("work of %r has to wait or run elsewhere: %s", self.name, each)
-
     async def _add(self, contents: dict[str, bytes]) -> int:
         while contents:
             absent = {f"{kind}{key}": 0 for key in contents for kind in (JOB, DONE)}
@@ -332,72 +298,8 @@ class Jobs:
             contents = {key: content for key, content in contents.items() if key not in known}
         return len(contents)
 
-    async def results(self, after: int = 0, *, follow: bool = False) -> AsyncGenerator[JobResult, None]:
-        """The results, oldest first: those that are there, and then each one as it comes.
-
-        Args:
-            after: the version of the last result that was seen.
-            follow: whether to go on when no job is left; if not, the end of the last one is the end.
-        """
-        while True:
-            begin = await self._ask(Store.revision)
-            jobs = {item.key for item in await self._items(self._tasks)}
-            # Results come in the order of their versions: a later one than this could be listed before an
-            # earlier one is, which would be lost to whoever goes on from there.
-            since = await self._ask(Store.revision)
-            listed = [item for item in await self._items(self._results) if after < item.version <= since]
-            runs = await self._by_key(RUNS) if listed else {}
-            for item in sorted(listed, key=lambda item: item.version):
-                after = item.version
-                yield await self._with_attempts(item, runs.get(item.key.partition("/")[2]))
-            if jobs:
-                await self.warn_if_waiting()
-            if not jobs and not follow:
-                return
-            with contextlib.suppress(CompactedError):
-                while jobs or follow:  # the last job's result may come with its end: look again
-                    events, begin = await self._ask(partial(Store.changes, prefix="", since=begin))
-                    for key, value, version in events:
-                        if key.startswith(RUNS) and value is not None:  # it comes right before the result
-                            runs = {key.removeprefix(RUNS): Item(key, value, version, 0)}
-                        elif key.startswith(WAITING) and value is not None:
-                            await self.warn_if_waiting()
-                        elif key.startswith(self._results) and value is not None and version > since:
-                            after, its_runs = version, runs.get(key.partition("/")[2])
-                            yield await self._with_attempts(Item(key, value, version, 0), its_runs)
-                        elif key.startswith(self._tasks):
-                            (jobs.discard if value is None else jobs.add)(key)
-                    if len(jobs) > _MANY and len(events) < _MANY:
-                        await asyncio.sleep(_GATHER)
-
-    async def _whole(self, key: str, version: int, content: bytes) -> JobResult:
-        """A result, with its value and what it has shown."""
-        result = read_result(key, version, content)
-        if result.begun and (cid := unpack(content).get("large")):
-            found = plain_data.decode(await self._access.blobs(partial(content_of, cid)))
-            return replace(
-                result, value=found["value"], display=found["display"], files=found.get("files", {})
-            )
-        return result
-
-    async def _with_attempts(self, done: Item, runs: Item | None) -> JobResult:
-        result = await self._whole(done.key, done.version, done.value)
-        attempts = read_attempts(runs, done.version)
-        return replace(result, attempts=attempts) if attempts else result
-
-    async def _get(self, *keys: str) -> dict[str, Item]:
-        """Return the records of those keys that exist, all from one revision."""
-
-        async def get(store: Store) -> dict[str, Item]:
-            return {each.key: item_of(each) for each in (await store.capability.get(keys=keys)).items}
-
-        return await self._ask(get)
-
-    async def _by_key(self, kind: str) -> dict[str, Item]:
-        return {item.key.removeprefix(kind): item for item in await self._items(kind)}
-
     async def states(self) -> AsyncIterator[JobState]:
-        """Yield each job's state once, by key: first the jobs without a result."""
+        """Yield the state of each job once, by key, starting with the unfinished jobs."""
         # Jobs are listed before results, so that one that ends meanwhile is in both lists, not in neither.
         jobs, results, runs = await self._by_key(JOB), await self._by_key(DONE), await self._by_key(RUNS)
         reasons = await self._reasons() if jobs else []
@@ -410,16 +312,14 @@ class Jobs:
         item = found.get(f"{DONE}{key}") or found.get(f"{JOB}{key}")
         return None if item is None else read_state(item, found.get(f"{RUNS}{key}"), await self._reasons())
 
+    async def has_program(self) -> bool:
+        """Return whether `use` has set a program. Until then, jobs wait."""
+        return bool(await self._get(USE, PROGRAM))
+
     async def _reasons(self) -> list[Waiting]:
-        if await self._get(USE, PROGRAM):
+        if await self.has_program():
             return await self.waiting()
         return [Waiting(JOB, "", "the queue has no program: set one with `use`")]
-
-    async def result(self, key: str) -> JobResult | None:
-        """Return the result of a job; None if there is none (`state` says why)."""
-        found = await self._get(f"{self._results}{key}", f"{RUNS}{key}")
-        done = found.get(f"{self._results}{key}")
-        return None if done is None else await self._with_attempts(done, found.get(f"{RUNS}{key}"))
 
     async def retry(self, *keys: str) -> int:
         """Add failed jobs again, with their priority and files. Return their number.
@@ -479,31 +379,31 @@ class Jobs:
         priority: int = 0,
         skip_if_running: bool = False,
     ) -> None:
-        """Have a job added at each time: once in the whole cluster, whichever nodes are there.
+        """Create or replace a schedule, which adds exactly one job to the queue at each run time.
 
-        Its key is that of the schedule with the time, such as `nightly 2026-12-23T03:00:00Z`. Of the times
-        that have passed while no node was there, the last one alone gets a job.
+        The job's key is the schedule's key followed by the time, such as `nightly 2026-12-23T03:00:00Z`. Of
+        the run times that were missed while no node was up, only the last one adds a job.
 
         Args:
-            key: the key of the schedule; an existing one is replaced; with the same times, it stays due.
-            item: what each job is given.
-            every: the time between two jobs, such as "5m"; the first is added after that time.
-            cron: the times as a line of cron, such as "0 3 * * mon-fri" or "@daily", in place of `every`.
-            zone: the time zone of that line.
+            key: the schedule's key. Replacing a schedule without changing its times keeps its next run time.
+            item: the item of each job.
+            every: the interval, such as "5m". The first job is added after one interval.
+            cron: instead of `every`, a cron expression such as "0 3 * * mon-fri" or "@daily".
+            zone: the time zone of the cron expression.
             priority: as for `add`.
             skip_if_running: add no job while the schedule's previous one is waiting or running.
 
         Raises:
-            LocalError: the line, the zone or the item is none.
+            LocalError: an argument is invalid.
         """
-        check_key(self.name, key, reserve=_TIME_IN_KEY)
+        check_key(self.name, key, reserve=_TIMESTAMP_LENGTH)
         check_integer("priority", priority)
         zone_name: Any = getattr(zone, "key", zone)
         check_types(str, cron=cron, zone=zone_name)
         seconds = 0.0 if every is None else seconds_of(every)
         wanted = Times(every=seconds, cron=standard_cron(cron), zone=zone_name, item=item, priority=priority)
         times = begin(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
-        check_size(f"the item of {key!r}", times.content(), INLINE)
+        check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)
         at = f"{EVERY}{key}"
         while True:
             found = (await self._get(at)).get(at)
@@ -541,7 +441,8 @@ class Jobs:
             await self._delete([item.key for item in await self._items(kind)])
 
     async def _delete(self, keys: list[str]) -> None:
-        step = _AT_ONCE * 3 // len(_KINDS_OF_A_JOB) * len(_KINDS_OF_A_JOB)  # a job's records go together
+        # keeps the records of one job in one transaction
+        step = _BATCH_SIZE * 3 // len(_KINDS_OF_A_JOB) * len(_KINDS_OF_A_JOB)
         for first in range(0, len(keys), step):
             await self._ask(partial(_delete, keys[first : first + step]))
 

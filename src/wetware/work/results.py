@@ -1,7 +1,7 @@
-"""The results of jobs, as a cluster's store keeps them.
+"""Encodes the results of jobs and functions for the key-value store.
 
-A result is what `run` returns. Its value, pictures and files are in the record up to `VALUE` bytes together,
-and in a blob beyond that; their limits are those of a run.
+A result is what `run` returns, within the same limits. Its value, images and files are stored in the record
+up to `MAX_INLINE_BYTES` in total, and in a blob above that.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.services.blobs.client import Blobs
 
-__all__ = ["OUTPUT", "VALUE", "Packed", "large_part", "pack", "pack_whole", "unpack"]
+__all__ = ["MAX_INLINE_BYTES", "MAX_OUTPUT_BYTES", "Packed", "large_part", "pack", "pack_whole", "unpack"]
 
-OUTPUT: Final = 64 * 1024
-"""Bytes of each standard stream that are kept: the last ones."""
-VALUE: Final = 256 * 1024
-"""The most bytes of a value, and of a value with all that is shown."""
+MAX_OUTPUT_BYTES: Final = 64 * 1024
+"""The size of the stored tail of each output stream."""
+MAX_INLINE_BYTES: Final = 256 * 1024
+"""The maximum size of the value, images and files in the record itself."""
 _WITH_DISPLAY: Final = 2
 _WITH_BLOBS: Final = 3
-"""The forms of records that say what was shown, and that name blobs, which earlier versions refuse."""
+"""The formats of records with images, and with blobs. Versions that lack those features reject them."""
 
 
 def pack(
@@ -51,14 +51,15 @@ def pack(
     seconds: float = 0.0,
     large: str = "",
 ) -> bytes:
-    """The record of a result. A value or a display that is too large is left out, and the reason says so.
+    """Encode a result. An oversized value or display is dropped, and the exit reason reports the limit.
 
-    `large` is the CID of the blob that has both (`large_part`). An item that is a blob is a `BlobCid`.
+    `large` is the CID of the blob from `large_part`. An item that is stored as a blob is passed as a
+    `BlobCid`.
     """
-    if (size := len(plain_data.encode(value, large_numbers=True))) > VALUE:
-        value, display, reason = None, (), Limit("value", size, VALUE)
-    elif display and (size := size + len(plain_data.encode(display))) > VALUE:
-        display, reason = (), Limit("value", size, VALUE)
+    if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
+        value, display, reason = None, (), Limit("value", size, MAX_INLINE_BYTES)
+    elif display and (size := size + len(plain_data.encode(display))) > MAX_INLINE_BYTES:
+        display, reason = (), Limit("value", size, MAX_INLINE_BYTES)
     blobs = {"large": large} if large else {}
     if isinstance(item, BlobCid):
         blobs["large_item"] = str(item)
@@ -69,10 +70,10 @@ def pack(
             "item": None if isinstance(item, BlobCid) else item,
             **blobs,
             "begun": begun,
-            "stdout_bytes": stdout[-OUTPUT:],
-            "stderr_bytes": stderr[-OUTPUT:],
+            "stdout_bytes": stdout[-MAX_OUTPUT_BYTES:],
+            "stderr_bytes": stderr[-MAX_OUTPUT_BYTES:],
             "value": value,
-            "value_repr": value_repr[:OUTPUT],
+            "value_repr": value_repr[:MAX_OUTPUT_BYTES],
             **({"display": display} if display else {}),
             **({"files": files} if files else {}),  # a field of `Result` that every reader accepts
             "cpu": cpu,
@@ -86,10 +87,10 @@ def pack(
 def large_part(
     value: Any, display: Sequence[Mapping[str, str | bytes]], files: Mapping[str, bytes] | None = None
 ) -> bytes:
-    """Return the value, pictures and files as the content of a blob; empty if they fit into the record."""
+    """Return the value, images and files as the content of a blob; empty if they fit into the record."""
     parts = {"value": value, "display": display, **({"files": files} if files else {})}
     content = plain_data.encode(parts, large_numbers=True)
-    return content if len(content) > VALUE else b""
+    return content if len(content) > MAX_INLINE_BYTES else b""
 
 
 class Packed(NamedTuple):
@@ -102,7 +103,9 @@ class Packed(NamedTuple):
 async def pack_whole(
     result: Result, item: Any, *, begun: int, blobs: Callable[[], Blobs], name: str
 ) -> Packed:
-    """Pack all of a result. If its blob cannot be stored, the result is a failure that says why.
+    """Encode a result, with a blob if needed.
+
+    If that cannot be stored, the result is a failure that says why.
 
     Args:
         result: the result of the run.
@@ -118,7 +121,7 @@ async def pack_whole(
         try:
             large = str(await blobs().put(part, pin=False, name=name))
         except WetwareError as error:
-            reason = Limit("value", len(part), VALUE, f"could not be stored as a blob: {error}")
+            reason = Limit("value", len(part), MAX_INLINE_BYTES, f"could not be stored as a blob: {error}")
     content = pack(
         reason,
         item,
@@ -136,10 +139,13 @@ async def pack_whole(
 
 
 def unpack(content: bytes) -> dict[str, Any]:
-    """The fields of a record, `large` only where `pack` was given it. Raises `LocalError` for later forms."""
+    """Decode a result into its fields, with `large` if it has a blob.
+
+    Raises `LocalError` for later formats.
+    """
     found: dict[str, Any] = plain_data.decode(content)
     if found.pop("form", None) not in {FORM, _WITH_DISPLAY, _WITH_BLOBS}:
-        raise LocalError("a result was written by a later version of wetware: read it with that one")
+        raise LocalError("the result was written by a later version of wetware: upgrade to read it")
     if large_item := found.pop("large_item", ""):
         found["item"] = BlobCid.parse(large_item)
     return {**found, "reason": reason_of(WireReason.read(found["reason"]), "")}

@@ -1,4 +1,4 @@
-"""Secrets: values that the cluster keeps encrypted, and gives to jobs, services and functions by name.
+"""Secrets: values that the cluster stores encrypted, and passes to jobs, services and functions by name.
 
     await client.secrets.set("mail", token)
     await jobs.use("send.py", secrets={"MAIL_TOKEN": "mail"})
@@ -26,10 +26,10 @@ __all__ = ["Secrets"]
 
 
 class Secrets:
-    """The secrets of an account. No method returns a value.
+    """The secrets of an account. No method returns a secret's value.
 
     Args:
-        ask: asks the capability of a node, and of another one where that is lost.
+        ask: runs a request against a node's capability, and fails over if that node is lost.
     """
 
     def __init__(self, ask: Ask) -> None:
@@ -37,31 +37,34 @@ class Secrets:
 
     @classmethod
     def at(cls, server: Server) -> Secrets:
-        """The secrets behind a capability of this process."""
+        """Return the secrets behind a capability of this process."""
         capability = SecretsClient(hook_of(server))
-        return cls(lambda question: question(capability))
+        return cls(lambda request: request(capability))
 
     async def set(self, name: str, value: str) -> None:
-        """Keep a secret, in place of one of the same name. Work that begins from now on gets this value.
+        """Create or replace a secret. Work that starts from now on gets the new value.
 
         Raises:
-            LocalError: the name is invalid, or the value is no text.
+            LocalError: the name is invalid, or the value is not text.
             LimitError: the value is too large, or the account has too many secrets.
         """
         check_name(name)
         if not _is_text(value):
-            raise LocalError("a secret is a text without zero bytes: write other values in base64")
+            raise LocalError(
+                "invalid secret value: use text without zero bytes, and encode other data as base64"
+            )
         await self._ask(lambda secrets: secrets.set(name=name, value=value))
 
     async def names(self) -> list[str]:
-        """The names of the secrets, in order."""
+        """Return the names of the secrets, sorted."""
         return list((await self._ask(lambda secrets: secrets.list())).names)
 
     async def remove(self, name: str) -> None:
-        """Remove a secret, if there is one. Work that runs keeps the value that it has."""
+        """Remove a secret if it exists. Running work keeps the value that it has."""
+        check_name(name)
         await self._ask(lambda secrets: secrets.remove(name=name))
 
 
 def _is_text(value: object) -> bool:
-    """Whether a value can be that of an environment variable: UTF-8, without a zero byte."""
+    """Return whether an environment variable can hold a value: valid Unicode without a zero byte."""
     return isinstance(value, str) and "\0" not in value and value == value.encode(errors="replace").decode()

@@ -1,22 +1,22 @@
-"""Services: programs of which a cluster keeps a number of replicas running until they are removed.
+"""Services: programs of which the cluster keeps a number of replicas running until they are removed.
 
-    web = await client.service("web")                     # node.service(…) for an embedder
+    web = await client.service("web")                     # or node.service(…)
     await web.run("app.py", replicas=3, serve="0.0.0.0:8080", where=["zone=north"])
     await web.ready()
-    await web.update("app.py")                            # one copy after the other
+    await web.update("app.py")                            # a rolling update
     for state in await client.services(): ...
 
-Rules that hold here:
+All state is in the key-value store; there is no controller (`work/core/replicas.py`). Each change is one
+transaction, which fails and is recomputed if the service was changed concurrently.
 
-1. All of it lies in the cluster's store: there is no driver (`work/core/replicas.py`).
-2. A change is one transaction, on condition that nobody else has changed the service meanwhile.
-
-`tests/work/test_services.py` holds it to that.
+Tests: `tests/work/test_services.py`.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import logging
 from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, replace
 from functools import partial
@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
+from wetware.base.text import without_mark
 from wetware.client.core.placement import Condition
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
@@ -33,13 +34,13 @@ from wetware.work.access import named
 from wetware.work.answers import remove_all
 from wetware.work.core.records import PROGRAM, USE, has_later_names
 from wetware.work.core.replicas import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
-from wetware.work.core.replicas import Service as Wished
+from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING, Waiting
 from wetware.work.guest_objects import ServiceObject
 from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.wasm.limits import Limits
@@ -49,28 +50,32 @@ __all__ = ["CopyState", "Service", "ServiceSpec", "ServiceState", "services"]
 
 T = TypeVar("T")
 _Records = dict[str, tuple[bytes, int]]
-_Change = tuple[Wished, dict[str, bytes], list[str]]
+_Change = tuple[DesiredState, dict[str, bytes], list[str]]
 """The desired state, further records to write, and keys to delete."""
 
-MOST_COPIES: Final = 100
-"""The most copies of a service, all of which one transaction writes."""
-INLINE: Final = 64 * 1024
-"""The most bytes of a program that the store itself keeps; a larger one is a blob."""
+MAX_REPLICAS: Final = 100
+"""The maximum number of replicas. One transaction has to write all of them."""
+MAX_INLINE_PROGRAM_BYTES: Final = 64 * 1024
+"""The maximum size of a program in the version's record. A larger program is stored as a blob."""
 MAX_NAME_LENGTH: Final = 200
-TIMES: Final = 3
-"""Ends in a row after which a copy counts as one that does not stay."""
+REFUSAL_TIMEOUT_SECONDS: Final = 5.0
+"""How long `ready` waits for another node to take a replica that one node does not start."""
+MAX_CONSECUTIVE_EXITS: Final = 3
+"""The number of consecutive exits after which `ready` reports a replica as failing."""
+
+_log: Final = logging.getLogger("wetware.jobs")
 
 
 class ServiceSpec(NamedSpec, total=False):
-    """The inputs, rights and limits of each copy: those of `SpawnSpec` for which nobody has to be there.
+    """The inputs, rights and limits of each replica: the arguments of `spawn` that need no live caller.
 
     Attributes:
         args: the arguments after the program's name.
-        env: all environment variables, besides `WW_SERVICE`, `WW_COPY` and `WW_FENCE`.
-        secrets: further environment variables, each with the name of the secret that has its value.
-        limits: the limits of each copy.
-        serve: the address on its node, `HOST:PORT`, at which a copy answers HTTP requests; or a `Serve`.
-        isolation: "process" for an operating-system process of its own.
+        env: the complete environment, apart from `WW_SERVICE`, `WW_COPY` and `WW_FENCE`.
+        secrets: further environment variables, each with the name of the secret that provides its value.
+        limits: the limits of each replica.
+        serve: the address, `HOST:PORT`, at which each replica serves HTTP on its node; or a `Serve`.
+        isolation: "process" to run each replica in its own operating-system process.
     """
 
     args: Sequence[str]
@@ -83,19 +88,19 @@ class ServiceSpec(NamedSpec, total=False):
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """The state of a copy.
+    """The state of a replica.
 
     Attributes:
-        number: the number of the copy, from 0.
-        state: `ready`, `starting`, `waiting` for a node, or `failing`: it has ended, and is started again
-            later.
+        number: its number, from 0.
+        state: `ready`, `starting`, `waiting` (for a node), or `failing` (it has exited, and will be
+            restarted).
         version: the version of the service that it runs.
-        process: the name of its process, `PID@PEER`; empty before it is ready.
-        address: the URL at which it answers requests; empty for none.
-        fence: the number of its run; each later run has a larger one.
-        ends: how often in a row it has ended.
-        why: how it has ended last; empty as long as it has not.
-        said: the end of what it had written then.
+        process: its process, as `PID@PEER`; empty until it is ready.
+        address: the URL at which it serves requests, if any.
+        fence: the fencing token of its current run. Each later run has a higher one.
+        ends: the number of consecutive exits.
+        why: the reason for the last exit; empty if it has never exited.
+        said: its last output before that exit.
     """
 
     number: int
@@ -115,12 +120,12 @@ class ServiceState:
 
     Attributes:
         name: the name of the service.
-        wished: the number of copies that it is to have.
-        version: the version that they are to have.
+        wished: the desired number of replicas.
+        version: the desired version.
         trouble: why the last update was rolled back; empty if it was not.
-        where: the conditions for a node.
-        copies: the copies, by number.
-        waiting: the reasons of the nodes that do not start its replicas.
+        where: the placement conditions.
+        copies: the replicas, by number.
+        waiting: which nodes do not start its replicas, why, and since when.
     """
 
     name: str
@@ -133,39 +138,38 @@ class ServiceState:
 
     @property
     def ready(self) -> int:
-        """The number of copies that are ready."""
+        """The number of replicas that are ready."""
         return sum(copy.state == "ready" for copy in self.copies)
 
     @property
     def settled(self) -> bool:
-        """Whether all copies are ready, in the wished version."""
+        """Whether all replicas are ready and run the desired version."""
         current = all(copy.state == "ready" and copy.version == self.version for copy in self.copies)
         return current and len(self.copies) == self.wished
 
     def __str__(self) -> str:
-        """The state in a few words."""
-        if self.waiting and any(copy.state in ("waiting", "failing") for copy in self.copies):
+        """Return a one-line summary."""
+        if _is_held(self):
             return f"waiting: {self.waiting[0]}"
         failing = [c for c in self.copies if c.state != "ready" and c.ends and c.version == self.version]
         if failing:
             worst = max(failing, key=lambda copy: copy.ends)
             times = f"{worst.ends} times in a row" if worst.ends > 1 else "once"
-            return f"copy {worst.number} has ended {times}: {worst.why}"
+            return f"replica {worst.number} has exited {times}: {worst.why}"
         if self.where and all(copy.state == "waiting" for copy in self.copies):
             return f"waiting for a node where {' and '.join(self.where)}"
         if any(copy.version != self.version for copy in self.copies):
             done = sum(copy.version == self.version for copy in self.copies)
             return f"updating: {done} of {self.wished}"
-        if self.trouble:
-            return self.trouble
-        return "ready" if self.settled else "starting"
+        state = "ready" if self.settled else "starting"
+        return f"{state}; {self.trouble}" if self.trouble else state
 
 
 class Service:
-    """A service of this account, which may not be there yet.
+    """A handle for a service, which need not exist yet. Get one from `client.service` or `node.service`.
 
     Args:
-        access: the ways to the account's work.
+        access: the connection to the account's work.
         name: the name of the service.
     """
 
@@ -178,11 +182,11 @@ class Service:
 
     @property
     def capability(self) -> Server:
-        """The object that a program gets where this is among its `capabilities`: see `ServiceObject`."""
+        """The capability that a guest receives if this is among its `capabilities`; see `ServiceObject`."""
         return exported(ServiceObject(self))
 
-    async def _ask(self, question: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: question(work.narrowed(f"{self.name}/")))
+    async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
+        return await self._access.work(lambda work: request(work.narrowed(f"{self.name}/")))
 
     @renamed_keywords(copies="replicas")
     async def run(
@@ -192,6 +196,7 @@ class Service:
         replicas: int | None = None,
         where: Sequence[str] = (),
         max_surge: int | None = None,
+        fetch_packages: bool = True,
         **spec: Unpack[ServiceSpec],
     ) -> None:
         """Declare the service: create it, or update and scale it to match. `ready` waits for the replicas.
@@ -204,6 +209,7 @@ class Service:
             where: the conditions for a node, such as "gpu=yes".
             max_surge: 1 to have each new replica ready before an update stops the old one; by default the
                 present setting, or 0 for a new service.
+            fetch_packages: whether to fetch and bundle the packages in a Python file's `# /// script` header.
             **spec: what each replica is given: see `ServiceSpec`.
 
         Raises:
@@ -211,16 +217,16 @@ class Service:
         """
         count = 1 if replicas is None else replicas
         _check_replicas(count)
-        version, blobs = await self._version(program, where, max_surge, spec)
+        version, blobs = await self._version(program, where, max_surge, spec, fetch=fetch_packages)
         while (found := await self._records()).get(SERVICE) is None:
             if USE in found or PROGRAM in found:
-                raise LocalError(f"{self.name!r} is the name of a queue: give the service another one")
+                raise LocalError(f"{self.name!r} is the name of a queue: choose another name for the service")
             if len(self.name) > MAX_NAME_LENGTH or not self.name.isprintable():
                 raise LocalError(
                     f"invalid service name {self.name!r}: use up to {MAX_NAME_LENGTH} printable characters"
                 )
             put = {
-                SERVICE: Wished(count).content(),
+                SERVICE: DesiredState(count).content(),
                 f"{VERSION}1": version.content(),
                 **{f"{COPY}{number}": Copy().content() for number in range(count)},
             }
@@ -238,6 +244,7 @@ class Service:
         *,
         where: Sequence[str] = (),
         max_surge: int | None = None,
+        fetch_packages: bool = True,
         **spec: Unpack[ServiceSpec],
     ) -> None:
         """Replace the replicas one at a time, even if nothing has changed. `ready` waits for the outcome.
@@ -248,16 +255,17 @@ class Service:
             program: as for `run`.
             where: as for `run`.
             max_surge: as for `run`.
+            fetch_packages: as for `run`.
             **spec: as for `run`. Give all of it: nothing is inherited from the previous version.
 
         Raises:
             LocalError: there is no such service, an argument is invalid, or the program cannot be read.
         """
-        version, blobs = await self._version(program, where, max_surge, spec)
+        version, blobs = await self._version(program, where, max_surge, spec, fetch=fetch_packages)
         await self._update(version, blobs, keep_surge=max_surge is None, restart=True)
 
     async def _update(self, version: Version, blobs: list[str], *, keep_surge: bool, restart: bool) -> None:
-        def change(wished: Wished, found: _Records) -> _Change | None:
+        def change(wished: DesiredState, found: _Records) -> _Change | None:
             current = None
             with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
                 current = Version.read(found[f"{VERSION}{wished.version}"][0])
@@ -278,7 +286,7 @@ class Service:
         """Change the number of replicas. Raises `LocalError` if there is no such service."""
         _check_replicas(replicas)
 
-        def change(wished: Wished, found: _Records) -> _Change | None:
+        def change(wished: DesiredState, found: _Records) -> _Change | None:
             if wished.copies == replicas:
                 return None
             new = {
@@ -291,21 +299,21 @@ class Service:
         await self._change(change)
 
     async def remove(self) -> None:
-        """End all copies, and forget the service. Raises `LocalError` where there is none."""
+        """Stop all replicas and delete the service. Raises `LocalError` if it does not exist."""
         found = await self._records()
         if SERVICE not in found:
             raise self._missing()
-        # first the service itself: its copies end with it, whatever becomes of this program
+        # Delete the service record first, so that the replicas stop even if this call is interrupted.
         await self._ask(lambda store: store.delete(SERVICE, *(key for key in found if key.startswith(COPY))))
         for prefix in (COPY, VERSION, PLACEMENT):
             await self._ask(partial(remove_all, prefix=prefix))
 
     async def state(self) -> ServiceState:
-        """The state of the service and its copies. Raises `LocalError` where there is no such service."""
+        """Return the state of the service and its replicas. Raises `LocalError` if it does not exist."""
         found = await self._records()
         if SERVICE not in found:
             raise self._missing()
-        wished = Wished.read(found[SERVICE][0])
+        wished = DesiredState.read(found[SERVICE][0])
         copies = [
             _state(replica_of(slot), Copy.read(value), version)
             for slot, (value, version) in _slots(found).items()
@@ -316,33 +324,44 @@ class Service:
         waiting = []
         for key, (value, _) in found.items():
             with contextlib.suppress(LocalError):
-                waiting += [str(Waiting.read(value))] if key.startswith(WAITING) else []
+                waiting += [Waiting.read(value).with_time()] if key.startswith(WAITING) else []
         return ServiceState(
             self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies), tuple(waiting)
         )
 
     async def ready(self) -> ServiceState:
-        """Wait until all copies are ready in the wished version; returns the state.
+        """Wait until all replicas are ready with the desired version, and return the state.
 
         Raises:
-            RemoteError: the update was rolled back, or a replica keeps failing; the message says why.
+            RemoteError: the update was rolled back, a replica keeps failing, or no node starts one. The
+                message says why. The service stays declared, and nodes keep trying.
             LocalError: there is no such service.
         """
         # The rollback may have happened before this call.
         wished = self._updated_to or (await self.state()).version
-        async for state in self.states():
-            if state.trouble and state.version < wished:
-                self._updated_to = 0
-                raise RemoteError(f"{self.name}: {state.trouble}{_output(state)}")
-            current = [copy for copy in state.copies if copy.version == state.version]
-            if any(copy.ends >= TIMES for copy in current if copy.state != "ready"):
-                raise RemoteError(f"{self.name}: {state}{_output(state)}")
-            if state.settled:
-                return state
-        raise AssertionError("states have no end")
+        try:
+            async with asyncio.timeout(None) as held, contextlib.aclosing(self.states()) as states:
+                async for state in states:
+                    if state.trouble and state.version < wished:
+                        self._updated_to = 0
+                        raise RemoteError(f"{self.name}: {state.trouble}{_output(state)}")
+                    current = [copy for copy in state.copies if copy.version == state.version]
+                    if any(copy.ends >= MAX_CONSECUTIVE_EXITS for copy in current if copy.state != "ready"):
+                        raise RemoteError(f"{self.name}: {state}{_output(state)}")
+                    if state.settled:
+                        return state
+                    deadline = held.when() or asyncio.get_running_loop().time() + REFUSAL_TIMEOUT_SECONDS
+                    held.reschedule(deadline if _is_held(state) else None)
+        except TimeoutError:
+            if not held.expired():
+                raise
+        raise RemoteError(f"{self.name}: {state}")
 
-    async def states(self) -> AsyncIterator[ServiceState]:
-        """The state now, and after each change. Raises `LocalError` when the service was removed."""
+    async def states(self) -> AsyncGenerator[ServiceState, None]:
+        """Yield the current state, and again after each change.
+
+        Raises `LocalError` once the service is removed.
+        """
         while True:
             since = await self._ask(Store.revision)
             yield await self.state()
@@ -350,7 +369,7 @@ class Service:
             while not events:
                 try:
                     events, since = await self._ask(partial(Store.changes, prefix="", since=since))
-                except RemoteError:  # so much has changed that it is not kept: look again
+                except RemoteError:  # the watch has fallen behind compaction: read the state again
                     break
 
     async def _records(self) -> dict[str, tuple[bytes, int]]:
@@ -360,14 +379,14 @@ class Service:
         return await self._ask(listed)
 
     async def _change(
-        self, change: Callable[[Wished, _Records], _Change | None], blobs: Sequence[str] = ()
+        self, change: Callable[[DesiredState, _Records], _Change | None], blobs: Sequence[str] = ()
     ) -> None:
         """Apply a change, unless it is None; compute it again if the service has changed meanwhile."""
         while True:
             if SERVICE not in (found := await self._records()):
                 raise self._missing()
             content, revision = found[SERVICE]
-            if (changed := change(Wished.read(content), found)) is None:
+            if (changed := change(DesiredState.read(content), found)) is None:
                 return
             wished, put, delete = changed
             put = {SERVICE: wished.content(), **put}
@@ -376,13 +395,19 @@ class Service:
                 return
 
     def _missing(self) -> LocalError:
-        return LocalError(f"there is no service {self.name!r}; `ww service ls` shows those that there are")
+        return LocalError(f"there is no service {self.name!r}; `ww service ls` lists the services")
 
     async def _version(
-        self, program: str | Path | bytes, where: Sequence[str], max_surge: int | None, spec: ServiceSpec
+        self,
+        program: str | Path | bytes,
+        where: Sequence[str],
+        max_surge: int | None,
+        spec: ServiceSpec,
+        *,
+        fetch: bool,
     ) -> tuple[Version, list[str]]:
-        """A version, and the blobs that it names."""
-        from wetware.wasm.loading.loader import program_bytes  # it brings the engine along
+        """Validate the arguments. Return the record of a new version, and the blobs that it refers to."""
+        from wetware.wasm.loading.loader import program_bytes  # imported late, since it loads the engine
 
         if max_surge is not None and (type(max_surge) is not int or max_surge not in (0, 1)):
             raise LocalError(f"invalid max_surge {max_surge!r}: use 0 or 1")
@@ -396,28 +421,45 @@ class Service:
                 raise LocalError(f"`{label}` must be a list of strings, not {texts!r}")
         for each in where:
             Condition.parse(each)
-        kept = stored_spec(spec, ServiceSpec, "run")
-        if (serve := kept.get("serve")) is not None:
+        stored = stored_spec(spec, ServiceSpec, "run")
+        if (serve := stored.get("serve")) is not None:
             serve = serve if isinstance(serve, Serve) else Serve(str(serve))
             if serve.key:
                 raise LocalError(
-                    "the key of a certificate would lie open in the store: serve http, and put a proxy with "
-                    "the certificate in front"
+                    "a service cannot take a TLS key, which would be stored unencrypted: serve plain HTTP "
+                    "behind a proxy that terminates TLS"
                 )
-            kept["serve"] = asdict(serve)
-        source = await program_bytes(program)
+            stored["serve"] = asdict(serve)
+        source = await program_bytes(await _with_packages(program) if fetch else program)
+        if refusal := await self._access.refusal(stored):
+            _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
-        version = Version(b"", "", name, list(where), kept, named=has_later_names(kept, "capabilities"))
-        version = replace(version, max_surge=max_surge or 0, grants="grants" in kept)
-        if len(source) <= INLINE:
-            return replace(version, source=source), blobs_in(kept)
+        version = Version(b"", "", name, list(where), stored, named=has_later_names(stored, "capabilities"))
+        version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
+        if len(source) <= MAX_INLINE_PROGRAM_BYTES:
+            return replace(version, source=source), blobs_in(stored)
         cid = str(await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=name)))
-        return replace(version, blob=cid), [cid, *blobs_in(kept)]
+        return replace(version, blob=cid), [cid, *blobs_in(stored)]
+
+
+async def _with_packages(program: str | Path | bytes) -> str | Path | bytes:
+    """Bundle a Python file with the packages in its `# /// script` header; return other programs as is."""
+    if isinstance(program, bytes) or Path(program).suffix != ".py":
+        return program
+    try:
+        source = without_mark(await asyncio.to_thread(Path(program).read_bytes))
+    except OSError:  # loading the program reports it
+        return program
+    if b"///" not in source:
+        return program
+    from wetware.sandbox.packages import script_with_packages
+
+    return await asyncio.to_thread(script_with_packages, source, _log.debug) or program
 
 
 def _check_replicas(replicas: int) -> None:
-    if type(replicas) is not int or not 0 <= replicas <= MOST_COPIES:
-        raise LocalError(f"invalid number of replicas {replicas!r}: use an integer from 0 to {MOST_COPIES}")
+    if type(replicas) is not int or not 0 <= replicas <= MAX_REPLICAS:
+        raise LocalError(f"invalid number of replicas {replicas!r}: use an integer from 0 to {MAX_REPLICAS}")
 
 
 def _slots(found: _Records) -> dict[int, tuple[bytes, int]]:
@@ -436,13 +478,18 @@ def _state(number: int, copy: Copy, version: int) -> CopyState:
     )
 
 
+def _is_held(state: ServiceState) -> bool:
+    """Return whether a replica has no node, and some node has reported why it does not start one."""
+    return bool(state.waiting) and any(copy.state in ("waiting", "failing") for copy in state.copies)
+
+
 def _output(state: ServiceState) -> str:
     said = next((copy.said for copy in state.copies if copy.said), "").rstrip()
     return f"\n{said}" if said else ""
 
 
 async def services(access: Access) -> list[ServiceState]:
-    """The services of an account."""
+    """Return the states of an account's services."""
     states = []
     for name in (await access.work(named))[1]:
         with contextlib.suppress(LocalError):  # it was removed meanwhile

@@ -1,4 +1,4 @@
-"""The arguments of work that outlives its caller, as plain data."""
+"""Validates the arguments of durable work, and converts them to plain data for the store."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import datetime as dt
 import math
 from collections.abc import Mapping
 from dataclasses import asdict
-from typing import Any, TypedDict
+from typing import Any, Final, TypedDict
 
 from wetware.base.keyword_arguments import check_names
 from wetware.base.renamed import with_current_names
@@ -19,19 +19,22 @@ from wetware.work.node.secret_store import check_name
 
 __all__ = ["NamedSpec", "blobs_in", "seconds_of", "stored_spec"]
 
+MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
+"""As for durations given as text. Listings could not show a date much further ahead."""
+
 
 class NamedSpec(TypedDict, total=False):
-    """The rights of all kinds of work, by names that its node looks up at each start.
+    """The arguments that all kinds of work share. They hold names, which the node resolves at each start.
 
     Attributes:
         dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.
-        network: whether it may send requests and connect where its node grants that to this account.
-        capabilities: the functions and objects that it may call: for each variable, a name in the capability
-            store of the cluster, such as `cluster/shop`; or a queue, service, `functions` or store prefix.
+        network: whether to pass on the HTTP and TCP access that the node grants to this account.
+        capabilities: the functions and objects that the program may call, by variable. Each is a name in the
+            cluster's capability store, such as `cluster/shop`; or a queue, a service, `functions` or a store
+            prefix.
         call_timeout: how long a call waits for its object to be offered; None for no limit.
         patience: the former name of `call_timeout`.
-        secret_headers: headers of its requests that it never sees: for each host, the names of headers and
-            those of their secrets.
+        secret_headers: request headers that the program never sees, as `{HOST: {HEADER: SECRET}}`.
     """
 
     dirs: Mapping[str, str | BlobCid]
@@ -43,45 +46,47 @@ class NamedSpec(TypedDict, total=False):
 
 
 def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[str, Any]:
-    """The arguments as plain data, with names for all that nodes have.
+    """Return the arguments as plain data, with names in place of the node's resources.
 
     Args:
         spec: the arguments.
         declared: the `TypedDict` that declares them.
-        function: the name of the function that takes them.
+        function: the name of the function that takes them, for error messages.
 
     Raises:
-        LocalError: one of them would need this program later.
-        TypeError: one of them is not declared.
+        LocalError: an argument is invalid, or works only while the calling program runs.
+        TypeError: an argument is not declared.
     """
     for name in ("http", "tcp", "executor", "cap_store", "on_output"):
         if name in spec:
             raise LocalError(
-                f"work that the cluster keeps cannot be given `{name}`: it may run when this program has "
-                "ended. `network=True` gives it what its node grants to this account"
+                f"durable work cannot take `{name}`, since it may run when this program has "
+                "exited: use `network=True` or `capabilities` instead"
             )
     spec = with_current_names(spec, {"patience": "call_timeout"})
     check_names(spec, declared, function)
     _check_types(spec)
-    kept = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
-    split_grants(kept)
-    _check_objects(kept.get("capabilities") or {})
-    _check_secrets(kept)
-    if "patience" in kept:
-        kept["patience"] = math.inf if kept["patience"] is None else seconds_of(kept["patience"])
-    if kept.get("limits") is not None:
-        limits = asdict(Limits.of(kept["limits"]))
+    stored = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
+    split_grants(stored)
+    _check_objects(stored.get("capabilities") or {})
+    _check_secrets(stored)
+    if "patience" in stored:
+        stored["patience"] = math.inf if stored["patience"] is None else seconds_of(stored["patience"])
+    if stored.get("limits") is not None:
+        limits = asdict(Limits.of(stored["limits"]))
         if zero := [name for name, value in limits.items() if value == 0]:
-            raise LocalError(f"invalid limit of 0 on {zero[0]}: nodes cannot be asked for that; use more")
-        kept["limits"] = {name: value for name, value in limits.items() if value is not None}
-    if dirs := kept.get("dirs"):
-        kept["dirs"] = {path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()}
-        if not all(isinstance(what, str | dict) for what in kept["dirs"].values()):
+            raise LocalError(f"invalid limit of 0 on {zero[0]}: use a positive value")
+        stored["limits"] = {name: value for name, value in limits.items() if value is not None}
+    if dirs := stored.get("dirs"):
+        stored["dirs"] = {
+            path: {"blob": str(what)} if _is_blob(what) else what for path, what in dirs.items()
+        }
+        if not all(isinstance(what, str | dict) for what in stored["dirs"].values()):
             raise LocalError(
-                "directories of this machine may not be there when the work is done: send them with "
-                "`blobs.put`, and give the CID"
+                "a local directory is not available when a node runs the work: upload it with "
+                "`blobs.put`, and pass its CID"
             )
-    return kept
+    return stored
 
 
 def seconds_of(given: float | str | dt.timedelta) -> float:
@@ -97,6 +102,8 @@ def seconds_of(given: float | str | dt.timedelta) -> float:
         raise LocalError(str(error)) from None
     if not 0 <= seconds < math.inf:
         raise LocalError(f"invalid duration {given!r}: use seconds, a timedelta, or text such as '5m'")
+    if seconds > MAX_DURATION_SECONDS:
+        raise LocalError(f"the duration {given!r} is too long: use at most 100 years")
     return seconds
 
 
@@ -125,30 +132,30 @@ def _check_objects(objects: Mapping[str, object]) -> None:
     for variable, name in objects.items():
         if not isinstance(name, str):
             raise LocalError(
-                f"{variable!r} may be gone when it is called, as may this program: offer it with "
-                f"`cap_store.set('cluster/{variable}', wetware.exported(...))`, and give that name"
+                f"cannot store the capability {variable!r}, which may be gone when it is called: offer it "
+                f"with `cap_store.set('cluster/{variable}', wetware.exported(...))`, and pass that name"
             )
 
 
-def _check_secrets(kept: Mapping[str, Any]) -> None:
-    hosts = kept.get("secret_headers") or {}
+def _check_secrets(stored: Mapping[str, Any]) -> None:
+    hosts = stored.get("secret_headers") or {}
     if not isinstance(hosts, Mapping):
-        raise LocalError("`secret_headers` is a mapping: {HOST: {HEADER: NAME}}")
-    if hosts and not kept.get("network"):
-        raise LocalError("`secret_headers` go with the requests of `network=True`: give that, too")
-    for names in (kept.get("secrets") or {}, *hosts.values()):
+        raise LocalError("invalid `secret_headers`: use a mapping of the form {HOST: {HEADER: NAME}}")
+    if hosts and not stored.get("network"):
+        raise LocalError("`secret_headers` has no effect without network access: also pass `network=True`")
+    for names in (stored.get("secrets") or {}, *hosts.values()):
         if not isinstance(names, Mapping):
             raise LocalError(
-                "secrets are given as mappings: `secrets={VARIABLE: NAME}`, "
+                "invalid secrets: use mappings of the form `secrets={VARIABLE: NAME}`, "
                 "`secret_headers={HOST: {HEADER: NAME}}`"
             )
         for name in names.values():
             check_name(name)
 
 
-def blobs_in(kept: Mapping[str, Any]) -> list[str]:
-    """The blobs that arguments name: the store has nodes keep them as long as the arguments."""
-    return [what["blob"] for what in (kept.get("dirs") or {}).values() if isinstance(what, dict)]
+def blobs_in(stored: Mapping[str, Any]) -> list[str]:
+    """Return the blobs that stored arguments refer to. They stay pinned for as long as the record exists."""
+    return [what["blob"] for what in (stored.get("dirs") or {}).values() if isinstance(what, dict)]
 
 
 def _is_blob(what: object) -> bool:

@@ -37,6 +37,9 @@ async def main(address):
         results = [done.value or [str(done.reason), done.stderr] async for done in jobs.results()]
         for name in NAMES:
             await functions.start(NODE_NAME + FUNCTION, name=name, network=True)
+        # Whichever node has started a function, this client can list it.
+        while sum([bool(state.asks) async for state in functions.states()]) < len(NAMES):  # noqa: ASYNC110
+            await asyncio.sleep(0.1)
         print(json.dumps(results))
 
 

@@ -1,1 +1,1 @@
-"""The decisions about work, without I/O."""
+"""The records and scheduling decisions of durable work. No I/O."""

@@ -1,27 +1,30 @@
 """The records of durable functions, and how they change at the end of a turn. No I/O.
 
     work/ACCOUNT/functions/function/KEY     the function: a task (`records.py`)
-    work/ACCOUNT/functions/given/KEY        what it was started with
-    work/ACCOUNT/functions/state/KEY        its saved session, and what it has written so far
+    work/ACCOUNT/functions/given/KEY        its source and arguments
+    work/ACCOUNT/functions/state/KEY        its saved session, and its output so far
     work/ACCOUNT/functions/answer/KEY/N     the answer to its wait N
     work/ACCOUNT/functions/ended/KEY        its result (`results.py`)
+    work/ACCOUNT/functions/attempts/KEY     the latest attempts at its turns
     work/ACCOUNT/functions/early/KEY/ID/N   an answer to wait N of start ID that arrived before the wait
     work/ACCOUNT/functions/cancel/KEY/ID    a request to cancel start ID
     work/ACCOUNT/functions/digest/KEY       a hash of `given`, which identifies a repeated start after the end
     work/ACCOUNT/functions/registered/NAME  a function that guests may start: `given` without arguments
 
-Rules that hold here:
+A *turn* is the execution between two suspensions. Invariants:
 
-1. A node that has the function runs it from its saved state, and writes the next state, the time or the
-   answers that it waits for, and what it was answered, in one transaction. So a turn has happened as a whole,
-   or is done again from the state before (test_no_function_and_no_answer_is_lost).
-2. An answer is written only where the function is there and has none for this wait, and is removed only with
-   the state in which it was taken. So it counts once, whatever the function does meanwhile.
-3. A function is due when its time has come, one of its waits has an answer, or it is cancelled.
-4. An account has at most `MOST` functions; results are kept for `KEPT` seconds.
+1. The node that claims a function resumes it from its saved state. It then writes the next state and the new
+   waits, and deletes the consumed answers, in one transaction. So a turn either commits entirely or is
+   repeated from the previous state.
+2. An answer is written only if the function exists and this wait has no answer yet. It is deleted only
+   together with the state that consumed it, so it is delivered exactly once.
+3. A function is due when its timer expires, one of its waits has an answer, or it is cancelled.
+4. An account has at most `MAX_FUNCTIONS` functions. Results are retained for `RESULT_RETENTION_SECONDS`.
 5. An early answer is never delivered to a question for a person: a program could approve its own request.
+6. A person's answer counts only for the question that the person saw. If a repeated turn asks another
+   question under the same number, the stored answer is deleted.
 
-The named test is in `tests/work/test_functions_simulation.py`.
+Tests: `tests/work/test_functions_simulation.py`.
 """
 
 from __future__ import annotations
@@ -36,13 +39,22 @@ from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.work.core.records import WORK, Place, Record, Task
 
-__all__ = ["ANSWER", "ENDED", "FUNCTION", "FUNCTIONS", "GIVEN", "KEPT", "MOST", "STATE"]
-__all__ += ["BUILT_IN", "CANCEL", "DIGEST", "EARLY", "REGISTERED", "RUNTIME"]
+__all__ = [
+    "ANSWER",
+    "ENDED",
+    "FUNCTION",
+    "FUNCTIONS",
+    "GIVEN",
+    "MAX_FUNCTIONS",
+    "RESULT_RETENTION_SECONDS",
+    "STATE",
+]
+__all__ += ["ATTEMPTS", "BUILT_IN", "CANCEL", "DIGEST", "EARLY", "REGISTERED", "RUNTIME"]
 __all__ += ["Ended", "Function", "Given", "Report", "State", "Wait"]
-__all__ += ["functions_of", "number_of", "wait_number", "waits_in"]
+__all__ += ["functions_of", "idempotency_key_of", "wait_number", "waits_in"]
 
 FUNCTIONS: Final = "functions"
-"""The name of the queue in which an account's functions lie."""
+"""The name of the queue that holds an account's functions."""
 FUNCTION: Final = "function/"
 STATE: Final = "state/"
 ANSWER: Final = "answer/"
@@ -51,13 +63,18 @@ ENDED: Final = "ended/"
 EARLY: Final = "early/"
 CANCEL: Final = "cancel/"
 DIGEST: Final = "digest/"
+ATTEMPTS: Final = "attempts/"
 REGISTERED: Final = "registered/"
 BUILT_IN: Final = ("approve", "ask", "expect", "sleep")
 """The functions that source can call without importing them."""
 RUNTIME: Final = 2
 """The version of the guest runtime that this node starts functions with."""
-MOST: Final = 10_000
-KEPT: Final = 30 * 86400.0
+MAX_FUNCTIONS: Final = 10_000
+RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
+
+_NO_LEASE: Final = -1
+"""The `holder` in the stored form of a marked function; see `Function.content`."""
+_MARK: Final = "a newer version of wetware "
 
 
 def wait_number(text: str) -> int:
@@ -67,12 +84,13 @@ def wait_number(text: str) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What a function reports about its waits (`guest/functions.py`).
+    """A function's report about its waits (`guest/functions.py`).
 
     Attributes:
         asks, approvals, lines, stays: see `Function`; `asks` has no times.
-        until: the time of its next timer, in seconds since 1970; infinite if there is none.
+        until: the time of its next timer, in seconds since the epoch; infinite if there is none.
         rests: True if it can be suspended.
+        warnings: see `Function`. The node adds them.
     """
 
     asks: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -81,18 +99,19 @@ class Report:
     stays: Sequence[str] = ()
     until: float = math.inf
     rests: bool = False
+    warnings: Sequence[str] = ()
 
     @classmethod
-    def parse(cls, told: Any) -> Report:
+    def parse(cls, sent: Any) -> Report:
         """Validate a report, which comes from untrusted code. Raises `LocalError`."""
         try:
             report = cls(
-                {str(number): (str(to), str(what)) for number, (to, what) in told["asks"].items()},
-                list(map(str, told.get("approvals", ()))),
-                list(map(str, told["lines"])),
-                list(map(str, told["stays"])),
-                math.inf if told["until"] is None else float(told["until"]),
-                bool(told["rests"]),
+                {str(number): (str(to), str(what)) for number, (to, what) in sent["asks"].items()},
+                list(map(str, sent.get("approvals", ()))),
+                list(map(str, sent["lines"])),
+                list(map(str, sent["stays"])),
+                math.inf if sent["until"] is None else float(sent["until"]),
+                bool(sent["rests"]),
             )
         except (AttributeError, LookupError, OverflowError, TypeError, ValueError):
             report = None
@@ -103,20 +122,22 @@ class Report:
 
 @dataclass(frozen=True, slots=True)
 class Function(Task):
-    """A function that has not ended yet.
+    """A function that has not finished.
 
     Attributes:
-        turn: the number of states that were saved.
-        asks: what it waits for: for each number of a wait, who is asked, the question, and since when.
-        lines: the lines at which it waits.
-        stays: what keeps it in a process, though it waits; empty where it needs none.
-        started: the time of the start, in seconds since 1970.
+        turn: the number of states saved so far.
+        asks: its open waits, by number: the person who is asked, the question, and since when.
+        lines: the source lines at which it waits.
+        stays: what prevents its suspension; empty if nothing does.
+        started: its start time, in seconds since the epoch.
         named: see `has_later_names`.
-        runtime: `RUNTIME` if nodes of format 4 cannot run it, else 0. They skip a record that has this field
-            or one of the following, which are set only together with it.
+        runtime: `RUNTIME` if nodes of format 4 cannot run it, else 0. The following fields are set only
+            together with this one.
         unique: True if its idempotency keys and addresses include `start_id`.
-        waits: the highest number of a wait that the saved state has reached.
+        waits: the highest wait number that the saved state has reached.
         approvals: the numbers of the waits that need a yes or no.
+        warnings: why some of its questions may never be answered.
+        closed: a digest of each question that left `asks` but is not yet behind the saved state, by number.
     """
 
     turn: int = 0
@@ -129,6 +150,31 @@ class Function(Task):
     unique: bool = False
     waits: int = 0
     approvals: Sequence[str] = field(default_factory=list)
+    warnings: Sequence[str] = field(default_factory=list)
+    closed: Mapping[str, Any] = field(default_factory=dict)
+
+    def content(self) -> bytes:
+        """Encode the record. A marked one (`runtime`) gets a form that format 4 can list but never runs.
+
+        Its clients fail a whole listing on one unknown field, and its nodes start any function that has no
+        holder and is due or answered. So the record claims a holder that does not exist and is never due,
+        and the last entry of `stays` carries the real values and the new fields.
+        """
+        if not self.runtime:
+            return Record.content(self)
+        hidden = Function(
+            holder=self.holder,
+            due=self.due,
+            runtime=self.runtime,
+            unique=self.unique,
+            waits=self.waits,
+            approvals=self.approvals,
+            warnings=self.warnings,
+            closed=self.closed,
+        )
+        stays = [*self.stays, _MARK + Record.content(hidden).decode()]
+        visible = replace(self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=0, unique=False, waits=0)
+        return Record.content(replace(visible, approvals=[], warnings=[], closed={}))
 
     @property
     def start_id(self) -> str:
@@ -155,21 +201,38 @@ class Function(Task):
         """Return True if an open wait has an answer, given the numbers of the stored answers."""
         return number in self.asks and (number in answers or (number in early and not self.asks[number][0]))
 
-    def told(self, report: Report, now: float) -> Function:
+    def with_report(self, report: Report, now: float) -> Function:
         """Return the record after a report."""
         asks = {
             number: [to, what, self.asks[number][2] if number in self.asks else now]
             for number, (to, what) in report.asks.items()
         }
-        approvals = list(report.approvals) if self.runtime else []
+        function = replace(self, asks=asks, lines=list(report.lines), stays=list(report.stays))
+        if not self.runtime:  # readers of format 4 would reject further fields
+            return function
+        closed = {number: digest for number, digest in self._published().items() if number not in asks}
         return replace(
-            self, asks=asks, approvals=approvals, lines=list(report.lines), stays=list(report.stays)
+            function, approvals=list(report.approvals), warnings=list(report.warnings), closed=closed
         )
 
-    def at_rest(self, report: Report, now: float, last_wait: int) -> Function:
+    def _published(self) -> dict[str, Any]:
+        """Return the digests of the questions that stored answers may refer to, by number."""
+        return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
+
+    def changed_questions(self, report: Report) -> list[str]:
+        """Return the numbers of the waits that a lost attempt published with another question or person."""
+        published = self._published()
+        return [
+            number
+            for number, (to, what) in report.asks.items()
+            if number in published and published[number] != _digest(to, what)
+        ]
+
+    def suspended(self, report: Report, now: float, last_wait: int) -> Function:
         """Return the record of a suspended function: it needs no node until its time, or an answer."""
+        function = self.with_report(report, now)
         return replace(
-            self.told(report, now),
+            function,
             turn=self.turn + 1,
             begun=0,
             holder=0,
@@ -177,12 +240,32 @@ class Function(Task):
             due=report.until,
             stays=[],
             waits=last_wait if self.runtime else 0,
+            closed={
+                number: digest
+                for number, digest in function.closed.items()
+                if wait_number(number) > last_wait
+            },
         )
 
     @classmethod
     def read(cls, content: bytes) -> Self:
-        """Read a record. Raises `LocalError`."""
+        """Decode a record. Raises `LocalError`."""
         function = super(Function, cls).read(content)
+        if function.holder == _NO_LEASE and function.stays:
+            *stays, mark = function.stays
+            hidden = super(Function, cls).read(str(mark).removeprefix(_MARK).encode(errors="replace"))
+            function = replace(
+                function,
+                stays=stays,
+                holder=hidden.holder,
+                due=hidden.due,
+                runtime=hidden.runtime,
+                unique=hidden.unique,
+                waits=hidden.waits,
+                approvals=hidden.approvals,
+                warnings=hidden.warnings,
+                closed=hidden.closed,
+            )
         if function.runtime > RUNTIME:
             raise LocalError("the function was saved by a later version of wetware")
         for wait in function.asks.values():
@@ -196,11 +279,11 @@ class Given(Record):
     """The source and the arguments of a function.
 
     Attributes:
-        source: source that defines the function.
-        name: the function's name there.
-        arguments: its arguments.
-        spec: what it is given in each process, as of `names.py`; `capabilities` has, for each variable, the
-            name of its object in the capability store.
+        source: the source that defines the function.
+        name: the function's name in that source.
+        arguments: its positional arguments.
+        spec: the settings of each of its processes (see `node/names.py`). `capabilities` maps variables to
+            names in the capability store.
     """
 
     source: str = ""
@@ -214,10 +297,10 @@ class State(Record):
     """The saved state of a function.
 
     Attributes:
-        cid: the blob of its session.
-        stdout, stderr: the end of what it has written.
-        cpu: the processor time that it has used, in seconds.
-        memory: the most bytes of its memory.
+        cid: the blob of its saved session.
+        stdout, stderr: the tail of its output.
+        cpu: the CPU time that it has used, in seconds.
+        memory: its peak memory, in bytes.
     """
 
     cid: str = ""
@@ -232,8 +315,8 @@ class Ended(Record):
     """The result of a function.
 
     Attributes:
-        result: the result, as of `results.py`.
-        at: the time of the end, in seconds since 1970.
+        result: the result, encoded by `results.py`.
+        at: when it finished, in seconds since the epoch.
     """
 
     result: bytes = b""
@@ -245,11 +328,11 @@ class Wait:
     """A function's wait for an answer.
 
     Attributes:
-        place: the function.
+        place: the function's record.
         number: the number of the wait.
-        to: who is asked; empty where whoever knows the address may answer.
+        to: the person who is asked; empty if any program that knows the address may answer.
         what: the question.
-        since: the time of the question, in seconds since 1970.
+        since: when it was asked, in seconds since the epoch.
         address: its answer address.
         approval: True if it needs a yes or no.
     """
@@ -264,12 +347,19 @@ class Wait:
 
     @property
     def id(self) -> str:
-        """A name for it, which no other question has."""
-        return blake2b(f"{self.place.queue}{FUNCTION}{self.address}".encode(), digest_size=5).hexdigest()
+        """A short identifier that is unique among all questions."""
+        # A repeated turn may ask something else at the same address, which must not have the same id.
+        question = f"{self.place.queue}{FUNCTION}{self.address}/{_digest(self.to, self.what)}"
+        return blake2b(question.encode(), digest_size=5).hexdigest()
+
+
+def _digest(person: object, question: object) -> str:
+    """Identify a question to a person. An `expect` is answered by address, so its text does not count."""
+    return blake2b(ascii((person, question)).encode(), digest_size=16).hexdigest() if person else ""
 
 
 def functions_of(account: str) -> str:
-    """The beginning of the keys of an account's functions."""
+    """Return the key prefix of an account's functions."""
     return f"{WORK}{account}/{FUNCTIONS}/"
 
 
@@ -284,11 +374,13 @@ def waits_in(place: Place, function: Function) -> list[Wait]:
     ]
 
 
-def number_of(place: Place, turn: int, name: str, method: str, arguments: bytes, repeated: int) -> str:
-    """Return the idempotency key of a call; `place` has the function's `identity` as its key.
+def idempotency_key_of(
+    place: Place, turn: int, name: str, method: str, arguments: bytes, repeated: int
+) -> str:
+    """Return the idempotency key of a call. The key of `place` is the function's `identity`.
 
-    It says what is called, with what, and how often that was done in this turn before. So a turn that is done
-    again gives its calls the same numbers, in whichever order its tasks make them.
+    The key covers the object, the method, the arguments, and how often the same call was already made in this
+    turn. A repeated turn therefore gives its calls the same keys, in whichever order its tasks make them.
     """
-    said = plain_data.encode([str(place), turn, name, method, arguments, repeated])
-    return blake2b(said, digest_size=16).hexdigest()
+    encoded = plain_data.encode([str(place), turn, name, method, arguments, repeated])
+    return blake2b(encoded, digest_size=16).hexdigest()

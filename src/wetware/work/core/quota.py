@@ -1,17 +1,13 @@
-"""The bytes that the work of accounts holds in the store, and their limits. No I/O.
+"""Counts the bytes that each account's work uses in the key-value store, and enforces its quota. No I/O.
 
-Every node follows all records of work, and so counts them without a write of its own.
+Every node watches all records of work, so it can count them without writing anything. Invariants:
 
-Rules that hold here:
+1. A write that would take an account over its quota is rejected. A write that frees space always succeeds.
+2. Results are never dropped. If results alone fill the quota, further jobs fail without running, and can be
+   retried. So an account uses at most about twice its quota, plus the jobs in progress.
+3. Accounts without a quota are not counted.
 
-1. An account adds nothing that would take its records beyond its limit; what frees room is always done
-   (test_nothing_is_added_beyond_the_limit).
-2. Results come of what was added, and are never dropped. Where they alone fill the limit, further jobs fail
-   without being run, and can be retried (test_results_stop_further_jobs). So an account holds about twice
-   its limit at most, besides what is under way.
-3. Accounts without a limit are not counted.
-
-The named tests are in `tests/work/test_work_quota.py`.
+Tests: `tests/work/test_work_quota.py`.
 """
 
 from __future__ import annotations
@@ -33,84 +29,84 @@ _RESULTS: Final = (DONE, ENDED)
 
 
 @dataclass(slots=True)
-class _Held:
-    """The records of an account: its limit, their sizes by key, the sum of all, and that of the results."""
+class _Usage:
+    """An account's quota, the sizes of its records by key, their total, and the total of its results."""
 
-    most: int | None
+    quota: int | None
     sizes: dict[str, int] = field(default_factory=dict)
     total: int = 0
     results: int = 0
 
 
 class WorkQuota:
-    """The bytes of all accounts.
+    """The storage usage of all accounts.
 
     Args:
-        limit: gives the most bytes of an account; None for no limit.
+        limit: returns an account's quota in bytes, or None if it has none.
     """
 
     def __init__(self, limit: Callable[[str], int | None] = lambda _: None) -> None:
         self._limit = limit
-        self._held: dict[str, _Held] = {}
+        self._usage: dict[str, _Usage] = {}
 
-    def _of(self, account: str) -> _Held:
-        held = self._held.get(account)
-        if held is None:
-            held = self._held[account] = _Held(self._limit(account))
-        return held
+    def _of(self, account: str) -> _Usage:
+        usage = self._usage.get(account)
+        if usage is None:
+            usage = self._usage[account] = _Usage(self._limit(account))
+        return usage
 
     def forget(self) -> None:
-        """Forget all records: they are told anew."""
-        self._held.clear()
+        """Reset all counts, before the records are loaded again."""
+        self._usage.clear()
 
     def reload_limits(self) -> list[str]:
         """Look up all limits again. Return the accounts that gained one, whose records need counting."""
         uncounted = []
-        for account, held in list(self._held.items()):
+        for account, usage in list(self._usage.items()):
             limit = self._limit(account)
-            if (limit is None) != (held.most is None):
-                self._held[account] = _Held(limit)
+            if (limit is None) != (usage.quota is None):
+                self._usage[account] = _Usage(limit)
                 uncounted += [] if limit is None else [account]
-            held.most = limit
+            usage.quota = limit
         return uncounted
 
     def take(self, place: Place, value: bytes | None) -> None:
-        """A record has changed; None: it was removed."""
-        held = self._of(place.account)
-        if held.most is None:
+        """Count a changed record. A value of None means that it was deleted."""
+        usage = self._of(place.account)
+        if usage.quota is None:
             return
         key = str(place)
-        growth = -held.sizes.pop(key, 0)
+        growth = -usage.sizes.pop(key, 0)
         if value is not None:
-            held.sizes[key] = size = _size(key, value)
+            usage.sizes[key] = size = _size(key, value)
             growth += size
-        held.total += growth
+        usage.total += growth
         if place.kind in _RESULTS:
-            held.results += growth
+            usage.results += growth
 
     def admit(self, account: str, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:
-        """Raise `LimitError` where a transaction would take an account beyond its limit (rule 1)."""
-        held = self._of(account)
-        if held.most is None:
+        """Raise `LimitError` if a transaction would take an account over its quota."""
+        usage = self._of(account)
+        if usage.quota is None:
             return
         growth = sum(_size(key, value) for key, value in puts.items())
-        growth -= sum(held.sizes.get(key, 0) for key in (*puts, *deletes))
-        if growth > 0 and held.total + growth > held.most:
+        growth -= sum(usage.sizes.get(key, 0) for key in (*puts, *deletes))
+        if growth > 0 and usage.total + growth > usage.quota:
             raise LimitError(
-                f"the work of the account {account} may hold {held.most} bytes of the store, and would hold "
-                f"{held.total + growth}: remove results (`ww work rm`), have them expire (`keep`), or have "
-                f"who runs this node raise the limit {JOBS!r} in its policy",
+                f"the work of the account {account} exceeds its quota of {usage.quota} bytes: it would use "
+                f"{usage.total + growth}: remove results (`ww job rm`), let them expire (`keep`), or ask "
+                f"the node's operator to raise the limit {JOBS!r} in its policy",
                 limit=JOBS,
-                used=held.total + growth,
-                allowed=held.most,
+                used=usage.total + growth,
+                allowed=usage.quota,
             )
 
     def exceeded(self, account: str) -> Limit | None:
-        """The reason why no further job of an account is run (rule 2); None while there is room."""
-        held = self._of(account)
-        if held.most is None or held.results < held.most:
+        """Return the exit reason for an account's jobs if its results fill the quota, or else None."""
+        usage = self._of(account)
+        if usage.quota is None or usage.results < usage.quota:
             return None
-        return Limit("results", held.results, held.most)
+        return Limit("results", usage.results, usage.quota)
 
 
 def _size(key: str, value: bytes) -> int:

@@ -1,28 +1,26 @@
-"""The records of work in a cluster's store, and the keys that they lie under.
+"""The records of durable work in the key-value store, and their keys.
 
-    work/ACCOUNT/NAME/use           what is run for each job of a queue, and how
-    work/ACCOUNT/NAME/program       the same, where commit `7f7c4464` does not know all of it
-    work/ACCOUNT/NAME/turn          when the jobs of a queue with a bound were begun last
+    work/ACCOUNT/NAME/use           the program and the settings of a queue
+    work/ACCOUNT/NAME/program       the same, if it has settings that commit `7f7c4464` does not know
+    work/ACCOUNT/NAME/turn          serializes the claims in a queue with a concurrency or rate limit
     work/ACCOUNT/NAME/job/KEY       a job that has no result yet
-    work/ACCOUNT/NAME/item/KEY      the CID of its item, where that is a blob: it has nodes keep the blob
+    work/ACCOUNT/NAME/item/KEY      pins the blobs of a job's item and files
     work/ACCOUNT/NAME/done/KEY      the result of a job (`results.py`)
-    work/ACCOUNT/NAME/runs/KEY      the attempts of a job, written with each start and each end
-    work/ACCOUNT/NAME/old/KEY       a task that is due when this result is to be removed
-    holder/NUMBER                   the node that holds the lease of this number
+    work/ACCOUNT/NAME/runs/KEY      the attempts of a job, written together with each claim and each outcome
+    work/ACCOUNT/NAME/old/KEY       a task that is due when this result expires
+    holder/NUMBER                   the node that holds the lease with this number
 
-What is run by one node at a time is a *task*: a record with `begun`, `holder`, `due` and `priority`, which
-`schedule.py` chooses by. Each kind of task is a subclass of `Task`, and has keys of its own.
+A *task* is a record that one node at a time runs. `schedule.py` chooses tasks by `begun`, `holder`, `due` and
+`priority`. Each kind of task is a subclass of `Task` with its own key prefix. Invariants:
 
-Rules that hold here:
+1. Each record states its format. A node leaves a record with a later format or an unknown field to newer
+   nodes. Fields with default values are omitted, so that older nodes can read records that use no new
+   feature.
+2. A node reads only the key prefixes that it knows, so an older node never runs a newer kind of task.
+3. An account can write anything into its own records. An unreadable record raises `LocalError`, and affects
+   no other work.
 
-1. A record says its form. One of a later form, or with a field that is not known here, is left to the nodes
-   that know it. A field that has its default is left out, so that earlier versions read what they know.
-2. A node looks only at the kinds of keys that it knows. So an earlier version never takes up what a later one
-   has brought (test_what_the_first_version_reads).
-3. An account may have written anything into its own records: what cannot be read raises `LocalError`, and
-   concerns nobody else.
-
-The named tests are in `tests/work/test_work_records.py`.
+Tests: `tests/work/test_work_records.py`.
 """
 
 from __future__ import annotations
@@ -42,7 +40,7 @@ __all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "has_later_names"]
 __all__ += ["RUNS", "DamagedRecordError", "Runs"]
 
 JOBS: Final = "jobs"
-"""The name of an account's part of these records in sessions and policies."""
+"""The name of the grant, and of the session's capability, for an account's records of work."""
 FORM: Final = 1
 WORK: Final = "work/"
 HOLDERS: Final = "holder/"
@@ -55,33 +53,35 @@ OLD: Final = "old/"
 ITEM: Final = "item/"
 RUNS: Final = "runs/"
 
-_MAY_BE: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
+_ACCEPTED_TYPES: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
 
 
 class DamagedRecordError(LocalError):
-    """No version can read the record, unlike one of a later form."""
+    """A record is corrupt: unlike one of a later format, no version can read it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """A record; its fields have plain data of the types of their defaults."""
+    """A stored record. Each field holds plain data of the same type as its default."""
 
     def content(self) -> bytes:
-        """The record as bytes."""
+        """Encode the record."""
         defaults = _defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
-        said = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
-        return plain_data.encode({"form": FORM, **said}, large_numbers=True)
+        changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
+        return plain_data.encode({"form": FORM, **changed}, large_numbers=True)
 
     @classmethod
     def read(cls, content: bytes) -> Self:
-        """Read a record. Raises `LocalError`."""
+        """Decode a record. Raises `LocalError`."""
         try:
             found = plain_data.decode(content)
         except (ValueError, RecursionError) as error:
             raise DamagedRecordError(f"a record of work is damaged: {error}") from None
         allowed = _types(cls)  # type: ignore[arg-type]  # as above
         if not isinstance(found, dict) or found.pop("form", None) != FORM or found.keys() - allowed.keys():
-            raise LocalError("a record of work is of a form that this version does not know")
+            raise LocalError(
+                "a record of work is in a format that this version does not know: upgrade wetware"
+            )
         for name, value in found.items():
             if not isinstance(value, allowed[name]):
                 raise DamagedRecordError(
@@ -100,34 +100,33 @@ def _defaults(kind: type) -> dict[str, Any]:
 
 @cache
 def _types(kind: type) -> dict[str, tuple[type, ...]]:
-    """The types that each field may have."""
+    """Return the permitted types of each field."""
     usual = {name: type(default) for name, default in _defaults(kind).items()}
     return {
-        each.name: each.metadata.get("types") or _MAY_BE.get(usual[each.name], (usual[each.name],))
+        each.name: each.metadata.get("types") or _ACCEPTED_TYPES.get(usual[each.name], (usual[each.name],))
         for each in fields(kind)
     }
 
 
 def has_later_names(spec: Mapping[str, Any], *more: str) -> bool:
-    """Whether the arguments of a start have names that commit `3536b533` does not look up, or one of `more`.
+    """Return whether a spec has arguments that commit `3536b533` does not resolve, or any of `more`.
 
-    The record says so in its field `named`, and nodes of that commit leave it to others (rule 1).
+    The record then sets its field `named`, so that nodes of that commit leave it to newer ones.
     """
     return not spec.keys().isdisjoint(("secrets", "secret_headers", "patience", *more))
 
 
 @dataclass(frozen=True, slots=True)
 class Task(Record):
-    """A record of what one node runs at a time.
+    """A record that one node at a time runs.
 
     Attributes:
-        begun: how often it was begun.
+        begun: the number of attempts so far.
         holder: the lease of the node that runs it; 0 for none.
-        due: the time before which it is not begun, in seconds from the epoch; infinite for what waits for
-            something else than time.
-        priority: larger ones are begun first.
-        fence: the number of its run, which is the version of the record at its beginning; 0 as long as the
-            record has that version. Each later run has a larger one.
+        due: its earliest start, in seconds since the epoch; infinite if it waits for an event instead.
+        priority: tasks with a higher priority start first.
+        fence: the fencing token of the current run, which is the record's version at the claim; 0 while the
+            record still has that version. Each later run has a higher token.
     """
 
     begun: int = 0
@@ -142,10 +141,9 @@ class Job(Task):
     """A job that has no result yet.
 
     Attributes:
-        item: what the program is given.
-        large: the CID of the blob that has the item, where that is large; else empty.
-        files: the CID of the blob that has the job's own files; else empty. Nodes that do not know this field
-            leave the job to others (rule 1).
+        item: the program's input.
+        large: the CID of the blob with the item, if the item is large.
+        files: the CID of the blob with the job's own files, if it has any. Older nodes skip such a job.
     """
 
     item: Any = None
@@ -155,7 +153,7 @@ class Job(Task):
 
 @dataclass(frozen=True, slots=True)
 class Runs(Record):
-    """What readers of earlier versions would reject in a job or its result.
+    """The data about a job that older readers would reject in its record or its result.
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
@@ -169,16 +167,16 @@ class Runs(Record):
 
 @dataclass(frozen=True, slots=True)
 class Use(Record):
-    """The program that is run for each job of a queue.
+    """The program and the settings of a queue.
 
     Attributes:
-        source: Python source, which finds the job's item as `item`; or the content of a program's file.
+        source: Python source, which reads the job's item from `item`; or the content of a program file.
         suffix: the suffix of that file's name; empty for source.
         spec: the arguments of each run, as `RemoteNode.run` takes them.
-        tries: how often a job may be begun.
-        at_once: the most jobs that run at a time in the whole cluster; 0 for no bound.
-        rate: the most jobs that are begun in a second; 0 for no bound.
-        keep: the seconds for which a result is kept; 0 for ever.
+        tries: the maximum number of attempts for each job.
+        at_once: the maximum number of concurrent jobs in the cluster; 0 for no limit.
+        rate: the maximum number of starts per second; 0 for no limit.
+        keep: how long results are retained, in seconds; 0 for no expiry.
         named: see `has_later_names`.
         grants: True if `spec` has durable capabilities, so that nodes of format 4 skip the queue.
     """
@@ -195,28 +193,29 @@ class Use(Record):
 
     @property
     def kind(self) -> str:
-        """The key that the record lies under: nodes that would pass over a part of it must not find it."""
+        """The record's key. Nodes that would ignore some of its settings must not find it."""
         return PROGRAM if self.at_once or self.rate or self.keep or self.named else USE
 
 
 @dataclass(frozen=True, slots=True)
 class Turn(Record):
-    """The record that is written with each beginning of jobs in a queue that has a bound.
+    """The record that every claim writes in a queue with a concurrency or rate limit.
 
     Attributes:
-        until: the time up to which the rate is used up, in seconds from the epoch.
+        until: the time until which the rate limit is used up, in seconds since the epoch.
     """
 
     until: float = 0.0
 
 
 class Place(NamedTuple):
-    """The place of a record.
+    """The parsed key of a record.
 
     Attributes:
-        queue: the beginning of the keys of its queue, `work/ACCOUNT/NAME/`.
-        kind: such as `USE`; with a slash at the end where there are several of the kind, as of `JOB`.
-        key: which one of those it is; else empty.
+        queue: the key prefix of its queue or service, `work/ACCOUNT/NAME/`.
+        kind: the kind of record, such as `USE`. It ends with a slash if a queue has many of them, as `JOB`
+            does.
+        key: identifies the record among those of its kind; empty if there is only one.
     """
 
     queue: str
@@ -225,7 +224,7 @@ class Place(NamedTuple):
 
     @classmethod
     def of(cls, key: str) -> Place | None:
-        """The place that a key names; None for another key."""
+        """Parse a key of the store. Return None if it is not a key of work."""
         parts = key.split("/", 3)
         if len(parts) < 4 or f"{parts[0]}/" != WORK:
             return None
@@ -234,14 +233,14 @@ class Place(NamedTuple):
         return cls(key.removesuffix(rest), kind, rest.removeprefix(kind))
 
     def __str__(self) -> str:
-        """The key in the store."""
+        """Return the key in the store."""
         return f"{self.queue}{self.kind}{self.key}"
 
     @property
     def number(self) -> int:
-        """The key as a number. Raises `LocalError` where it is none."""
+        """The key as an integer. Raises `LocalError` if it is not one."""
         if not (self.key.isascii() and self.key.isdecimal() and len(self.key) < 10):
-            raise LocalError(f"{self.key!r} is no number of a record")
+            raise LocalError(f"invalid record number {self.key!r}")
         return int(self.key)
 
     @property
@@ -251,5 +250,5 @@ class Place(NamedTuple):
 
     @property
     def account(self) -> str:
-        """The account whose work it is."""
+        """The account that owns the record."""
         return self.queue.split("/")[1]

@@ -1,26 +1,24 @@
-"""The records of services, and what the holder of a copy does next. No I/O.
+"""The records of services, and the next step for the node that runs a replica. No I/O.
 
-    work/ACCOUNT/NAME/service       how many copies are wished, and of which version
-    work/ACCOUNT/NAME/version/N     a version: its program, and what it is given
-    work/ACCOUNT/NAME/copy/N        a copy, which one node at a time holds
+    work/ACCOUNT/NAME/service       the desired number of replicas, and the desired version
+    work/ACCOUNT/NAME/version/N     a version: its program and arguments
+    work/ACCOUNT/NAME/copy/N        a replica, which one node at a time holds
     work/ACCOUNT/NAME/placement     the replica whose successor a node has accepted
 
-A service is so many copies of a program until it is removed. Copies are tasks: any node claims one that
-nobody holds. Nobody drives an update either: the holder of each copy sees from the records when its turn has
-come.
+Replicas are tasks: any node claims one that has no holder. Updates have no controller either: the holder of
+each replica reads from the records when its turn has come. Stored keys and fields call a replica a "copy".
 
-Rules that hold here:
+Invariants:
 
-1. An update replaces one copy after the other: the next one when all that have the new version are ready
-   (test_an_update).
-2. Where a copy of the new version ends, or is not ready in time, before all have it, the service goes back to
-   the version before, in the same way (test_back).
-3. A copy that has ended is started again, after twice as long each time; one that has lasted for `STEADY`
-   seconds counts as new (test_ends).
+1. An update replaces one replica at a time, and continues when all updated replicas are ready.
+2. If an updated replica exits or is not ready in time before the update is complete, the service rolls back
+   to the previous version, again one replica at a time.
+3. A replica that exits is restarted with exponential backoff. The backoff resets once the replica has run for
+   `STABLE_SECONDS`.
 4. A replica stops for an update only after a node has accepted its successor. With `max_surge`, the successor
    gets the replica's second slot (`twin_of`), and the replica stops only when the successor is ready.
 
-The named tests are in `tests/work/test_replicas.py`.
+Tests: `tests/work/test_replicas.py`.
 """
 
 from __future__ import annotations
@@ -45,22 +43,22 @@ COPY: Final = "copy/"
 PLACEMENT: Final = "placement"
 SECOND_SLOTS: Final = 1000
 """Replica N is stored in slot N or, after an update with `max_surge`, in slot N + `SECOND_SLOTS`."""
-STEADY: Final = 60.0
-FIRST: Final = 0.5
-"""Seconds until a copy that has ended is started again."""
-LONGEST: Final = 60.0
+STABLE_SECONDS: Final = 60.0
+FIRST_RESTART_DELAY_SECONDS: Final = 0.5
+"""The delay before the first restart of a replica."""
+MAX_RESTART_DELAY_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class Service(Record):
-    """The wished state of a service.
+    """The desired state of a service.
 
     Attributes:
-        copies: the number of copies.
-        version: the version that all copies are to have.
-        before: the version to go back to if this one does not become ready; 0 for none.
-        latest: the number of the last version that there was.
-        trouble: why the last update was taken back; empty if it was not.
+        copies: the number of replicas.
+        version: the version that all replicas should run.
+        before: the version to roll back to if this one does not become ready; 0 for none.
+        latest: the highest version number so far.
+        trouble: why the last update was rolled back; empty if it was not.
     """
 
     copies: int = 1
@@ -75,14 +73,15 @@ class Version(Record):
     """A version of a service.
 
     Attributes:
-        source: the bytes of the program; empty where they are in a blob.
+        source: the program's bytes; empty if they are in a blob.
         blob: the CID of that blob.
-        name: the name of the program's file.
-        where: the conditions for a node (see `placement.Condition`).
+        name: the program's file name.
+        where: the placement conditions (see `placement.Condition`).
         spec: the arguments of each start, as `RemoteNode.spawn` takes them.
         named: see `has_later_names`.
         max_surge: 1 if a new replica is ready before the old one stops, else 0.
-        grants: True if `spec` has durable capabilities. Nodes of format 4 skip versions with either field.
+        grants: True if `spec` has durable capabilities. Nodes of format 4 skip versions that set this field
+            or `max_surge`.
     """
 
     source: bytes = b""
@@ -105,16 +104,16 @@ class Placement(Record):
 
 @dataclass(frozen=True, slots=True)
 class Copy(Task):
-    """A copy of a service.
+    """A replica of a service.
 
     Attributes:
         version: the version that it runs.
         ready: whether it is ready.
-        process: the name of its process, `PID@PEER`; empty before it is ready.
-        address: the URL at which it answers requests; empty for none.
-        ends: how often in a row it has ended.
-        why: how it has ended last; empty as long as it has not.
-        said: the end of what it had written then.
+        process: its process, as `PID@PEER`; empty until it is ready.
+        address: the URL at which it serves requests, if any.
+        ends: the number of consecutive exits.
+        why: the reason for the last exit; empty if it has never exited.
+        said: its last output before that exit.
     """
 
     version: int = 1
@@ -126,7 +125,7 @@ class Copy(Task):
     said: str = ""
 
     def free(self) -> Copy:
-        """The copy without a holder."""
+        """Return the replica without a holder."""
         return replace(self, holder=0, fence=0, ready=False, process="", address="", due=0.0)
 
     def of_version(self, version: int) -> Copy:
@@ -137,13 +136,13 @@ class Copy(Task):
 
 
 class Step(Enum):
-    """A step of the holder of a copy."""
+    """An action of the node that holds a replica."""
 
     NOTHING = auto()
     REPLACE = auto()
-    """End it, and have it started in the service's version."""
+    """Stop the replica, so that it restarts with the service's version."""
     SETTLE = auto()
-    """Write that all copies have the service's version, and remove the other versions."""
+    """Record that the update is complete, and delete the other versions."""
 
 
 def replica_of(slot: int) -> int:
@@ -184,7 +183,7 @@ def _is_between_steps(service: Service, copies: Mapping[int, Copy]) -> bool:
 
 
 def next_to_replace(service: Service, copies: Mapping[int, Copy]) -> int | None:
-    """Return the slot whose replica is due to be replaced. Those that do not serve go first."""
+    """Return the slot of the next replica to replace. Replicas that are not ready go first."""
     old = [(copy.ready, slot) for slot, copy in copies.items() if copy.version != service.version]
     return min(old)[1] if old and _is_between_steps(service, copies) else None
 
@@ -196,13 +195,13 @@ def rolled_back(service: Service, why: str) -> Service:
 
 
 def next_step(service: Service, copies: Mapping[int, Copy], versions: int, number: int) -> Step:
-    """The step that the holder of a copy takes for its service now.
+    """Return what the holder of a replica has to do for its service now.
 
     Args:
-        service: the service.
-        copies: its copies, by number.
-        versions: the number of versions that the store has.
-        number: the holder's copy.
+        service: the desired state.
+        copies: the replicas, by slot.
+        versions: the number of stored versions.
+        number: the slot of the holder's replica.
     """
     if not _is_between_steps(service, copies):
         return Step.NOTHING
@@ -214,18 +213,18 @@ def next_step(service: Service, copies: Mapping[int, Copy], versions: int, numbe
 def ended(
     service: Service, copy: Copy, why: str, said: str, now: float, lasted: float
 ) -> tuple[Copy, Service]:
-    """The copy and the service after a copy has ended by itself, or could not start.
+    """Return the new records of a replica and its service after the replica exited or failed to start.
 
     Args:
-        service: the service.
-        copy: the copy as it was.
-        why: how it has ended.
-        said: the end of what it had written.
-        now: the time, in seconds from the epoch.
-        lasted: the seconds for which it has run.
+        service: the desired state.
+        copy: the replica's previous record.
+        why: the exit reason.
+        said: its last output.
+        now: the time, in seconds since the epoch.
+        lasted: how long it ran, in seconds.
     """
-    ends = 1 if lasted >= STEADY else copy.ends + 1
-    due = now + exponential(ends - 1, FIRST, LONGEST)
+    ends = 1 if lasted >= STABLE_SECONDS else copy.ends + 1
+    due = now + exponential(ends - 1, FIRST_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS)
     after = replace(copy.free(), ends=ends, why=why, said=said, due=due)
     if service.before and copy.version == service.version:
         service = rolled_back(service, why)

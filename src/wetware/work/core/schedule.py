@@ -1,36 +1,30 @@
-"""The choice of the tasks that a node begins next. No I/O.
+"""The scheduler: chooses the tasks that a node starts next. No I/O.
 
     schedule = Schedule()
     schedule.use(queue, Bounds(tries=2))
-    schedule.put(place, task, version)         # as the store tells it, in the order of the versions
-    schedule.lost(number)                      # a lease has ended
+    schedule.put(place, task, version)         # for each change in the store, in version order
+    schedule.lost(number)                      # a lease has expired
     for choice in schedule.next(now, room, pick): ...
-    schedule.give_back(choice)                 # it could not be claimed, for want of the store
+    schedule.give_back(choice)                 # the claim failed
 
-Every node has such a schedule for each kind of task, and all of them see the same records. A node claims a
-task by writing itself into its record, on condition that the record is as the node has seen it: so of several
-that choose one task, one gets it.
+Every node has one scheduler for each kind of task, and all of them see the same records. A node claims a task
+with a compare-and-swap on its record, so if several nodes choose the same task, one of them gets it.
+Invariants:
 
-Rules that hold here:
+1. A task is chosen if it is due, no live node holds it, and the limits of its queue are known.
+2. A task without attempts left is still chosen: its node was lost, and some node has to record the failure.
+3. Accounts are served round-robin, and so are the queues of an account. Within a queue, the highest priority
+   goes first.
+4. Tasks of equal priority start in the order in which they were added. If other nodes may claim at the same
+   time, a node chooses at random among the first few; otherwise all would contend for the same tasks.
+5. A chosen task is not chosen again until its record changes or `give_back` is called.
+6. In a queue with a limit, each claim also does a compare-and-swap on the queue's `Turn` record. So two nodes
+   cannot both take the last free slot.
+7. With `spread_delay`, a node that already runs tasks of a queue lets other nodes claim first. The further it
+   is ahead of them, the longer it waits.
+8. A paused task or queue is not chosen.
 
-1. A task is chosen when nobody who lives holds it, it is due, and the bounds of its queue are known
-   (test_what_is_chosen).
-2. A task that was begun as often as it may be is chosen all the same: its node was lost, and somebody has to
-   say so (test_the_last_try).
-3. Accounts take turns, and so do the queues of an account (test_turns). In a queue, the largest priority goes
-   first (test_priorities).
-4. Tasks of equal priority go in the order in which they were added (test_order_survives_a_restart). If other
-   nodes may claim at the same time, a node chooses at random among the first few, or all would choose the
-   same tasks (test_nodes_choose_differently).
-5. A choice is not made again until the store tells of that task, or `give_back` is called
-   (test_chosen_once).
-6. Where a queue has a bound, each claim also writes the queue's turn, on condition that it is as it was when
-   the node counted what runs. So no two nodes count the same room (test_at_once, test_a_rate).
-7. With `patience`, a node that has tasks of a queue leaves further ones to others first, and the longer the
-   more it has ahead of them (test_patience).
-8. A paused task or queue is not chosen (test_paused_work_is_skipped).
-
-The named tests are in `tests/work/test_schedule.py`; `test_work_simulation.py` has whole clusters.
+Tests: `tests/work/test_schedule.py`, and `test_work_simulation.py` for whole clusters.
 """
 
 from __future__ import annotations
@@ -49,39 +43,41 @@ if TYPE_CHECKING:
 
 __all__ = ["Bounds", "Choice", "Schedule", "TurnTaken"]
 
-WINDOW: Final = 16
-"""The number of tasks among which a node chooses, for each other node."""
-BURST: Final = 0.1
-"""Seconds of a rate that may be used up ahead: a node that looked for each task alone would do nothing
-else."""
+CHOICE_WINDOW_TASKS: Final = 16
+"""The number of leading tasks among which a node chooses at random, per competing node."""
+BURST_SECONDS: Final = 0.1
+"""How far ahead a rate limit may be used up. Without bursts, a high rate would cost one claim per task."""
 
-MOST_LEAD: Final = 3
-"""The most times that a node has patience: nodes that have fewer tasks may not be able to take any."""
+MAX_SPREAD_DELAYS: Final = 3
+"""The maximum multiple of `spread_delay` that a node waits.
+
+Nodes with fewer tasks may be unable to take any.
+"""
 
 
 class Bounds(NamedTuple):
-    """The bounds of a queue.
+    """The limits of a queue.
 
     Attributes:
-        tries: how often a task may be begun.
-        at_once: the most tasks that run at a time in the whole cluster; 0 for no bound.
-        rate: the most tasks that are begun in a second; 0 for no bound.
-        patience: seconds for which a node that has tasks of the queue leaves others to other nodes, for each
-            one that it would be ahead of them.
+        tries: the maximum number of attempts for each task.
+        at_once: the maximum number of concurrent tasks in the cluster; 0 for no limit.
+        rate: the maximum number of starts per second; 0 for no limit.
+        spread_delay: the seconds that a node waits before it claims another task of the queue, for each task
+            that it would then be ahead of the other nodes.
     """
 
     tries: float = math.inf
     at_once: int = 0
     rate: float = 0.0
-    patience: float = 0.0
+    spread_delay: float = 0.0
 
 
 class TurnTaken(NamedTuple):
-    """The write of a queue's turn that belongs to a claim.
+    """The write of a queue's `Turn` record that is part of a claim.
 
     Attributes:
-        version: the version that the record of the turn has to have.
-        until: the time up to which the rate is used up with this claim.
+        version: the expected version of that record.
+        until: the time until which the rate limit is used up after this claim.
     """
 
     version: int
@@ -89,14 +85,14 @@ class TurnTaken(NamedTuple):
 
 
 class Choice(NamedTuple):
-    """A task that this node is to claim.
+    """A task that this node should claim.
 
     Attributes:
         place: the task.
-        version: the version that its record has to have.
-        holder: the lease that has to have ended; 0 for none.
-        last: whether it was begun as often as it may be, and is given up.
-        turn: the turn of its queue; None where that has no bound.
+        version: the expected version of its record.
+        holder: the lease that must have expired; 0 for none.
+        last: True if it has no attempts left, and has to be failed.
+        turn: the write of its queue's `Turn` record; None if the queue has no limit.
     """
 
     place: Place
@@ -106,7 +102,7 @@ class Choice(NamedTuple):
     turn: TurnTaken | None = None
 
 
-class _Known(NamedTuple):
+class _TaskState(NamedTuple):
     version: int
     begun: int
     holder: int
@@ -121,59 +117,60 @@ class _Turn(NamedTuple):
 
 
 class Schedule:
-    """The tasks of one kind in a cluster, as one node knows them.
+    """One node's view of the cluster's tasks of one kind.
 
     Attributes:
-        me: the lease of this node; 0 for none.
+        me: this node's lease; 0 for none.
     """
 
     def __init__(self) -> None:
         self.me = 0
-        self._tasks: dict[Place, _Known] = {}
-        self._bounds: dict[str, Bounds] = {}  # of each queue that is open
+        self._tasks: dict[Place, _TaskState] = {}
+        self._bounds: dict[str, Bounds] = {}  # of each queue that has a program
         self._taken: dict[str, _Turn] = {}
-        self._taking: set[str] = set()  # queues whose turn this node is writing
+        self._taking: set[str] = set()  # queues whose `Turn` record this node is writing
         self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], Place]]]] = {}  # by priority
         self._paused: set[Place] = set()
         self._paused_queues: set[str] = set()
         self._sizes = Counter[str]()  # the number of tasks, by queue
         self._created: dict[Place, int] = {}
-        self._crowded: dict[str, float] = {}  # since when this node leaves the tasks of a queue to others
-        self._later: list[tuple[float, Place, int]] = []
-        self._looks_at = math.inf  # when a bound lets a queue go on
+        # since when this node has been yielding each queue to other nodes
+        self._yielding_since: dict[str, float] = {}
+        self._timers: list[tuple[float, Place, int]] = []
+        self._limit_lifts_at = math.inf  # when a limit next allows a start
         self._held: dict[int, set[Place]] = defaultdict(set)
-        self._chosen: set[Place] = set()  # of which the store has told nothing since
+        self._chosen: set[Place] = set()  # chosen, and unchanged in the store since then
         self._holders: set[int] = set()
-        self._turns: dict[str, None] = {}  # accounts, the next one first
-        self._queues: dict[str, dict[str, None]] = {}  # of each account, likewise
+        self._accounts: dict[str, None] = {}  # accounts, in round-robin order
+        self._queues: dict[str, dict[str, None]] = {}  # the queues of each account, in round-robin order
 
-    # --- what the store tells
+    # --- changes in the store
     def lives(self, number: int) -> None:
-        """A node holds the lease of this number."""
+        """Note that a node holds the lease with this number."""
         self._holders.add(number)
 
     def lost(self, number: int) -> None:
-        """The lease of this number has ended: the tasks of its node are free."""
+        """Note that a lease has expired, which frees the tasks of its node."""
         self._holders.discard(number)
         for place in self._held.pop(number, ()):
             self._make_ready(place)
 
     def use(self, queue: str, bounds: Bounds | None) -> None:
-        """The tasks of a queue may be begun within these bounds; None: not any more."""
+        """Set the limits of a queue. With None, its tasks are no longer chosen."""
         if bounds is None:
             self._bounds.pop(queue, None)
         else:
             self._bounds[queue] = bounds
             account = queue.split("/")[1]
             self._queues.setdefault(account, {})[queue] = None
-            self._turns[account] = None
+            self._accounts[account] = None
 
     def knows(self, queue: str) -> bool:
-        """Whether tasks of a queue may be begun."""
+        """Return whether tasks of a queue may start."""
         return queue in self._bounds
 
     def turn(self, queue: str, until: float, version: int) -> None:
-        """Some node has taken the turn of a queue; version 0: its record was removed."""
+        """Note a change of a queue's `Turn` record. Version 0 means that it was deleted."""
         self._taken[queue] = _Turn(version, until)
         self._taking.discard(queue)
 
@@ -205,22 +202,22 @@ class Schedule:
                 self._make_ready(target)
 
     def put(self, place: Place, task: Task, version: int) -> None:
-        """A task is new, or its record has changed."""
+        """Add a task, or update it after its record has changed."""
         before, created = self._tasks.get(place), self._created.pop(place, version)
         # Tasks that were added in one transaction differ in `due` by a microsecond each.
         order = (created, task.due) if before is None else before.order
         self.remove(place)
-        self._tasks[place] = _Known(version, task.begun, task.holder, task.due, task.priority, order)
+        self._tasks[place] = _TaskState(version, task.begun, task.holder, task.due, task.priority, order)
         self._sizes[place.queue] += 1
         if task.holder in self._holders:
             self._held[task.holder].add(place)
         elif not task.due:
             self._make_ready(place)
         elif task.due < math.inf:
-            heappush(self._later, (task.due, place, version))
+            heappush(self._timers, (task.due, place, version))
 
     def remove(self, place: Place) -> None:
-        """A task has ended, or was removed."""
+        """Forget a task that has finished or was deleted."""
         self._chosen.discard(place)
         known = self._tasks.get(place)
         if known is None:
@@ -252,22 +249,22 @@ class Schedule:
                 del levels[priority]
             if not levels:
                 del self._ready[place.queue]
-                self._crowded.pop(place.queue, None)
+                self._yielding_since.pop(place.queue, None)
 
-    # --- what to do
+    # --- choosing
     def next(
         self, now: float, room: int, pick: Callable[[int], int], spare: Callable[[str], int] = lambda _: 0
     ) -> list[Choice]:
-        """The tasks to claim.
+        """Return the tasks to claim now.
 
         Args:
-            now: the time, in seconds from the epoch.
-            room: the most tasks that this node can begin.
-            pick: draws a number from 0 to below the given one.
-            spare: gives the number of tasks that an account may start even if there is no room.
+            now: the time, in seconds since the epoch.
+            room: the number of free slots on this node.
+            pick: returns a random integer from 0 to below its argument.
+            spare: returns the number of tasks that an account may start even if no slot is free.
         """
         self._wake(now)
-        self._looks_at = math.inf
+        self._limit_lifts_at = math.inf
         chosen: list[Choice] = []
         counts = Counter[str]()
         by_account = Counter[str]()
@@ -278,9 +275,9 @@ class Schedule:
         while (queue := self._next_queue(now, counts, may_start)) is not None:
             levels, bounds = self._ready[queue], self._bounds[queue]
             ready = levels[max(levels)]
-            # With a bound, the queue's turn lets only one node claim at a time.
+            # In a queue with a limit, the `Turn` record already lets only one node claim at a time.
             rivals = 0 if bounds.at_once or bounds.rate else len(self._holders) - (self.me in self._holders)
-            _, place = ready[pick(min(len(ready), WINDOW * rivals)) if rivals else 0]
+            _, place = ready[pick(min(len(ready), CHOICE_WINDOW_TASKS * rivals)) if rivals else 0]
             known = self._tasks[place]
             by_account[place.account] += 1
             self._forget_ready(place)
@@ -293,36 +290,36 @@ class Schedule:
         return chosen
 
     def _wake(self, now: float) -> None:
-        while self._later and self._later[0][0] <= now:
-            _, place, version = heappop(self._later)
+        while self._timers and self._timers[0][0] <= now:
+            _, place, version = heappop(self._timers)
             known = self._tasks.get(place)
             if known is not None and known.version == version:
                 self._make_ready(place)
 
     def _next_queue(self, now: float, chosen: Counter[str], may_start: Callable[[str], bool]) -> str | None:
-        """The queue whose turn it is; None where no task may be begun."""
-        for account in list(self._turns):
+        """Return the next queue in round-robin order, or None if no task may start."""
+        for account in list(self._accounts):
             queues = self._queues[account]
             for queue in list(queues):
-                if queue not in self._bounds:  # it is open no more
+                if queue not in self._bounds:  # the queue was removed
                     del queues[queue]
                 elif queue in self._ready and may_start(account) and self._allows(queue, now, chosen[queue]):
                     queues[queue] = queues.pop(queue)
-                    self._turns[account] = self._turns.pop(account)
+                    self._accounts[account] = self._accounts.pop(account)
                     return queue
             if not queues:
-                del self._turns[account], self._queues[account]
+                del self._accounts[account], self._queues[account]
         return None
 
     def _allows(self, queue: str, now: float, chosen: int) -> bool:
-        """Whether the bounds of a queue allow one task more than this node has chosen just now."""
+        """Return whether the limits of a queue allow one more task after the `chosen` ones."""
         if queue in self._paused_queues:
             return False
         bounds = self._bounds[queue]
-        if bounds.patience and (waits := self._lead(queue)):
-            until = self._crowded.setdefault(queue, now) + waits * bounds.patience
+        if bounds.spread_delay and (waits := self._lead(queue)):
+            until = self._yielding_since.setdefault(queue, now) + waits * bounds.spread_delay
             if until > now:
-                self._looks_at = min(self._looks_at, until)
+                self._limit_lifts_at = min(self._limit_lifts_at, until)
                 return False
         if queue in self._taking:
             return False
@@ -331,38 +328,38 @@ class Schedule:
             if running + chosen >= bounds.at_once:
                 return False
         if bounds.rate:
-            free_at = self._used_until(queue, now, chosen) - BURST
+            free_at = self._used_until(queue, now, chosen) - BURST_SECONDS
             if free_at > now:
-                self._looks_at = min(self._looks_at, free_at)
+                self._limit_lifts_at = min(self._limit_lifts_at, free_at)
                 return False
         return True
 
     def _lead(self, queue: str) -> int:
-        """The number of tasks of a queue that one more would put this node ahead; 0 for its first."""
+        """Return by how many tasks one more claim would put this node ahead; 0 for its first in the queue."""
         counts = {number: sum(place.queue == queue for place in held) for number, held in self._held.items()}
         mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen)
         least = min((counts.get(number, 0) for number in self._holders if number != self.me), default=mine)
-        return min(max(mine + 1 - least, 1), MOST_LEAD) if mine else 0
+        return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAYS) if mine else 0
 
     def _take_turn(self, queue: str, now: float, count: int) -> TurnTaken | None:
-        """The turn that belongs to a claim of so many tasks."""
+        """Return the `Turn` write for a claim of `count` tasks, or None if the queue has no limit."""
         bounds = self._bounds[queue]
         if not bounds.at_once and not bounds.rate:
             return None
         return TurnTaken(self._taken.get(queue, _Turn()).version, self._used_until(queue, now, count))
 
     def _used_until(self, queue: str, now: float, count: int) -> float:
-        """The time up to which the rate of a queue is used up when so many more tasks are begun now."""
+        """Return when the queue's rate limit next allows a start, if `count` tasks start now."""
         rate = self._bounds[queue].rate
         if not rate:
             return 0.0
-        turn, latest = self._taken.get(queue, _Turn()), now + BURST + 1 / rate
-        if turn.until > latest:  # it was taken under a lower rate, which must not delay tasks any more
+        turn, latest = self._taken.get(queue, _Turn()), now + BURST_SECONDS + 1 / rate
+        if turn.until > latest:  # it was written under a lower rate, which must no longer delay tasks
             turn = self._taken[queue] = turn._replace(until=latest)
         return max(now, turn.until) + count / rate
 
     def give_back(self, choice: Choice, *, changed: bool = False) -> None:
-        """A task was not claimed; its record is as it was, or has changed, of which the store tells."""
+        """Undo a choice whose claim failed. If the record has `changed`, the watch will deliver it."""
         self._taking.discard(choice.place.queue)
         self._chosen.discard(choice.place)
         known = self._tasks.get(choice.place)
@@ -371,11 +368,11 @@ class Schedule:
 
     @property
     def has_ready(self) -> bool:
-        """Whether any task is due and free."""
+        """Whether any task is due and has no holder."""
         return bool(self._ready)
 
     @property
     def wakes_at(self) -> float | None:
-        """The time at which there may be something to begin, if the store tells nothing; None for never."""
-        first = min(self._later[0][0] if self._later else math.inf, self._looks_at)
+        """When `next` should be called again if the store does not change; None if there is no such time."""
+        first = min(self._timers[0][0] if self._timers else math.inf, self._limit_lifts_at)
         return None if first == math.inf else first

@@ -1,17 +1,15 @@
-"""Schedules, each of which adds a job to its queue at every time that it names. No I/O.
+"""Schedules, which add a job to their queue at fixed intervals or by a cron expression. No I/O.
 
-    work/ACCOUNT/NAME/every/KEY     a schedule, due at its next time
+    work/ACCOUNT/NAME/every/KEY     a schedule, due at its next run time
 
-A schedule is a task that takes no time: whoever claims it writes the job, and the next time, in the same
-transaction. So each time has one job, whichever nodes are there.
+A schedule is a task that finishes with its claim: the node writes the job and the next run time in one
+transaction. So each run time adds exactly one job, however many nodes there are. Invariants:
 
-Rules that hold here:
+1. Of the run times that were missed while no node was up, only the last one adds a job.
+2. Cron expressions follow the wall clock of their zone. A time that is skipped in spring runs right after the
+   change, and a time that occurs twice in autumn runs once.
 
-1. Of the times that have passed while no node was there, the last one alone gets a job (test_missed_times).
-2. Cron lines follow the clock of their zone: a time that it skips in spring comes right after, and one that
-   it has twice in autumn comes once (test_clock_changes).
-
-The named tests are in `tests/work/test_timetable.py`.
+Tests: `tests/work/test_timetable.py`.
 """
 
 from __future__ import annotations
@@ -29,11 +27,10 @@ from wetware.work.core.records import Job, Task
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["EVERY", "SHORTEST", "Times", "begin", "standard_cron"]
+__all__ = ["EVERY", "MIN_INTERVAL_SECONDS", "Times", "begin", "standard_cron"]
 
 EVERY: Final = "every/"
-SHORTEST: Final = 1.0
-"""The fewest seconds between two times."""
+MIN_INTERVAL_SECONDS: Final = 1.0
 _ALIASES: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
@@ -46,7 +43,7 @@ _ALIASES: Final = {
 
 
 def standard_cron(line: str) -> str:
-    """Return a cron line without aliases and without ranges that end on `sun`, which older nodes reject."""
+    """Return a cron expression without aliases or ranges that end on `sun`, which older nodes reject."""
     return _ALIASES.get(line.strip().lower()) or re.sub(
         r"(?<!sun)(?<!0)-sun\b", "-7", line, flags=re.IGNORECASE
     )
@@ -57,11 +54,11 @@ class Times(Task):
     """A schedule.
 
     Attributes:
-        every: the seconds between two times; 0 for a cron line.
-        cron: the cron line.
-        zone: the time zone of the cron line, such as `Europe/Berlin`.
-        item: what each job is given.
-        skip_if_running: whether a time is skipped while the previous job has not ended.
+        every: the interval in seconds; 0 if `cron` is set.
+        cron: the cron expression.
+        zone: the time zone of the cron expression, such as `Europe/Berlin`.
+        item: the item of each job.
+        skip_if_running: whether a run is skipped while the previous job has not finished.
         last: the time in the key of the previous job, if `skip_if_running` is set.
     """
 
@@ -73,21 +70,22 @@ class Times(Task):
     last: str = ""
 
     def after(self, now: float) -> float:
-        """The first time after `now`, in seconds from the epoch."""
+        """Return the first run time after `now`, in seconds since the epoch."""
         if self.every:
             return self.due + (math.floor((now - self.due) / self.every) + 1) * self.every
         # In the hour that is repeated in autumn, the next wall-clock time may have passed already.
         return next(time for time in self._times(now) if time > now)
 
     def _until(self, now: float) -> float:
-        """The last time that is not after `now`, from the one that is due on."""
+        """Return the latest run time from `due` up to `now`."""
         if self.every:
             return self.due + math.floor((now - self.due) / self.every) * self.every
         earlier = self._times(now + 1, reverse=True)
-        return max(next(time for time in earlier if time <= now), self.due)  # a later one would come twice
+        # a run time after `now` would fire twice
+        return max(next(time for time in earlier if time <= now), self.due)
 
     def _times(self, now: float, *, reverse: bool = False) -> Iterator[float]:
-        """Yield the times of the cron line, from about `now` on."""
+        """Yield the run times of the cron expression, starting near `now`."""
         from cronsim import CronSim
 
         try:
@@ -112,23 +110,23 @@ class Times(Task):
         return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)
 
     def take(self, now: float) -> tuple[str, Job, Times]:
-        """The outcome of a schedule that is due: the time of a job as text, the job, and the schedule."""
+        """Fire a due schedule. Return the run time as text, the new job, and the updated schedule."""
         at = dt.datetime.fromtimestamp(self._until(now), dt.UTC)
-        told = at.isoformat(timespec="seconds").replace("+00:00", "Z")
+        label = at.isoformat(timespec="seconds").replace("+00:00", "Z")
         job = Job(item=self.item, priority=self.priority)
-        last = told if self.skip_if_running else ""
-        return told, job, replace(self, begun=self.begun + 1, due=self.after(now), last=last)
+        last = label if self.skip_if_running else ""
+        return label, job, replace(self, begun=self.begun + 1, due=self.after(now), last=last)
 
 
 def begin(times: Times, now: float) -> Times:
-    """A new schedule with its first time. Raises `LocalError` where it names none."""
+    """Return a new schedule with its first run time. Raises `LocalError` if it is invalid."""
     if bool(times.every) == bool(times.cron):
         raise LocalError(
-            'a schedule has a time between two jobs, or a cron line: every="5m", cron="0 3 * * *"'
+            'a schedule needs either an interval or a cron expression: every="5m" or cron="0 3 * * *"'
         )
     if times.every:
-        if not SHORTEST <= times.every < math.inf:
-            raise LocalError(f"between two times of a schedule is at least a second, not {times.every:g}")
+        if not MIN_INTERVAL_SECONDS <= times.every < math.inf:
+            raise LocalError(f"invalid interval of {times.every:g} s: use at least a second")
         return replace(times, due=now + times.every)
     from cronsim import CronSimError
 
@@ -136,8 +134,8 @@ def begin(times: Times, now: float) -> Times:
         return replace(times, due=times.after(now))
     except CronSimError as error:
         raise LocalError(
-            f"{times.cron!r} is no cron line: {error}; write minute, hour, day, month and weekday, as in "
-            "'0 3 * * *'"
+            f"invalid cron expression {times.cron!r}: {error}; write minute, hour, day, month and "
+            "weekday, as in '0 3 * * *'"
         ) from None
     except StopIteration:
-        raise LocalError(f"{times.cron!r} names no time that ever comes") from None
+        raise LocalError(f"the cron expression {times.cron!r} never matches") from None

@@ -1,4 +1,4 @@
-"""Why work waits, and the one classification of the errors that keep it from starting. No I/O.
+"""Records why work is waiting, and classifies the errors that prevent a start. No I/O.
 
     work/ACCOUNT/NAME/waiting/NODE/DIGEST    why one node does not start a task, or any task of a queue
 
@@ -7,6 +7,7 @@ A node writes such a record once, under its lease, and deletes it when the obsta
 
 from __future__ import annotations
 
+import datetime as dt
 from dataclasses import dataclass
 from enum import Enum, auto
 from hashlib import blake2b
@@ -72,8 +73,16 @@ class Waiting(Record):
     def __str__(self) -> str:
         return f"node {self.node}: {self.reason}" if self.node else self.reason
 
+    def with_time(self) -> str:
+        """Return the node and the reason, followed by the time since which the work has been waiting."""
+        try:
+            since = dt.datetime.fromtimestamp(self.since, dt.UTC)
+        except (OverflowError, OSError, ValueError):  # an account can write anything into its records
+            return str(self)
+        return f"{self} (since {since:%Y-%m-%d %H:%M:%S} UTC)"
+
 
 def waiting_key(target: Place, node: str) -> str:
-    """Return the key of a node's record about a task. A digest keeps it short, however long the task's is."""
+    """Return the key of a node's record about a task. A digest keeps it short, even for a long task key."""
     digest = blake2b(f"{target.kind}{target.key}".encode(errors="replace"), digest_size=8).hexdigest()
     return f"{target.queue}{WAITING}{node}/{digest}"

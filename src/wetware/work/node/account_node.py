@@ -1,4 +1,4 @@
-"""This node as an account uses it, whose sessions the node saves: with the account's rights and limits."""
+"""Lets an interpreter run on this node with an account's rights, while the node saves its session."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ __all__ = ["AccountNode"]
 
 
 class AccountNode:
-    """A `Spawner`, and the `Sessions` of its interpreters.
+    """A `Spawner` that is also the `Sessions` of its interpreters.
 
     Args:
-        session: the account's session on this very node.
-        store: the saved sessions of the node.
+        session: the account's session on this node.
+        store: the node's saved sessions.
         account: the account.
     """
 
@@ -35,15 +35,15 @@ class AccountNode:
 
     @property
     def sessions(self) -> AccountNode:
-        """The saved sessions."""
+        """The saved sessions, which this object provides itself."""
         return self
 
     async def program(self, saved: SavedSession, _limits: Limits) -> Any:
-        """The program that `spawn` goes on from: as of `Sessions`."""
+        """Return the program with which `spawn` resumes a saved session; see `Sessions`."""
         return SimpleNamespace(state=SessionStates(self._store).state_of(saved))
 
     async def spawn(self, program: Any, **spec: Any) -> Any:
-        """Start a process: as `RemoteNode.spawn`."""
+        """Start a process, like `RemoteNode.spawn`."""
         process: Any = await self._session.spawn(program, **spec)
         process.fiber = local(process.capability).process.fiber
         return process

@@ -1,4 +1,4 @@
-"""The rights of accounts on this node, as the work that it does for them needs them."""
+"""The rights of accounts on this node, as durable work needs them."""
 
 from __future__ import annotations
 
@@ -7,42 +7,52 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.cluster.keys.identity import PeerId
-from wetware.errors import RemoteError, WetwareError
+from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
 from wetware.services.outbound.grants import HTTP
+from wetware.serving.core.addresses import AddressGrants
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import WORK, Place
+from wetware.work.function_questions import reaches
 from wetware.work.node.secret_store import SECRETS
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Mapping
 
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.host.account_sessions import AccountSessions
     from wetware.kv.server import StoreHandle, StoreService
     from wetware.schema.core_capnp import Session_Builder
+    from wetware.serving.settings import Serve
     from wetware.work.node.secret_store import KeptSecrets
 
 __all__ = ["WorkAccounts"]
 
 
 class WorkAccounts:
-    """The accounts whose work this node does. Methods raise `LoginDeniedError` for one that is not let in.
+    """The accounts whose work this node runs. Methods raise `LoginDeniedError` for a denied account.
 
     Args:
         policy: the login policy.
-        sessions: makes the sessions of accounts.
+        sessions: creates the sessions of accounts.
         service: the node's key-value store.
         secrets: the secrets of all accounts.
+        serve: the addresses at which the node lets programs listen.
 
     Attributes:
-        quota: the bytes that the work of accounts holds.
+        quota: the storage that the work of each account uses.
         drain: `Worker.drain` of the node's job worker, once that runs.
     """
 
     def __init__(
-        self, policy: Policy, sessions: AccountSessions, service: StoreService[PeerId], secrets: KeptSecrets
+        self,
+        policy: Policy,
+        sessions: AccountSessions,
+        service: StoreService[PeerId],
+        secrets: KeptSecrets,
+        serve: Collection[str],
     ) -> None:
+        self._serve = serve
         self._policy = policy
         self._sessions = sessions
         self._service = service
@@ -53,7 +63,7 @@ class WorkAccounts:
     def _limit(self, account: str) -> int | None:
         try:
             limits = self._policy.decide(PeerId.parse(account)).limits
-        except WetwareError:  # nothing of such an account is run here
+        except WetwareError:  # this node runs no work of a denied account
             return None
         return limits.store.get("") if limits.jobs is None else limits.jobs
 
@@ -71,7 +81,7 @@ class WorkAccounts:
                         self.quota.take(place, item.value)
 
     def records(self, account: PeerId) -> StoreHandle:
-        """The handle of an account for its records of work."""
+        """Return an account's handle for its records of work."""
         return self._service.own(f"{WORK}{account}/", account, partial(self.quota.admit, str(account)))
 
     def grant(self, account: str) -> Grant:
@@ -79,18 +89,39 @@ class WorkAccounts:
         return self._policy.decide(PeerId.parse(account))
 
     def session(self, account: str) -> Session_Builder:
-        """The session that an account would be given here now."""
+        """Return the session that an account would get on this node now."""
         peer = PeerId.parse(account)
         return self._sessions.make(peer, self._policy.decide(peer))
 
     async def secret(self, account: str, name: str) -> str:
-        """The value of an account's secret. Raises `RemoteError` where there is none that it may use here."""
+        """Return the value of an account's secret.
+
+        Raises `RemoteError` if it is missing or not granted here.
+        """
         peer = PeerId.parse(account)
         if SECRETS not in self._policy.decide(peer):
-            raise RemoteError(f"this node has granted no {SECRETS!r} to this account")
+            raise RemoteError(f"this node does not grant {SECRETS!r} to this account")
         return await self._secrets.value(peer, name)
 
+    async def has_secret(self, account: str, name: str) -> bool:
+        """Return whether an account has a secret of this name."""
+        return await self._secrets.records(PeerId.parse(account)).get(name) is not None
+
+    def may_serve(self, settings: Serve) -> bool:
+        """Return whether the node grants the address of a web application."""
+        return bool(self._serve) and AddressGrants.parse(self._serve).permits(settings.place)
+
+    def can_be_asked(self, account: str, person: str) -> bool:
+        """Return whether this node would show a function's question to the account called `person`."""
+        asker = PeerId.parse(account)
+        recipient = asker if self._policy.is_called(asker, person) else self._policy.names.get(person)
+        with contextlib.suppress(LocalError):
+            recipient = recipient or PeerId.parse(person)
+        if recipient is None or (grant := self._policy.grant_of(recipient)) is None:
+            return False
+        return "questions" in grant and reaches(self._policy, account, recipient)
+
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
-        """The HTTP of an account, with secret headers by host. Raises where that is not granted."""
+        """Return an account's HTTP capability, with secret headers by host. Raises if HTTP is not granted."""
         peer = PeerId.parse(account)
         return self._sessions.prepared(peer, self._policy.decide(peer), HTTP, lambda lent: lent.add(headers))

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import WetwareError
+from wetware.errors import LocalError, WetwareError
 from wetware.host.spawn_limits import most_of
 from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
+from wetware.serving.settings import Serve
+from wetware.spawn.spec import SERVE
 from wetware.wasm.limits import DEFAULT, Limits
 from wetware.work.core.waiting import RefusedError
+from wetware.work.node.grants import capability_for
 from wetware.work.node.names import AccountSession
 from wetware.work.node.secret_store import SECRETS
 
@@ -85,7 +89,10 @@ class Admission:
         return self._recent[account]
 
     def check(self, account: str, spec: Mapping[str, Any]) -> Limits:
-        """Check that this node grants all that the stored arguments need. Return the limits for a run."""
+        """Check that this node grants everything that the stored arguments need.
+
+        Return the limits for a run.
+        """
         session = self.recent_session(account)
         try:
             grant = self._accounts.grant(account)
@@ -95,9 +102,40 @@ class Admission:
             for directory in (spec.get("dirs") or {}).values():
                 if isinstance(directory, str):
                     session.volume(directory)
+            for held in (spec.get("grants") or {}).values():
+                capability_for(session, held)
             asked = Limits.of(spec.get("limits"))
         except WetwareError as error:
             raise RefusedError(str(error)) from None
         if (spec.get("secrets") or spec.get("secret_headers")) and SECRETS not in grant:
             raise RefusedError(f"this node does not grant {SECRETS!r} to this account: add it to the policy")
+        if serve := spec.get("serve"):
+            settings = Serve(**serve)
+            if SERVE not in grant:
+                raise RefusedError(
+                    f"this node does not grant {SERVE!r} to this account: add it to the policy"
+                )
+            if not self._accounts.may_serve(settings):
+                raise RefusedError(
+                    f"this node does not grant the address {settings.address}: start it with "
+                    f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
+                )
         return fitted_limits(asked, most_of(grant.limits))
+
+    async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
+        """Return why this node would not start work with these arguments; empty if it would."""
+        try:
+            self.check(account, spec)
+            for names in (spec.get("secrets") or {}, *(spec.get("secret_headers") or {}).values()):
+                for name in names.values():
+                    if not await self._accounts.has_secret(account, name):
+                        return f"there is no secret {name!r}: set it with `ww secret set {name}`"
+        except (RefusedError, LocalError) as error:
+            return str(error)
+        except (AttributeError, LookupError, TypeError, ValueError) as error:  # the account wrote the spec
+            return f"invalid arguments: {error}"
+        return ""
+
+    def can_be_asked(self, account: str, person: str) -> bool:
+        """Return whether this node would show a function's question to the account called `person`."""
+        return self._accounts.can_be_asked(account, person)

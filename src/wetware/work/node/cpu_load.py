@@ -10,7 +10,7 @@ __all__ = ["SAMPLE_SECONDS", "CpuLoad"]
 
 SAMPLE_SECONDS: Final = 0.25
 BUSY_SHARE: Final = 0.75
-"""The share of all CPUs from which the node counts as busy."""
+"""The share of all CPUs above which the node counts as busy."""
 
 
 class CpuLoad:

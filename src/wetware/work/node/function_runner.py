@@ -1,15 +1,14 @@
-"""Runs durable functions on a node, a turn at a time.
+"""Runs durable functions on a node, one turn at a time.
 
-Rules that hold here:
+`work/core/functions.py` defines when a turn runs and what it commits. Invariants:
 
-1. A function whose turn has ended costs its saved session and some records: no process, and no memory but the
-   node's knowledge of the records.
-2. A function that waits in another way than for time or answers keeps its process. It takes nobody's room,
-   and its record says what holds it.
-3. A function runs with what its account may do on this node at that moment.
-4. When a turn happens, and what counts of it, is decided by the records (`work/core/functions.py`).
-5. A turn that has run is repeated only if its node is lost. A node that cannot start a turn stores the
-   reason once, and tries again later.
+1. A suspended function costs its saved session and a few records. It has no process, and uses no memory
+   except for the node's cache of those records.
+2. A function that blocks on anything but timers and answers keeps its process. It then takes no slot, and its
+   record names the cause.
+3. A function runs with the rights that this node grants to its account at that moment.
+4. A turn that has run is repeated only if its node is lost. A node that cannot start a turn stores the reason
+   once, and retries later.
 """
 
 from __future__ import annotations
@@ -28,14 +27,15 @@ from wetware.process.reasons import Limit, Trapped
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.functions import (
     ANSWER,
+    ATTEMPTS,
     CANCEL,
     DIGEST,
     EARLY,
     ENDED,
     FUNCTION,
     GIVEN,
-    KEPT,
-    MOST,
+    MAX_FUNCTIONS,
+    RESULT_RETENTION_SECONDS,
     STATE,
     Ended,
     Function,
@@ -44,8 +44,9 @@ from wetware.work.core.functions import (
 )
 from wetware.work.core.records import Place
 from wetware.work.core.schedule import Bounds
+from wetware.work.node.attempts import read_stored, with_lost, with_started
 from wetware.work.node.function_turn import Turn
-from wetware.work.node.task_runner import TaskRunner
+from wetware.work.node.task_runner import Claim, TaskRunner
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,24 +58,27 @@ if TYPE_CHECKING:
 
 __all__ = ["FunctionRunner"]
 
-TRIES: Final = 10
-"""How often a turn is begun: a function that ends its node each time would end all."""
+MAX_ATTEMPTS_PER_TURN: Final = 10
+"""The maximum number of attempts at one turn.
+
+A function that crashes its node would otherwise crash them all.
+"""
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
 class FunctionRunner(TaskRunner[Function]):
-    """Runs functions that wait on one node.
+    """Runs durable functions on one node.
 
     Args:
         worker: see `TaskRunner`.
-        session: the session of an account on this node.
-        sessions: the saved sessions of the node.
-        room: the most turns at a time; by default two for each processor.
+        session: returns the session of an account on this node.
+        sessions: the node's saved sessions.
+        room: the maximum number of concurrent turns; by default two per CPU.
 
     Attributes:
-        session, sessions: these.
-        staying: the functions that keep their processes, though they wait.
+        session, sessions: as above.
+        staying: the functions that are waiting but cannot be suspended.
         ending: the functions whose results this node is writing.
     """
 
@@ -99,13 +103,13 @@ class FunctionRunner(TaskRunner[Function]):
         self.staying: set[Place] = set()
         self.ending: set[Place] = set()
         self._ended: dict[Place, float] = {}
-        self._counts = Counter[str]()  # of the functions of each account, by queue
+        self._counts = Counter[str]()  # the number of functions of each account, by queue
 
     @property
-    def room_left(self) -> int:
-        return super().room_left + len(self.staying)
+    def free_slots(self) -> int:
+        return super().free_slots + len(self.staying)
 
-    # --- what the store tells
+    # --- changes in the store
     def forget(self) -> None:
         super().forget()
         self._known.clear()
@@ -113,11 +117,11 @@ class FunctionRunner(TaskRunner[Function]):
         self._counts.clear()
         self._messages.clear()
 
-    def told_all(self) -> None:
+    def on_synced(self) -> None:
         for place in self._states.keys() - self._known.keys():  # ended while changes were missed
             self._state_changed(place, "")
 
-    def told(self, place: Place, value: bytes | None, version: int) -> None:
+    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
         name, _, rest = place.key.partition("/")
         function = place._replace(kind=FUNCTION, key=name)
         if place.kind == ENDED:
@@ -146,7 +150,7 @@ class FunctionRunner(TaskRunner[Function]):
         """Return True if this start of the function was cancelled."""
         return f"{CANCEL}{task.start_id}" in self._messages.get(place, ())
 
-    def has_news(self, place: Place, task: Function) -> bool:
+    def has_answer(self, place: Place, task: Function) -> bool:
         """Return True if one of the function's waits has an answer."""
         answers, early = self.answers(place, task)
         return any(task.is_answered(number, answers, early) for number in task.asks)
@@ -164,7 +168,7 @@ class FunctionRunner(TaskRunner[Function]):
             releasing.add_done_callback(self._releasing.discard)
 
     async def release(self, cid: str, account: str) -> None:
-        """Release a saved state that no record names."""
+        """Release a saved state that no record refers to."""
         try:
             await self.sessions.release(BlobCid.parse(cid), account)
         except (WetwareError, OSError) as error:  # `kv/named_blobs.py` unpins it later
@@ -175,18 +179,18 @@ class FunctionRunner(TaskRunner[Function]):
         if self._releasing:
             await asyncio.wait(self._releasing)
 
-    def told_of_task(self, place: Place, task: Function | None, version: int) -> None:
+    def on_task(self, place: Place, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._known)
         if task is None:
             self._known.pop(place, None)
             self._messages.pop(place, None)
-            for (each, _), doing in self.running.items():
-                if each == place and place not in self.ending:  # somebody has removed it
-                    doing.cancel()
+            for (each, _), execution in self.running.items():
+                if each == place and place not in self.ending:  # a client has removed it
+                    execution.cancel()
         else:
             self._known[place] = task, version
-            self.schedule.use(place.queue, Bounds(TRIES))
-        super().told_of_task(place, task, version)
+            self.schedule.use(place.queue, Bounds(MAX_ATTEMPTS_PER_TURN))
+        super().on_task(place, task, version)
         if task is not None:
             self._schedule(place)
 
@@ -195,11 +199,11 @@ class FunctionRunner(TaskRunner[Function]):
         task, version = self._known[place]
         if self.is_cancelled(place, task):
             self.end_hold(place)  # ending it needs nothing that this node refuses
-        answered = self.has_news(place, task)
+        answered = self.has_answer(place, task)
         if task.due and not task.holder and (answered or self.is_cancelled(place, task)):
             self.schedule.put(place, replace(task, due=0.0), version)
 
-    # --- what is done
+    # --- running
     async def check_task(self, place: Place, task: Function) -> None:
         admission = self.worker.admission
         if admission is not None and not self.is_cancelled(place, task):
@@ -207,18 +211,26 @@ class FunctionRunner(TaskRunner[Function]):
             if given is not None:
                 admission.check(place.account, Given.read(given.value).spec)
 
+    async def prepare_claim(self, place: Place, task: Function) -> Claim:
+        key = str(place._replace(kind=ATTEMPTS))
+        runs = with_lost(read_stored(await self.worker.read(key) if task.turn or task.begun else None))
+        number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
+        claim = await super().prepare_claim(place, task)
+        claim.put[key] = with_started(runs, number, self.worker.name, time.time()).content()
+        return claim
+
     def claimed(self, task: Function) -> Function:
         return replace(super().claimed(task.upgraded()), stays=[])
 
     async def do(self, place: Place, task: Function, version: int) -> None:
         turn = Turn(self, place, task, version)
-        await self._forget_old()
-        if not task.turn and (count := self._counts[place.queue]) > MOST:
-            await turn.end(Limit("functions", count, MOST))
+        await self._delete_expired_results()
+        if not task.turn and (count := self._counts[place.queue]) > MAX_FUNCTIONS:
+            await turn.end(Limit("functions", count, MAX_FUNCTIONS))
             return
         try:
             await turn.run()
-        except NodeLostError:  # this node is stopping: the function is another's
+        except NodeLostError:  # this node is stopping, and another one takes over the function
             return
         except WetwareError as error:
             await turn.end(Trapped(str(error)))
@@ -229,13 +241,13 @@ class FunctionRunner(TaskRunner[Function]):
             self.staying.discard(place)
             self.ending.discard(place)
 
-    async def _forget_old(self) -> None:
-        """Remove results that nobody has removed for long."""
-        long_ago = time.time() - KEPT
-        old = [place for place, at in self._ended.items() if at < long_ago][: MAX_KEYS // 2]
+    async def _delete_expired_results(self) -> None:
+        """Delete a batch of expired results."""
+        long_ago = time.time() - RESULT_RETENTION_SECONDS
+        old = [place for place, at in self._ended.items() if at < long_ago][: MAX_KEYS // 3]
         if old:
             await self.worker.write(
-                {}, {}, [str(at._replace(kind=kind)) for at in old for kind in (ENDED, DIGEST)]
+                {}, {}, [str(at._replace(kind=kind)) for at in old for kind in (ENDED, DIGEST, ATTEMPTS)]
             )
 
     async def give_up(self, choice: Choice, task: Function) -> None:

@@ -1,6 +1,6 @@
-"""One turn of a durable function: from its saved state to the next one, or to its end.
+"""One turn of a durable function: from its saved state to the next one, or to its result.
 
-What counts of it is decided by the records (`work/core/functions.py`).
+`work/core/functions.py` defines what a turn commits.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from wetware.services.blobs.client import blobs_of
 from wetware.wasm.limits import Limits
 from wetware.work.core.functions import (
     ANSWER,
+    ATTEMPTS,
     BUILT_IN,
     CANCEL,
     EARLY,
@@ -39,75 +40,78 @@ from wetware.work.core.functions import (
     Given,
     Report,
     State,
-    number_of,
+    idempotency_key_of,
     wait_number,
 )
-from wetware.work.core.records import HOLDERS, Place
+from wetware.work.core.records import HOLDERS, Place, Runs
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.account_node import AccountNode
-from wetware.work.node.names import resolved
-from wetware.work.results import OUTPUT, pack_whole
+from wetware.work.node.attempts import error_text, last_node, read_stored, with_ended, with_lost, without_last
+from wetware.work.node.names import probe_capacity, resolved
+from wetware.work.results import MAX_OUTPUT_BYTES, pack_whole
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.node.function_runner import FunctionRunner
+    from wetware.work.node.names import AccountSession
 
 __all__ = ["Turn"]
 
-PATIENCE: Final = 1.0
-"""Seconds after which a function that keeps its process is given answers, and says what holds it."""
-FOREVER: Final = 1e9
-"""Seconds of no limit: the limits of a function are those of its account, and its own."""
+REPORT_INTERVAL_SECONDS: Final = 1.0
+"""How often a function that cannot be suspended receives new answers and reports what blocks it."""
+NO_TIMEOUT_SECONDS: Final = 1e9
+"""Stands for no timeout. Only the account's limits and the function's own apply."""
 CANCEL_GRACE_SECONDS: Final = 10.0
 """How long a cancelled function may run its `finally` blocks."""
 FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 60.0
 # These snippets bind no global names, which belong to the user. They also work in sessions of older nodes.
 _GUEST: Final = "__import__('wetware.guest.functions').guest.functions"
-FIRST: Final = (
-    f"{{source}}\nawait {_GUEST}.begin({{name!r}}, {{function}}, __arguments, {{{{}}}}, {PATIENCE})"
+BEGIN_SNIPPET: Final = (
+    f"{{source}}\nawait {_GUEST}.begin({{name!r}}, {{function}}, __arguments, {{{{}}}}, "
+    f"{REPORT_INTERVAL_SECONDS})"
 )
-NEXT: Final = f"await {_GUEST}.go_on(__answers, {PATIENCE})"
-CANCEL_AND_NEXT: Final = f"{_GUEST}._mine().task.cancel()\n{NEXT}"
-LAST: Final = f"{_GUEST}.result()"
-_PLACE: Final = re.compile(rb"\0place ([^\n]*)\n")  # as of `guest/functions.py`
+RESUME_SNIPPET: Final = f"await {_GUEST}.go_on(__answers, {REPORT_INTERVAL_SECONDS})"
+CANCEL_SNIPPET: Final = f"{_GUEST}._mine().task.cancel()\n{RESUME_SNIPPET}"
+RESULT_SNIPPET: Final = f"{_GUEST}.result()"
+_SLEEP_MARKER: Final = re.compile(rb"\0place ([^\n]*)\n")  # written by `guest/functions.py`
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
 class Session(Interpreter):
-    """The session of a function."""
+    """The interpreter session of a function."""
 
     async def _begin(self) -> None:
         await super()._begin()
         if self._start is not None:
-            self._count = 1  # the first snippet has the function: its name leads tracebacks to the source
+            self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
 
     async def import_built_ins(self, names: list[str]) -> None:
         """Import built-in functions before the source runs, so that its own names take precedence."""
-        await self.run(f"from wetware.guest.functions import {', '.join(names)}", timeout=FOREVER)
+        await self.run(f"from wetware.guest.functions import {', '.join(names)}", timeout=NO_TIMEOUT_SECONDS)
         self._count = 0
 
     async def offered(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
-        """Save the session as it is now, until the cluster's store names it. Raises as `save`."""
+        """Save the session provisionally, until a record in the store refers to it. Raises like `save`."""
         return await sessions.offer(await self._take_state(), account, previous)
 
     def place(self) -> str:
-        """The line at which the function sleeps below a call that has not returned; empty for none."""
-        found = _PLACE.findall(self._errors)
+        """Return the line of the function's latest long `time.sleep`; empty if there was none."""
+        found = _SLEEP_MARKER.findall(self._errors)
         return found[-1].decode(errors="replace") if found else ""
 
 
 class Turn:
-    """One turn of a function: from its saved state to the next one, or to its end.
+    """One turn of a function: from its saved state to the next one, or to its result.
 
     Args:
-        runner: the node's runner.
+        runner: the node's runner of functions.
         place: the function.
-        task: its record, as this node has written it.
-        version: the version of the record.
+        task: its record, as this node wrote it.
+        version: the version of that record.
     """
 
     def __init__(self, runner: FunctionRunner, place: Place, task: Function, version: int) -> None:
@@ -119,6 +123,8 @@ class Turn:
         self._version = version
         self._given = Given()
         self._state = State()
+        self._runs = Runs()
+        self._attempts_key = str(place._replace(kind=ATTEMPTS))
         self._last_wait = task.waits
         self._cancel_by = math.inf  # finite once the cancellation was delivered
 
@@ -145,11 +151,11 @@ class Turn:
                 if not isinstance(python.ended, Shutdown | NodeLost):
                     await self.end(python.ended or Trapped(str(error)))
 
-    async def _session(self) -> Session:
+    async def _prepare(self) -> tuple[AccountSession, Any]:
+        """Return the account's session and the arguments of the function's interpreter."""
         place, task, runner = self._place, self._task, self._runner
         node = runner.session(place.account)
-        start = self._state.cid or None
-        left_out = NEW_SESSION_ARGUMENTS if start else ()
+        left_out = NEW_SESSION_ARGUMENTS if self._state.cid else ()
         given = {name: what for name, what in self._given.spec.items() if name not in left_out}
         if self._worker.admission is not None:
             # Only the memory: the deadline of a run does not apply to a function.
@@ -157,39 +163,76 @@ class Turn:
             if memory < (asked := Limits.of(given.get("limits"))).memory:
                 given["limits"] = replace(asked, memory=memory)
         identity = place._replace(key=task.identity(place.key))
-        spec: Any = await resolved(node, given, partial(number_of, identity, task.turn))
-        return Session(AccountNode(node, runner.sessions, place.account), FOREVER, spec, start)
+        return node, await resolved(node, given, partial(idempotency_key_of, identity, task.turn))
+
+    async def _session(self) -> Session:
+        node, spec = await self._prepare()
+        spawner = AccountNode(node, self._runner.sessions, self._place.account)
+        return Session(spawner, NO_TIMEOUT_SECONDS, spec, self._state.cid or None)
+
+    async def _rehearse(self) -> None:
+        """Check that a held function could start. Resuming it here could run its code without a claim."""
+        node, spec = await self._prepare()
+        if self._state.cid:
+            await AccountNode(node, self._runner.sessions, self._place.account).find(self._state.cid)
+        await probe_capacity(node, spec)
+
+    def _with_warnings(self, report: Report) -> Report:
+        """Add a warning for each person who would never be shown the function's question."""
+        admission, account = self._worker.admission, self._place.account
+        if admission is None:
+            return report
+        # One text for all causes, so that a tenant cannot find out the names of other tenants.
+        warnings = [
+            f"node {self._worker.name} knows no account {person[:100]!r} that may answer this function: "
+            "check the name, and the grant 'questions' in the node's policy"
+            for person in dict.fromkeys(person for person, _ in report.asks.values())
+            if person and not admission.can_be_asked(account, person)
+        ]
+        for warning in warnings:
+            if warning not in self._task.warnings:
+                _log.warning("%s: %s", self._place, warning)
+        return replace(report, warnings=warnings)
 
     async def _drive(self, python: Session) -> None:
         """Run the function until it is suspended or has ended."""
         result = await (self._resume(python, None) if self._state.cid else self._begin(python))
         while True:
-            told = result.value
-            if not (result.ok and isinstance(told, dict)):
+            sent = result.value
+            if not (result.ok and isinstance(sent, dict)):
                 if not isinstance(result.reason, Shutdown | NodeLost):
                     await self.end(result.reason, result)
                 return
-            if told.get("done"):
-                last = await self._run(python, LAST, {})
+            if sent.get("done"):
+                last = await self._run(python, RESULT_SNIPPET, {})
                 cancelled = self._cancel_by < math.inf and "CancelledError" in last.stderr
                 await self.end(Killed() if cancelled else last.reason, last)
                 return
-            report = Report.parse(told)
-            task = self._task.told(report, time.time())
+            report = self._with_warnings(Report.parse(sent))
+            task = self._task.with_report(report, time.time())
             self._last_wait = max(self._last_wait, task.last_wait)
             if len(task.content()) > MAX_TRANSACTION // 2:
                 raise LimitError(f"its open questions exceed {MAX_TRANSACTION // 2} bytes: shorten them")
+            # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated turn asks in its place.
+            if (changed := self._task.changed_questions(report)) and not await self._commit(
+                replace(task, fence=self._fence),
+                [self._answer_key(number, early=False) for number in changed],
+            ):
+                return
             if self._is_cancelled():
                 if self._cancel_by < math.inf:  # cleanup is never suspended: it has only the grace period
-                    await asyncio.sleep(PATIENCE / 4)
-            # Answers that are there belong to this turn. Otherwise a repeated turn could stop earlier than
-            # its first attempt did, and make the same calls again with the idempotency keys of the next turn.
-            elif not self._runner.has_news(self._place, task):
+                    await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
+            # Answers that have already arrived belong to this turn. Otherwise a repeated turn could stop
+            # earlier than its first attempt did, and make the same calls again with the idempotency keys of
+            # the next turn.
+            elif not self._runner.has_answer(self._place, task):
                 if not report.rests:
-                    if not await self._tell(report):
+                    if not await self._store_report(report):
                         return
                 elif report.until == math.inf and not report.asks:
-                    await self.end(Trapped(f"it waits for what can never come: {', '.join(report.lines)}"))
+                    await self.end(
+                        Trapped(f"deadlock: it has no timer and expects no answer: {', '.join(report.lines)}")
+                    )
                     return
                 elif await self._suspend(python, report):
                     return
@@ -199,7 +242,8 @@ class Turn:
         return self._runner.is_cancelled(self._place, self._task)
 
     async def _read(self) -> None:
-        """Read what the function was given, and its last state."""
+        """Load the function's attempts, source and arguments, and its last saved state."""
+        self._runs = read_stored(await self._worker.read(self._attempts_key))
         if (found := await self._worker.read(str(self._place._replace(kind=GIVEN)))) is not None:
             self._given = Given.read(found.value)
         if (found := await self._worker.read(str(self._place._replace(kind=STATE)))) is not None:
@@ -213,14 +257,14 @@ class Turn:
         if names := [name for name in BUILT_IN if name in given.source and name not in variables]:
             await python.import_built_ins(names)
         name = self._task.identity(self._place.key)
-        source = FIRST.format(source=given.source, name=name, function=given.name)
+        source = BEGIN_SNIPPET.format(source=given.source, name=name, function=given.name)
         return await self._run(python, source, {"__arguments": list(given.arguments)})
 
     async def _resume(self, python: Session, task: Function | None) -> Result:
         """Continue with the answers to the waits of `task`; None stands for those of the saved state."""
         if self._cancel_by == math.inf and self._is_cancelled():
             self._cancel_by = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
-            return await self._run(python, CANCEL_AND_NEXT, {"__answers": {}})
+            return await self._run(python, CANCEL_SNIPPET, {"__answers": {}})
         stored, early = self._runner.answers(self._place, self._task)
         # The record may list the waits of a lost attempt instead of those of the saved state.
         numbers = stored if task is None else set()
@@ -231,7 +275,7 @@ class Turn:
             if item is not None:
                 answers[number] = plain_data.decode(item.value)
         self._last_wait = max(self._last_wait, 0 if task.runtime else task.last_wait)
-        return await self._run(python, NEXT, {"__answers": answers})
+        return await self._run(python, RESUME_SNIPPET, {"__answers": answers})
 
     def _answer_key(self, number: str, *, early: bool) -> str:
         name = self._place.key
@@ -243,33 +287,36 @@ class Turn:
         loop, deadline = asyncio.get_running_loop(), self._cancel_by
         if loop.time() > deadline:
             raise TimeoutError
-        running = asyncio.ensure_future(python.run(source, values=values, timeout=FOREVER))
+        running = asyncio.ensure_future(python.run(source, values=values, timeout=NO_TIMEOUT_SECONDS))
         try:
-            while not (await asyncio.wait([running], timeout=2 * PATIENCE))[0]:
+            while not (await asyncio.wait([running], timeout=2 * REPORT_INTERVAL_SECONDS))[0]:
                 if self._is_cancelled():
                     deadline = min(deadline, loop.time() + CANCEL_GRACE_SECONDS)
                 if loop.time() > deadline:
                     raise TimeoutError
                 lines = [place] if (place := python.place()) else self._task.lines
                 asks = {number: (wait[0], wait[1]) for number, wait in self._task.asks.items()}
-                await self._tell(Report(asks, self._task.approvals, lines, ["a call that has not returned"]))
-            self._add(running.result())
+                stays = ["a call that has not returned"]
+                await self._store_report(
+                    Report(asks, self._task.approvals, lines, stays, warnings=self._task.warnings)
+                )
+            self._add_usage(running.result())
             return running.result()
         finally:
             running.cancel()
             await asyncio.wait([running])
 
-    def _add(self, result: Result) -> None:
+    def _add_usage(self, result: Result) -> None:
         state = self._state
         self._state = replace(
             state,
-            stdout=(state.stdout + result.stdout_bytes)[-OUTPUT:],
-            stderr=(state.stderr + _PLACE.sub(b"", result.stderr_bytes))[-OUTPUT:],
+            stdout=(state.stdout + result.stdout_bytes)[-MAX_OUTPUT_BYTES:],
+            stderr=(state.stderr + _SLEEP_MARKER.sub(b"", result.stderr_bytes))[-MAX_OUTPUT_BYTES:],
             cpu=state.cpu + result.cpu,
             memory=max(state.memory, result.memory),
         )
 
-    # --- what becomes of it
+    # --- outcomes
     async def _suspend(self, python: Session, report: Report) -> bool:
         """Save the function, retrying as long as that fails. Return False if it has to continue instead.
 
@@ -283,26 +330,28 @@ class Turn:
             except (WetwareError, OSError) as error:
                 if not attempt:
                     _log.warning("%s keeps its process, since it cannot be saved: %s", self._place, error)
-                    if not await self._tell(replace(report, stays=[f"space for its state ({error})"])):
+                    if not await self._store_report(
+                        replace(report, stays=[f"space for its state ({error})"])
+                    ):
                         return True
             else:
                 return True
-            task = self._task.told(report, time.time())
+            task = self._task.with_report(report, time.time())
             retry_at = time.time() + exponential(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
             while time.time() < retry_at:
                 if (
                     time.time() >= report.until
                     or self._is_cancelled()
-                    or self._runner.has_news(self._place, task)
+                    or self._runner.has_answer(self._place, task)
                 ):
                     return False
-                await asyncio.sleep(PATIENCE / 4)
+                await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
         raise AssertionError("unreachable")
 
     async def _save(self, python: Session, report: Report) -> None:
-        """Save the session, and write what it waits for."""
+        """Save the session, and store what the function waits for."""
         cid = str(await python.offered(self._runner.sessions, self._place.account, self._state.cid))
-        task = self._task.at_rest(report, time.time(), self._last_wait)
+        task = self._task.suspended(report, time.time(), self._last_wait)
         state_key, state = str(self._place._replace(kind=STATE)), replace(self._state, cid=cid).content()
         stored, early = self._runner.answers(self._place, task)
         used = [
@@ -312,6 +361,7 @@ class Turn:
             if wait_number(number) <= self._last_wait and number not in task.asks
         ]
         put, batch = {str(self._place): task.content(), state_key: state}, MAX_KEYS // 2
+        put[self._attempts_key] = with_ended(self._runs, "", time.time()).content()
         try:
             saved = bool(
                 await self._worker.write({str(self._place): self._version}, put, used[:batch], [cid])
@@ -319,7 +369,7 @@ class Turn:
         except LimitError:
             await self._runner.release(cid, self._place.account)
             raise
-        if not saved:  # unless the reply to the write was lost, the function is not this node's any more
+        if not saved:  # unless the response to the write was lost, another node has the function now
             found = await self._worker.read(state_key)
             if found is None or found.value != state:
                 await self._runner.release(cid, self._place.account)
@@ -327,20 +377,28 @@ class Turn:
         for first in range(batch, len(used), batch):
             await self._worker.write({}, {}, used[first : first + batch])
 
-    async def _tell(self, report: Report) -> bool:
-        """Write what keeps the function in its process, if that is news; whether it is still this node's."""
+    async def _store_report(self, report: Report) -> bool:
+        """Store why the function cannot be suspended, if that has changed.
+
+        Return whether this node still has it.
+        """
         self._runner.staying.add(self._place)
-        self._runner.news.set()
-        task = replace(self._task.told(report, time.time()), fence=self._fence)
+        self._runner.wakeup.set()
+        task = replace(self._task.with_report(report, time.time()), fence=self._fence)
         if replace(self._task, fence=self._fence) == task:
             return True
+        return await self._commit(task, [])
+
+    async def _commit(self, task: Function, stale_answers: list[str]) -> bool:
+        """Write the record in the middle of a turn. Return whether this node still has the function."""
         key = str(self._place)
+        write = self._worker.write_when_possible if stale_answers else self._worker.write
         try:
-            await self._worker.write({key: self._version}, {key: task.content()})
+            await write({key: self._version}, {key: task.content()}, stale_answers)
         except LimitError as error:  # a full store must not end a function that is running
             _log.warning("cannot record what %s waits for: %s", self._place, error)
             return True
-        found = await self._worker.read(key)  # the answer to the write may have been lost
+        found = await self._worker.read(key)  # the response to the write may have been lost
         if found is None or found.value != task.content():
             return False
         self._task, self._version = task, found.version
@@ -355,17 +413,18 @@ class Turn:
         if classify(error) is StartError.INVALID and not self._task.turn:
             await self.end(Trapped(str(error)))
             return
-        self._runner.hold(self._place, error)
+        self._runner.hold(self._place, error, self._rehearse)
         task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
-        await self._worker.write({str(self._place): self._version}, {str(self._place): task.content()})
+        put = {str(self._place): task.content(), self._attempts_key: without_last(self._runs).content()}
+        await self._worker.write_when_possible({str(self._place): self._version}, put)
 
     async def give_up(self, holder: int) -> None:
-        """Write that the node was lost in each try of this turn, the last one with this lease."""
+        """Fail the function because every attempt at this turn lost its node; `holder` is the last lease."""
         await self._read()
-        await self.end(NodeLost(f"that held lease {holder}"), free=holder)
+        await self.end(NodeLost(last_node(self._runs) or f"that held lease {holder}"), free=holder)
 
     async def end(self, reason: ExitReason, result: Result | None = None, *, free: int = 0) -> None:
-        """Put the result in the place of the function."""
+        """Replace the function's records with its result."""
         place, state = self._place, self._state
         self._runner.ending.add(place)
         whole = replace(
@@ -387,15 +446,12 @@ class Turn:
         expect = {str(place): self._version, **({f"{HOLDERS}{free}": 0} if free else {})}
         gone = [str(place._replace(kind=kind)) for kind in (FUNCTION, GIVEN, STATE)]
         gone.append(f"{place.queue}{CANCEL}{place.key}/{self._task.start_id}")
-        put = {str(place._replace(kind=ENDED)): Ended(content, time.time()).content()}
-        for attempt in itertools.count():
-            try:
-                ended = await self._worker.write(expect, put, gone, blobs)
-                break
-            except LimitError as error:  # giving up would run the last turn again
-                _log.warning("cannot store the result of %s yet: %s", place, error)
-                await asyncio.sleep(exponential(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS))
-        if ended:
-            # No answer is written from now on. If this node dies here, they are removed with the result.
+        error = "" if whole.ok else error_text(reason, "" if result is None else result.stderr)
+        runs = with_lost(self._runs) if free else with_ended(self._runs, error, time.time())
+        # `results` expects the attempts to precede the result.
+        put = {self._attempts_key: runs.content()}
+        put[str(place._replace(kind=ENDED))] = Ended(content, time.time()).content()
+        if await self._worker.write_when_possible(expect, put, gone, blobs):
+            # No further answer can be written now. If this node dies here, `remove` deletes the leftovers.
             await self._worker.clear(f"{place.queue}{ANSWER}{place.key}/")
             await self._worker.clear(f"{place.queue}{EARLY}{place.key}/{self._task.start_id}/")

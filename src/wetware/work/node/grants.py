@@ -16,7 +16,7 @@ from wetware.work.jobs import Jobs
 from wetware.work.services import Service
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.capnp.runtime import Server
     from wetware.client.remote import RemoteNode
@@ -40,6 +40,9 @@ class _SessionAccess:
 
     async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await question(blobs_of(self._node.session))
+
+    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+        return ""  # a guest has no log to which a warning could go
 
 
 def capability_for(node: RemoteNode, grant: Any) -> Server:

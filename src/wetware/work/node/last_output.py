@@ -1,4 +1,4 @@
-"""The end of what a process has written, as its node keeps it."""
+"""Reads the tail of the output that a node has captured from a process."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ __all__ = ["last_output"]
 
 class _Logged(Protocol):
     def log(self, *, stderr: bool, offset: int) -> Awaitable[tuple[int, bytes, bool]]:
-        """The output that is kept, from a position on."""
+        """Return the captured output from an offset on."""
 
 
-async def last_output(process: _Logged, most: int) -> str:
-    """The last bytes of both streams, `most` of each at most, as text; nothing where the node keeps none."""
+async def last_output(process: _Logged, max_bytes: int) -> str:
+    """Return the last `max_bytes` of stdout and of stderr as text; empty if the node has captured none."""
     found = b""
     for stderr in (False, True):
-        said, at, ended = b"", 0, False
+        tail, offset, ended = b"", 0, False
         with contextlib.suppress(WetwareError):
             while not ended:
-                start, content, ended = await process.log(stderr=stderr, offset=at)
-                said, at = (said + content)[-most:], start + len(content)
+                start, content, ended = await process.log(stderr=stderr, offset=offset)
+                tail, offset = (tail + content)[-max_bytes:], start + len(content)
                 if not content:
                     break
-        found += said
+        found += tail
     return found.decode(errors="replace")

@@ -1,10 +1,8 @@
-"""Objects that work which outlives its caller calls: by their names in the capability store.
+"""Lets durable work call objects by their names in the capability store.
 
-Rules that hold here:
-
-1. The name is looked up at each call, so that the object may have another provider by then. Where there is
-   none, the call waits until it is offered again, or fails at the end of its patience.
-2. A call that is made again since its node was lost has the number that it had before.
+The name is looked up at each call, since the object may have another provider by then. If it has none, the
+call waits until one appears or the call timeout expires. A call that is repeated after a node was lost has
+the same idempotency key as before.
 """
 
 from __future__ import annotations
@@ -23,50 +21,50 @@ if TYPE_CHECKING:
 
     from wetware.services.capstore.store import Store
 
-__all__ = ["PATIENCE", "NamedObject"]
+__all__ = ["DEFAULT_CALL_TIMEOUT_SECONDS", "NamedObject"]
 
-PATIENCE: Final = 15.0
-"""Seconds for which a call waits for a provider by default: one whose node was lost may be back."""
-LOOK: Final = 0.5
+DEFAULT_CALL_TIMEOUT_SECONDS: Final = 15.0
+"""How long a call waits for a provider by default. A provider whose node was lost may come back."""
+POLL_INTERVAL_SECONDS: Final = 0.5
 
 
 class NamedObject(HostObject_Server):
-    """The function or object of a name in the capability store.
+    """A proxy for the function or object with a given name in the capability store.
 
     Args:
-        store: the store.
-        name: the name.
-        number: gives the number of a call from its method, the hash of its arguments, and how often it was
-            made before.
-        patience: the seconds for which a call waits for a provider.
+        store: the capability store.
+        name: the object's name.
+        number: returns the idempotency key of a call from its method, the hash of its arguments, and how
+            often the same call was made before.
+        timeout: how long a call waits for a provider, in seconds.
     """
 
-    __slots__ = ("_made", "_name", "_number", "_patience", "_store")
+    __slots__ = ("_made", "_name", "_number", "_store", "_timeout")
 
     def __init__(
-        self, store: Store, name: str, number: Callable[[str, bytes, int], str], patience: float
+        self, store: Store, name: str, number: Callable[[str, bytes, int], str], timeout: float
     ) -> None:
-        self._patience = patience
+        self._timeout = timeout
         self._store = store
         self._name = name
         self._number = number
         self._made = Counter[tuple[str, bytes]]()
 
     async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
-        said = method, blake2b(arguments, digest_size=16).digest()
-        number = self._number(*said, self._made[said])
-        if number:  # a service makes calls without end, and would keep them all
-            self._made[said] += 1
-        found = await self._found()
+        signature = method, blake2b(arguments, digest_size=16).digest()
+        number = self._number(*signature, self._made[signature])
+        if number:  # only functions count calls: a service's counter would grow without bound
+            self._made[signature] += 1
+        found = await self._look_up()
         answer = await found.call(method=method, arguments=bytes(arguments), number=number)
         return {"result": bytes(answer.result), "raised": answer.raised, "message": answer.message}
 
-    async def _found(self) -> HostObject:
-        end = asyncio.get_running_loop().time() + self._patience
+    async def _look_up(self) -> HostObject:
+        end = asyncio.get_running_loop().time() + self._timeout
         while True:
             try:
                 return await self._store.get(self._name, HostObject)
             except (RemoteError, BrokenError) as error:
                 if asyncio.get_running_loop().time() > end:
-                    raise FailedError(f"nobody offers {self._name!r} now: {error}") from None
-            await asyncio.sleep(LOOK)
+                    raise FailedError(f"{self._name!r} has no provider: {error}") from None
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)

@@ -1,9 +1,10 @@
-"""The names that work holds, since it outlives its caller, and what they stand for on a node.
+"""Resolves the names in the stored arguments of work to resources of this node.
 
-network=True                            the requests and connections that the node grants to the account
-dirs={"/data": "kept"}                  a volume of the node
+network=True                            the HTTP and TCP access that the node grants to the account
+dirs={"/data": "photos"}                a volume of the node
 dirs={"/data": {"blob": CID}}           a blob
-capabilities={"shop": "cluster/shop"}   an object in the capability store, waited for `patience` seconds
+capabilities={"shop": "cluster/shop"}   an object in the capability store
+patience=15.0                           the stored name of `call_timeout`
 grants={"jobs": {"kind": "queue", …}}   a durable capability (`grants.py`)
 secrets={"TOKEN": "mail"}               an environment variable with the value of a secret
 secret_headers={HOST: {HEADER: "mail"}} a header with that value, which the program never sees
@@ -12,13 +13,13 @@ secret_headers={HOST: {HEADER: "mail"}} a header with that value, which the prog
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.client.remote import RemoteNode
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.outbound.grants import HTTP
-from wetware.work.node.named_objects import PATIENCE, NamedObject
+from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -26,9 +27,12 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Grant
     from wetware.schema.core_capnp import Session_Builder
     from wetware.services.blobs.client import Blobs
+    from wetware.serving.settings import Serve
     from wetware.work.core.quota import WorkQuota
 
-__all__ = ["AccountSession", "Accounts", "content_of", "resolved"]
+__all__ = ["AccountSession", "Accounts", "content_of", "probe_capacity", "resolved"]
+
+_EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 
 
 class Accounts(Protocol):
@@ -45,17 +49,26 @@ class Accounts(Protocol):
         """Return what the policy grants to an account."""
 
     def session(self, account: str) -> Session_Builder:
-        """The session that an account would be given now."""
+        """Return the session that an account would get now."""
 
     async def secret(self, account: str, name: str) -> str:
-        """The value of an account's secret."""
+        """Return the value of an account's secret."""
+
+    async def has_secret(self, account: str, name: str) -> bool:
+        """Return whether an account has a secret of this name."""
+
+    def may_serve(self, settings: Serve) -> bool:
+        """Return whether the node grants the address of a web application."""
+
+    def can_be_asked(self, account: str, person: str) -> bool:
+        """Return whether this node would show a function's question to the account called `person`."""
 
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
-        """The HTTP of an account, with secret headers by host."""
+        """Return an account's HTTP capability, with secret headers by host."""
 
 
 class AccountSession(RemoteNode):
-    """The session of an account on the node that does its work, with what no client is given: its secrets."""
+    """An account's session on the node that runs its work. Unlike a client's, it can read the secrets."""
 
     max_output: int | None = None
     """The policy's limit on the output of a process, which `run` stays within."""
@@ -71,14 +84,14 @@ async def resolved(
     spec: Mapping[str, Any],
     number: Callable[[str, str, bytes, int], str] = lambda *_: "",
 ) -> dict[str, Any]:
-    """The arguments of a start on a node. Raises `WetwareError` where the account has been granted less.
+    """Return the spawn arguments on this node. Raises `WetwareError` if the account lacks a resource.
 
-    `number` gives the number of a call of an object: from its name, and as for `NamedObject`.
+    `number` returns the idempotency key of a call, from the object's name and the arguments of `NamedObject`.
     """
     found = {**spec}
-    patience = found.pop("patience", PATIENCE)
+    timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)
     held: dict[str, Any] = {
-        variable: NamedObject(node.cap_store, name, partial(number, name), patience)
+        variable: NamedObject(node.cap_store, name, partial(number, name), timeout)
         for variable, name in (found.pop("capabilities", None) or {}).items()
     }
     if grants := found.pop("grants", None):
@@ -98,6 +111,12 @@ async def resolved(
     return found
 
 
+async def probe_capacity(node: RemoteNode, spec: Mapping[str, Any]) -> None:
+    """Run an empty program with the limits in `spec`. Raises `LimitError` if the node has no capacity."""
+    options: dict[str, Any] = {name: spec[name] for name in ("limits", "isolation") if spec.get(name)}
+    await (await node.spawn(_EMPTY_PROGRAM, name="probe", **options)).monitor()
+
+
 async def _values(node: AccountSession, names: Mapping[str, str]) -> dict[str, str]:
     return {key: await node.secret(name) for key, name in names.items()}
 
@@ -109,6 +128,6 @@ async def _volume(node: RemoteNode, given: Any) -> Any:
 
 
 async def content_of(blob: str, blobs: Blobs) -> bytes:
-    """The content of a blob that is a file, which a node gets from its cluster."""
+    """Return the content of a single-file blob, fetching it from the cluster if needed."""
     await blobs.fetch(blob)
     return await blobs.read(blob)

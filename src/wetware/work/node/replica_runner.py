@@ -1,15 +1,13 @@
-"""Runs copies of services on a node.
+"""Runs the replicas of services on a node.
 
-Rules that hold here:
+`work/core/replicas.py` decides the steps of an update. Invariants:
 
-1. A copy runs only while its record says that this node holds it, in this run. Where the store has not been
-   reached for the time of a lease, the copy is ended: another node may have it by then
-   (test_never_too_many_and_not_too_few_for_long).
-2. What the holder of a copy decides is said in `work/core/replicas.py`.
-3. Each run has a number, larger than that of all runs of the copy before it. The program finds it as
-   `WW_FENCE`, and can give it to others, which refuse smaller ones than they have seen.
+1. A replica runs only while its record names this node and this run. If the store is unreachable for a whole
+   lease period, the replica is stopped, since another node may have claimed it.
+2. Each run has a fencing token that is higher than those of all earlier runs of the replica. The program
+   reads it from `WW_FENCE`, and can pass it to systems that reject stale tokens.
 
-The named tests are in `tests/work/test_services_simulation.py`.
+Tests: `tests/work/test_services_simulation.py`.
 """
 
 from __future__ import annotations
@@ -29,7 +27,6 @@ from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
 from wetware.serving.settings import GRACE, Serve
-from wetware.spawn.spec import SERVE
 from wetware.work.core.replicas import (
     COPY,
     PLACEMENT,
@@ -46,9 +43,9 @@ from wetware.work.core.replicas import (
     twin_of,
 )
 from wetware.work.core.schedule import Bounds
-from wetware.work.core.waiting import RefusedError
+from wetware.work.core.waiting import RefusedError, StartError, classify
 from wetware.work.node.last_output import last_output
-from wetware.work.node.names import content_of, resolved
+from wetware.work.node.names import content_of, probe_capacity, resolved
 from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.task_runner import TaskRunner
 
@@ -64,27 +61,27 @@ if TYPE_CHECKING:
 
 __all__ = ["CopyRunner"]
 
-ROOM: Final = 1000
-"""The most copies on a node; their memory is bounded by the node's own limits."""
-PATIENCE: Final = 0.8
-LASTS: Final = 2.0
-"""Seconds after which a program that answers no requests counts as ready."""
-READY: Final = 60.0
-"""Seconds in which a copy has to be ready."""
-SAID: Final = 4000
-"""Bytes of its last output that the record of a copy has."""
+MAX_REPLICAS_PER_NODE: Final = 1000
+"""The maximum number of replicas on a node. The node's own limits bound their memory."""
+SPREAD_DELAY_SECONDS: Final = 0.8
+MIN_READY_SECONDS: Final = 2.0
+"""How long a program that serves no HTTP has to run before it counts as ready."""
+READY_TIMEOUT_SECONDS: Final = 60.0
+"""How long a replica may take to become ready."""
+MAX_OUTPUT_BYTES: Final = 4000
+"""The size of the output tail in a replica's record."""
 
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
 class CopyRunner(TaskRunner[Copy]):
-    """Runs copies of services on one node.
+    """Runs the replicas of services on one node.
 
     Args:
         worker: see `TaskRunner`.
-        session: the session of an account on this node.
-        me: what this node publishes of itself.
+        session: returns the session of an account on this node.
+        me: returns this node's attributes for placement conditions.
     """
 
     kind: ClassVar[str] = COPY
@@ -94,7 +91,7 @@ class CopyRunner(TaskRunner[Copy]):
     def __init__(
         self, worker: Worker, session: Callable[[str], AccountSession], me: Callable[[], Candidate]
     ) -> None:
-        super().__init__(worker, ROOM)
+        super().__init__(worker, MAX_REPLICAS_PER_NODE)
         self._session = session
         self._me = me
         self._known: defaultdict[str, KnownService] = defaultdict(KnownService)
@@ -103,17 +100,17 @@ class CopyRunner(TaskRunner[Copy]):
         self._changed = asyncio.Event()
         self._programs: dict[tuple[str, int], ProgramSource] = {}
 
-    # --- what the store tells
+    # --- changes in the store
     def forget(self) -> None:
         super().forget()
         self._known.clear()
         self._complete = False
 
-    def told_all(self) -> None:
+    def on_synced(self) -> None:
         self._complete = True
-        self._tell(*self._known)
+        self._notify(*self._known)
 
-    def _tell(self, *queues: str) -> None:
+    def _notify(self, *queues: str) -> None:
         changed, self._changed = self._changed, asyncio.Event()
         changed.set()
         for queue in queues:
@@ -140,27 +137,28 @@ class CopyRunner(TaskRunner[Copy]):
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
 
     async def _refusal(self, queue: str, version: Version) -> str:
-        """Return why this node cannot run a version; empty if it has all that the version names."""
+        """Return why this node cannot run a version; empty if it has every resource that it needs."""
         try:
             if self._unmet(version):
                 return f"it needs a node where {' and '.join(version.where)}"
-            account = queue.split("/")[1]
-            if self.worker.admission is not None:
-                self.worker.admission.check(account, version.spec)
-            node = self._session(account)
-            if version.spec.get("serve"):
-                node.capability(SERVE)  # raises if it is not granted
-            await resolved(node, version.spec)
+            if refusal := await self._policy_refusal(queue, version):
+                return refusal
+            await resolved(self._session(queue.split("/")[1]), version.spec)
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
         return ""
 
-    def told(self, place: Place, value: bytes | None, version: int) -> None:
+    async def _policy_refusal(self, queue: str, version: Version) -> str:
+        admission = self.worker.admission
+        return "" if admission is None else await admission.refusal(queue.split("/")[1], version.spec)
+
+    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
         known = self._known[place.queue]
         if place.kind == SERVICE:
             known.service, known.revision = None if value is None else Service.read(value), version
             for slot in known.copies:
-                self.end_hold(place._replace(kind=COPY, key=str(slot)))  # it may be for another version
+                # the obstacle may belong to an earlier version
+                self.end_hold(place._replace(kind=COPY, key=str(slot)))
                 self._skip_backoff(place._replace(kind=COPY, key=str(slot)))
         elif place.kind == PLACEMENT:
             known.placement = None if value is None else Placement.read(value)
@@ -171,8 +169,8 @@ class CopyRunner(TaskRunner[Copy]):
             known.versions[place.number] = Version.read(value)
         wanted = None if known.service is None else known.versions.get(known.service.version)
         fits = wanted is not None and not self._unmet(wanted)
-        self.schedule.use(place.queue, Bounds(patience=PATIENCE) if fits else None)
-        self._tell(place.queue)
+        self.schedule.use(place.queue, Bounds(spread_delay=SPREAD_DELAY_SECONDS) if fits else None)
+        self._notify(place.queue)
 
     def _skip_backoff(self, place: Place) -> None:
         """Make a failing replica due at once if the service has another version, which may fix it."""
@@ -181,24 +179,27 @@ class CopyRunner(TaskRunner[Copy]):
         if known.service is not None and copy.due and copy.version != known.service.version:
             self.schedule.put(place, replace(copy, due=0.0), version)
 
-    def told_of_task(self, place: Place, task: Copy | None, version: int) -> None:
+    def on_task(self, place: Place, task: Copy | None, version: int) -> None:
         copies = self._known[place.queue].copies
         if task is None:
             copies.pop(place.number, None)
         else:
             copies[place.number] = task, version
-        super().told_of_task(place, task, version)
+        super().on_task(place, task, version)
         if task is not None:
             self._skip_backoff(place)
-        self._tell(place.queue)
+        self._notify(place.queue)
 
-    # --- what is done
+    # --- running
     async def check_task(self, place: Place, task: Copy) -> None:
-        # A start that fails rolls the update back, although another node may accept the version.
+        # Check before the claim: a failed start would roll an update back although another node may accept
+        # it.
         known = self._known[place.queue]
         service = known.service
-        wanted = known.versions.get(service.version) if service and service.before else None
-        if wanted is not None and (refusal := await self._refusal(place.queue, wanted)):
+        if service is None or (wanted := known.versions.get(service.version)) is None:
+            return
+        check = self._refusal if service.before else self._policy_refusal
+        if refusal := await check(place.queue, wanted):
             raise RefusedError(refusal)
 
     def claim(self, place: Place, task: Copy) -> tuple[dict[str, bytes], list[str]]:
@@ -210,16 +211,22 @@ class CopyRunner(TaskRunner[Copy]):
         return super().claimed(task.free())
 
     async def give_up(self, choice: Choice, task: Copy) -> None:
-        """A copy may be begun any number of times."""
+        """Do nothing: a replica has no limit on its attempts."""
 
     async def do(self, place: Place, task: Copy, version: int) -> None:
-        began = asyncio.get_running_loop().time()
+        started_at = asyncio.get_running_loop().time()
         try:
             process = await self._start(place, task, version)
-        except NodeLostError:  # this node is stopping: the copy is another's
+        except NodeLostError:  # this node is stopping, and another one takes over the replica
             return
         except WetwareError as error:
-            await self._end(place, version, str(error), "", 0.0)
+            service = self._known[place.queue].service
+            # During an update, any failed start counts: that is what rolls the update back.
+            if classify(error) is StartError.INVALID or (service is not None and service.before):
+                await self._end(place, version, str(error), "", 0.0)
+            else:
+                self.hold(place, error, partial(self._rehearse, place, task))
+                await self._rewrite(place, version, Copy.free)
             return
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
             _log.exception("%s could not be started", place)
@@ -230,48 +237,59 @@ class CopyRunner(TaskRunner[Copy]):
         ready = asyncio.ensure_future(self._ready(process))
         cut_off = asyncio.ensure_future(self.worker.cut_off.wait())
         try:
-            why = await self._follow(place, version, process, end, ready, cut_off)
+            why = await self._supervise(place, version, process, end, ready, cut_off)
         finally:
             for watch in (end, ready, cut_off):
                 watch.cancel()
-            with contextlib.suppress(WetwareError):  # the node is stopping, and ends it
+            with contextlib.suppress(WetwareError):  # the node is stopping, which also ends the process
                 await process.kill()
         if why:
-            lasted = asyncio.get_running_loop().time() - began
-            await self._end(place, version, why, await last_output(process, SAID // 2), lasted)
+            lasted = asyncio.get_running_loop().time() - started_at
+            await self._end(place, version, why, await last_output(process, MAX_OUTPUT_BYTES // 2), lasted)
 
     async def _start(self, place: Place, task: Copy, run: int) -> RemoteProcess:
-        """Start the process of a copy. Errors as `RemoteNode.spawn`."""
-        node = self._session(place.account)
-        version = self._known[place.queue].versions.get(task.version)
-        if version is None:
-            raise LocalError(f"version {task.version} of the service is not there")
-        key = place.queue, task.version
-        if key not in self._programs:
-            content = version.source
-            if version.blob:
-                content = await content_of(version.blob, blobs_of(node.session))
-            self._programs[key] = ProgramSource(content)
-        spec = await resolved(node, version.spec)
+        """Start the process of a replica. Raises the errors of `RemoteNode.spawn`."""
+        node, version, program, spec = await self._prepare(place, task)
         if serve := spec.pop("serve", None):
             spec["serve"] = Serve(**serve)
         numbers = {"WW_SERVICE": place.name, "WW_COPY": str(replica_of(place.number)), "WW_FENCE": str(run)}
         spec["env"] = {**(spec.get("env") or {}), **numbers}
         return await node.spawn(
-            self._programs[key], name=version.name, detached=True, stdout="capture", stderr="capture", **spec
+            program, name=version.name, detached=True, stdout="capture", stderr="capture", **spec
         )
+
+    async def _prepare(
+        self, place: Place, task: Copy
+    ) -> tuple[AccountSession, Version, ProgramSource, dict[str, Any]]:
+        """Return the account's session, and the replica's version, program and spawn arguments."""
+        node = self._session(place.account)
+        version = self._known[place.queue].versions.get(task.version)
+        if version is None:
+            raise LocalError(f"version {task.version} of the service does not exist")
+        key = place.queue, task.version
+        if (program := self._programs.get(key)) is None:
+            content = version.source
+            if version.blob:
+                content = await content_of(version.blob, blobs_of(node.session))
+            program = self._programs[key] = ProgramSource(content)
+        return node, version, program, await resolved(node, version.spec)
+
+    async def _rehearse(self, place: Place, task: Copy) -> None:
+        """Go through the start of a held replica without running its program. Raises what the start would."""
+        node, _, _, spec = await self._prepare(place, task)
+        await probe_capacity(node, spec)
 
     @staticmethod
     async def _ready(process: RemoteProcess) -> str:
-        """The address of a copy, once it is ready."""
+        """Wait until a replica is ready, and return its address."""
         if process.site is None:
-            await asyncio.sleep(LASTS)
+            await asyncio.sleep(MIN_READY_SECONDS)
             return ""
-        async with asyncio.timeout(READY):
+        async with asyncio.timeout(READY_TIMEOUT_SECONDS):
             await process.site.ready()
         return await process.site.address()
 
-    async def _follow(
+    async def _supervise(
         self,
         place: Place,
         run: int,
@@ -280,7 +298,7 @@ class CopyRunner(TaskRunner[Copy]):
         ready: asyncio.Future[str],
         cut_off: asyncio.Future[Any],
     ) -> str:
-        """Do what the records ask for until the copy is over here; returns why it has failed, if it has."""
+        """Supervise a replica until it stops on this node. Return why it failed; empty if it did not."""
         while True:
             changed = self._changed
             if end.done():
@@ -290,8 +308,8 @@ class CopyRunner(TaskRunner[Copy]):
                 await self._rewrite(place, run, Copy.free)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
-                return f"it was not ready after {READY:g} s"
-            if self._complete and await self._obey(place, run, process, ready):
+                return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
+            if self._complete and await self._reconcile(place, run, process, ready):
                 return ""
             waiting = asyncio.ensure_future(changed.wait())
             pending = [each for each in (end, ready, cut_off) if not each.done()]
@@ -300,8 +318,10 @@ class CopyRunner(TaskRunner[Copy]):
             finally:
                 waiting.cancel()
 
-    async def _obey(self, place: Place, run: int, process: RemoteProcess, ready: asyncio.Future[str]) -> bool:
-        """Do what the records ask of a copy that runs; whether it is over here."""
+    async def _reconcile(
+        self, place: Place, run: int, process: RemoteProcess, ready: asyncio.Future[str]
+    ) -> bool:
+        """Apply the records to a running replica. Return True if it has to stop on this node."""
         known = self._known[place.queue]
         copy, version = known.copies.get(place.number, (None, 0))
         if copy is None or known.service is None:
@@ -341,7 +361,7 @@ class CopyRunner(TaskRunner[Copy]):
                 return
 
     async def _settle(self, queue: str) -> None:
-        """Write that an update is over."""
+        """Record that an update is complete."""
         found = await self.worker.read(f"{queue}{SERVICE}")
         if found is not None and (service := Service.read(found.value)) == self._known[queue].service:
             old = [
@@ -352,16 +372,18 @@ class CopyRunner(TaskRunner[Copy]):
             await self.worker.write({found.key: found.version}, {found.key: settled}, old)
 
     async def _rewrite(self, place: Place, run: int, change: Callable[[Copy], Copy]) -> None:
-        """Change the record of a copy, if it is still this run's."""
+        """Change the record of a replica, if it still belongs to this run."""
         while (found := await self.worker.read(str(place))) is not None:
             copy = Copy.read(found.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
-            if await self.worker.write({found.key: found.version}, {found.key: change(copy).content()}):
+            if await self.worker.write_when_possible(
+                {found.key: found.version}, {found.key: change(copy).content()}
+            ):
                 return
 
     async def _end(self, place: Place, run: int, why: str, said: str, lasted: float) -> None:
-        """Write that a copy has ended by itself, or could not start."""
+        """Record that a replica exited or failed to start."""
         at = f"{place.queue}{SERVICE}"
         while True:
             found, of_service = await self.worker.read(str(place)), await self.worker.read(at)
@@ -370,19 +392,19 @@ class CopyRunner(TaskRunner[Copy]):
             copy, service = Copy.read(found.value), Service.read(of_service.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
-            after, then = ended(service, copy, why, said, time.time(), lasted)
+            after, updated = ended(service, copy, why, said, time.time(), lasted)
             expect, put = {found.key: found.version}, {found.key: after.content()}
-            if then != service:
+            if updated != service:
                 if said.strip() and twin_of(place.number) in self._known[place.queue].copies:
                     # This record is about to be deleted as surplus, and its output with it.
-                    then = replace(then, trouble=f"{then.trouble} ({said.strip().splitlines()[-1]})")
-                expect[at], put[at] = of_service.version, then.content()
-            if await self.worker.write(expect, put):
+                    updated = replace(updated, trouble=f"{updated.trouble} ({said.strip().splitlines()[-1]})")
+                expect[at], put[at] = of_service.version, updated.content()
+            if await self.worker.write_when_possible(expect, put):
                 return
 
 
 async def _drain(process: RemoteProcess) -> None:
-    """Have a copy answer the requests that it has begun; its caller ends it."""
+    """Let a replica finish its requests in progress. The caller then kills it."""
     if process.site is not None:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(GRACE + 1):

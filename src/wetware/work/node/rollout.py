@@ -1,7 +1,7 @@
-"""A node's part in the updates of services: it accepts successors, and rolls back what no node accepts.
+"""A node's part in rolling updates: it accepts successors, and rolls back an update that no node accepts.
 
-Every node does this for every service that is being updated, also if it holds none of its replicas: the
-replica that cannot be placed has no holder that could give up.
+Every node does this for every service that is being updated, even if it runs none of its replicas: a replica
+that cannot be placed has no holder that could give up.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class Rollout:
             await self._worker.write(expect, {}, [f"{self._queue}{COPY}{extra}"])
             return
         wanted, accepted = known.versions.get(service.version), known.placement
-        if wanted is None:  # of a later version of wetware, whose nodes decide
+        if wanted is None:  # a later version of wetware wrote it, so its nodes decide
             return
         slot = next_to_replace(service, replicas)
         if slot is None:
@@ -142,7 +142,7 @@ class Rollout:
                 await self._worker.write(expect, {key: rolled_back(service, why).content()})
 
     async def _without_node(self, service: Service, replicas: dict[int, Copy]) -> int | None:
-        """Return the slot of a new replica that no living node holds."""
+        """Return the slot of an updated replica that no live node holds."""
         for slot, copy in replicas.items():
             waits = copy.version == service.version and not copy.ready
             if waits and (not copy.holder or await self._worker.read(f"{HOLDERS}{copy.holder}") is None):

@@ -1,4 +1,4 @@
-"""All kinds of tasks that a node does for its cluster."""
+"""Creates a node's job worker, with one runner for each kind of task."""
 
 from __future__ import annotations
 
@@ -33,14 +33,14 @@ async def do_work(
     admission: Admission,
     sessions: SessionStore,
 ) -> None:
-    """Do the work of a cluster on a node until cancelled.
+    """Run the cluster's work on this node until cancelled.
 
     Args:
-        service: the node's store.
+        service: the node's key-value store.
         accounts: the rights of accounts on the node.
-        me: gives what the node has published of itself last.
+        me: returns the node's latest heartbeat.
         admission: decides whose work may start on the node.
-        sessions: the saved sessions of the node.
+        sessions: the node's saved sessions.
     """
     session_of = admission.session
 

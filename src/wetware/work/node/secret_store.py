@@ -1,17 +1,17 @@
-"""The secrets of accounts, which nodes keep encrypted and give to work by name.
+"""Stores the secrets of accounts encrypted, and provides them to work by name.
 
-    secret/ACCOUNT/NAME     the CID of the blob that has the encrypted value, and the key of that blob
+    secret/ACCOUNT/NAME     the CID of the blob with the encrypted value, and that blob's key
 
-Rules that hold here:
+Invariants:
 
-1. A value is never in the store, and so in no log, snapshot or etcd. It is a blob, encrypted under a key of
-   its own (envelope encryption), which as many nodes keep as vote (test_no_disk_has_the_value).
-2. Where the cluster has a key, the blob's key is sealed with it: a data directory alone opens no secret.
-   When another cluster key comes into use, each value is encrypted under a new key and its old blob is
-   deleted: old log entries still contain the old key (test_a_rotation).
-3. No handle reaches these records but those of nodes, and no call returns a value.
+1. A value never enters the key-value store, so it is in no log, snapshot or etcd. It is a blob, encrypted
+   under its own key (envelope encryption) and replicated to as many nodes as the store has voters.
+2. If the cluster has a key, the blob's key is sealed with it, so a data directory alone reveals no secret.
+   When the cluster key is rotated, each value is encrypted under a new key and its old blob is deleted,
+   because old log entries still contain the old key.
+3. Only nodes can read these records, and no call returns a value.
 
-The named tests are in `tests/work/test_work_secrets.py`.
+Tests: `tests/work/test_work_secrets.py`.
 """
 
 from __future__ import annotations
@@ -44,14 +44,13 @@ if TYPE_CHECKING:
 __all__ = ["SECRETS", "KeptSecrets", "check_name"]
 
 SECRETS: Final = "secrets"
-"""The name of an account's secrets in sessions and policies."""
+"""The name of the grant, and of the session's capability, for an account's secrets."""
 RECORDS: Final = "secret/"
-MOST: Final = 256
-"""The most secrets of an account."""
-LARGEST: Final = 64 * 1024
-"""The most bytes of a value."""
-LOOK: Final = 1.0
-"""Seconds between two tries to seal the records anew."""
+MAX_SECRETS: Final = 256
+"""The maximum number of secrets of one account."""
+MAX_SECRET_BYTES: Final = 64 * 1024
+RETRY_DELAY_SECONDS: Final = 1.0
+"""The delay before a failed re-encryption is retried."""
 _NAME: Final = re.compile(r"[\w.-]{1,100}", re.ASCII)
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -63,8 +62,8 @@ class Envelope(Record):
 
     Attributes:
         blob: the CID of the encrypted value.
-        key: the key of the blob; sealed where `sealer` is not empty.
-        sealer: the id of the cluster key that has sealed it.
+        key: the blob's key; sealed if `sealer` is not empty.
+        sealer: the id of the cluster key that sealed it.
     """
 
     blob: str = ""
@@ -73,16 +72,19 @@ class Envelope(Record):
 
 
 def check_name(name: object) -> None:
-    """Raise `LocalError` for an invalid name. The message leaves it out: it may be a value, by mistake."""
+    """Raise `LocalError` for an invalid name.
+
+    The message omits it, since it may be a secret value by mistake.
+    """
     if not isinstance(name, str) or not _NAME.fullmatch(name):
-        raise LocalError("the name of a secret has up to 100 letters, digits, dots, hyphens and underscores")
+        raise LocalError("invalid secret name: use 1 to 100 letters, digits, dots, hyphens or underscores")
 
 
 class KeptSecrets:
-    """The secrets of all accounts, as one node reaches them.
+    """One node's access to the secrets of all accounts.
 
     Args:
-        service: the node's store.
+        service: the node's key-value store.
         blobs: the node's blobs.
         forget: deletes an account's blob on all nodes.
     """
@@ -101,27 +103,30 @@ class KeptSecrets:
         self._delayed: set[str] = set()  # the secrets whose failed rotation was logged
 
     def of(self, account: object) -> Secrets_Server:
-        """The capability of an account's secrets."""
+        """Return the capability for an account's secrets."""
         return _AccountSecrets(self, account)
 
     def records(self, account: object) -> Store:
-        """The records of an account, by the names of its secrets; refused once the account is revoked."""
+        """Return an account's records, keyed by secret name. Revoking the account revokes this handle."""
         return Store(self._service.own(f"{RECORDS}{account}/", account))
 
     async def set(self, account: object, name: str, value: str) -> None:
-        """Keep a secret. Raises `LocalError`, `LimitError`, and the errors of the store."""
+        """Store a secret. Raises `LocalError`, `LimitError`, and the errors of the store."""
         check_name(name)
         content, records = value.encode(), self.records(account)
-        if len(content) > LARGEST:
+        if len(content) > MAX_SECRET_BYTES:
             raise LimitError(
-                f"a secret has at most {LARGEST} bytes, and this one {len(content)}",
+                f"the secret is too large: {len(content)} bytes (maximum {MAX_SECRET_BYTES})",
                 limit="secret",
                 used=len(content),
-                allowed=LARGEST,
+                allowed=MAX_SECRET_BYTES,
             )
-        if len([item async for item in records.items() if item.key != name]) >= MOST:
+        if len([item async for item in records.items() if item.key != name]) >= MAX_SECRETS:
             raise LimitError(
-                f"an account has at most {MOST} secrets: remove some", limit=SECRETS, used=MOST, allowed=MOST
+                f"too many secrets (maximum {MAX_SECRETS} per account): remove some",
+                limit=SECRETS,
+                used=MAX_SECRETS,
+                allowed=MAX_SECRETS,
             )
         old = await records.get(name)
         envelope = await self._encrypt(str(account), name, content)
@@ -136,7 +141,10 @@ class KeptSecrets:
         await self._delete_blob(str(account), old)
 
     async def value(self, account: object, name: str) -> str:
-        """The value of a secret. Raises `RemoteError` where there is none, or this node cannot open it."""
+        """Return a secret's value.
+
+        Raises `RemoteError` if it does not exist or this node cannot decrypt it.
+        """
         records = self.records(account)
         found = await records.get(name)
         while found is not None:
@@ -151,7 +159,7 @@ class KeptSecrets:
                 tried, found = found, await records.get(name)
                 if found == tried:  # otherwise the secret was replaced meanwhile, and its blob deleted
                     raise
-        raise RemoteError(f"there is no secret {name!r}: `ww secret set {name}` keeps one")
+        raise RemoteError(f"there is no secret {name!r}: set it with `ww secret set {name}`")
 
     def _blobs_of(self, account: str) -> Blobs:
         # `shared`, because nodes of earlier versions do not report who holds a blob
@@ -196,19 +204,23 @@ class KeptSecrets:
         )
         return [warning] if missing else []
 
-    # --- the cluster's keys
+    # --- key rotation
     def use_ring(self, ring: KeyRing | None) -> None:
-        """Seal with the first of these keys from now on; None: the cluster has no key."""
+        """Seal with the first of these keys from now on. None means that the cluster has no key."""
         if ring is None:
             self._ring = None
             return
-        # Earlier keys go on to open: the old key may be dropped before all records are sealed anew.
+        # Keep the earlier keys for decryption: the old key may be dropped before all records are
+        # re-encrypted.
         earlier = () if self._ring is None else self._ring.keys
         self._ring = KeyRing([*ring.keys, *(key for key in earlier if key not in ring.keys)])
         self._rotated.set()
 
     async def follow_rotations(self, has_store: Callable[[], bool]) -> None:
-        """Seal the records anew after each `use_ring`, until cancelled. To ask a store would found one."""
+        """Re-encrypt the secrets after each `use_ring`, until cancelled.
+
+        Without `has_store`, a read would create a store.
+        """
         while True:
             await self._rotated.wait()
             if has_store():
@@ -217,18 +229,18 @@ class KeptSecrets:
                     await self._seal_all()
                     continue
                 except WetwareError as error:
-                    _log.debug("secrets could not be sealed anew yet: %s", error)
+                    _log.debug("cannot re-encrypt the secrets yet: %s", error)
                     self._rotated.set()
-            await asyncio.sleep(LOOK)
+            await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def _seal_all(self) -> None:
-        """Encrypt all secrets again that the key in use has not sealed. Raises if a retry is needed."""
+        """Re-encrypt all secrets that the current key has not sealed. Raises if a retry is needed."""
         records, failure = Store(self._service.own(RECORDS)), None
         async for item in records.items():
             try:
                 await self._encrypt_again(records, item)
             except (LocalError, SealError) as error:
-                _log.warning("the secret %s cannot be opened here: %s", item.key, error)
+                _log.warning("the secret %s cannot be decrypted on this node: %s", item.key, error)
             except WetwareError as error:  # one missing blob must not leave the later secrets on the old key
                 if item.key not in self._delayed:
                     _log.warning("the secret %s still needs the old cluster key: %s", item.key, error)
@@ -265,28 +277,31 @@ class KeptSecrets:
 
 
 def _purpose(place: str) -> str:
-    """The purpose of a secret's seals: a record that is copied to another account or name does not open."""
+    """Return the context of a secret's encryption.
+
+    A record copied to another account or name fails to decrypt.
+    """
     return f"secret {place}"
 
 
 class _AccountSecrets(Secrets_Server):
     """The secrets of one account."""
 
-    __slots__ = ("_account", "_kept", "_records")
+    __slots__ = ("_account", "_records", "_secrets")
 
-    def __init__(self, kept: KeptSecrets, account: object) -> None:
-        self._kept = kept
+    def __init__(self, secrets: KeptSecrets, account: object) -> None:
+        self._secrets = secrets
         self._account = account
-        self._records = kept.records(account)  # made now, so that a later revocation finds the handle
+        self._records = secrets.records(account)  # made now, so that a later revocation finds the handle
 
     async def set(self, *, name: str, value: str, context: Any) -> None:
-        await self._records.revision()  # which refuses a revoked account
-        await self._kept.set(self._account, name, value)
+        await self._records.revision()  # raises if the account was revoked
+        await self._secrets.set(self._account, name, value)
 
     async def list(self, *, context: Any) -> Any:
         return {"names": [item.key async for item in self._records.items()]}
 
     async def remove(self, *, name: str, context: Any) -> None:
         check_name(name)
-        await self._records.revision()  # which refuses a revoked account
-        await self._kept.remove(self._account, name)
+        await self._records.revision()  # raises if the account was revoked
+        await self._secrets.remove(self._account, name)

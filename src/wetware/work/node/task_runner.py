@@ -1,10 +1,12 @@
-"""The runner of one kind of task on a node: the part that all kinds have in common.
+"""The base class for the runners of jobs, replicas, functions and timers.
 
-A task that this node cannot start is *held*: the node leaves it to others, and stores once why it waits.
+A task that this node cannot start is *held*: the node leaves it to other nodes, and stores once why it waits.
 
 1. `check_queue` and `check_task` run before the claim. If they raise, the task's record is not touched.
 2. If a start fails after the claim, `do` asks `classify` whether the task fails. If not, it calls `hold` and
-   writes the task back. It calls `started` once a start has succeeded.
+   releases the claim. The task is claimed again only after a probe has succeeded, so waiting causes no
+   writes.
+3. `do` calls `started` once a start has succeeded.
 """
 
 from __future__ import annotations
@@ -26,11 +28,13 @@ from wetware.work.core.waiting import StartError, Waiting, classify
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from wetware.work.core.records import Place
     from wetware.work.core.schedule import Choice
     from wetware.work.node.worker import Worker
+
+    Probe = Callable[[], Awaitable[None]]
 
 __all__ = ["Claim", "TaskRunner"]
 
@@ -41,11 +45,12 @@ _log: Final = logging.getLogger("wetware.jobs")
 FIRST_HOLD_SECONDS: Final = 1.0
 MAX_HOLD_SECONDS: Final = 60.0
 MAX_REASON_LENGTH: Final = 1000
+MAX_CONCURRENT_PROBES: Final = 4
 
 
 @dataclass(slots=True)
 class _Hold:
-    """Work that this node does not start: since when, until when, and how often it has tried."""
+    """A task or queue that this node does not start for now, with its backoff and its probe."""
 
     since: float
     until: float = 0.0
@@ -53,6 +58,8 @@ class _Hold:
     reason: str = ""
     busy: bool = False
     refused_queue: bool = False
+    probe: Probe | None = None
+    probing: asyncio.Task[None] | None = None
 
 
 class Claim(NamedTuple):
@@ -66,17 +73,17 @@ class TaskRunner(ABC, Generic[T]):
     """Runs the tasks of one kind on a node.
 
     Args:
-        worker: the node's part in the work, which claims tasks for this.
-        room: the most tasks at a time.
+        worker: the node's job worker, which claims tasks for this runner.
+        room: the maximum number of concurrent tasks.
 
     Attributes:
-        kind: what their keys begin with.
-        follows: the other kinds of records that `told` is called with.
-        record: the class of their records.
-        schedule: chooses among them.
-        claiming: those that are being claimed.
-        running: those that run, by place and by the number of the run.
-        news: set when there may be something to begin.
+        kind: the key prefix of the tasks.
+        follows: the other kinds of records, whose changes are passed to `on_record`.
+        record: the class of the tasks' records.
+        schedule: the scheduler that chooses among the tasks.
+        claiming: the tasks that are being claimed.
+        running: the running tasks, by place and fencing token.
+        wakeup: set when there may be a task to start.
     """
 
     kind: ClassVar[str]
@@ -88,21 +95,22 @@ class TaskRunner(ABC, Generic[T]):
         self.schedule = Schedule()
         self.claiming: set[Place] = set()
         self.running: dict[tuple[Place, int], asyncio.Task[None]] = {}
-        self.news = asyncio.Event()
-        self._room = room
+        self.wakeup = asyncio.Event()
+        self._slots = room
         self._holds: dict[Place, _Hold] = {}
+        self._probe_slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
         self._load = CpuLoad()
 
     @property
-    def room_left(self) -> int:
-        """The number of tasks that can be begun now."""
-        return self._room - len(self.running) - len(self.claiming)
+    def free_slots(self) -> int:
+        """The number of tasks that can start now."""
+        return self._slots - len(self.running) - len(self.claiming)
 
-    def spare_room(self) -> Callable[[str], int]:
-        """Return a function that gives the number of tasks that an account may start although room is full.
+    def spare_slots(self) -> Callable[[str], int]:
+        """Return a function that gives how many tasks an account may start although no slot is free.
 
-        Tasks of one account that sleep would otherwise block all others. An account always gets an equal
-        share of the room, and all of it while the node has idle CPU.
+        Sleeping tasks of one account would otherwise block all other accounts. An account always gets an
+        equal share of the slots, and a full set of its own while the node has idle CPU.
         """
         active = Counter(place.account for place in (*(place for place, _ in self.running), *self.claiming))
 
@@ -110,24 +118,24 @@ class TaskRunner(ABC, Generic[T]):
             others = len(active) - (account in active)
             if not others:
                 return 0
-            share = self._room if self._load.is_idle() else max(1, self._room // (others + 1))
+            share = self._slots if self._load.is_idle() else max(1, self._slots // (others + 1))
             return share - active[account]
 
         return spare
 
     @property
     def finishing(self) -> list[asyncio.Task[None]]:
-        """The runs that a node that stops waits for."""
+        """The runs that a graceful shutdown waits for."""
         return []
 
-    # --- work that waits
+    # --- held work
     def check_queue(self, queue: str) -> None:
         """Raise `RefusedError` if this node starts no task of a queue."""
         if self.worker.admission is not None:
             self.worker.admission.recent_session(queue.split("/")[1])
 
     async def check_task(self, place: Place, task: T) -> None:
-        """Raise `WetwareError` if this node is not to claim a task now."""
+        """Raise `WetwareError` if this node should not claim a task now."""
 
     def admits(self, target: Place) -> bool:
         """Return whether `check_queue` accepts the queue of a place, and hold the queue if not."""
@@ -142,10 +150,14 @@ class TaskRunner(ABC, Generic[T]):
             self.end_hold(target)
         return True
 
-    def hold(self, target: Place, error: Exception) -> None:
-        """Leave a task, or with an empty key its whole queue, to other nodes for a time, and store why."""
+    def hold(self, target: Place, error: Exception, probe: Probe | None = None) -> None:
+        """Leave a task, or for an empty key its whole queue, to other nodes for a while, and store why.
+
+        `probe` raises while the obstacle persists. It must neither run the task nor write to the store.
+        """
         now = time.time()
         hold = self._holds.setdefault(target, _Hold(now))
+        hold.probe = probe
         if hold.until <= now:  # tasks that were claimed together fail together, which counts once
             hold.until = now + exponential(hold.count, FIRST_HOLD_SECONDS, MAX_HOLD_SECONDS)
             hold.count += 1
@@ -160,13 +172,15 @@ class TaskRunner(ABC, Generic[T]):
 
     def end_hold(self, target: Place) -> None:
         """Forget that a task or a queue was held."""
-        if self._holds.pop(target, None) is not None:
+        if (hold := self._holds.pop(target, None)) is not None:
+            if hold.probing is not None:
+                hold.probing.cancel()
             self.worker.note(target, None)
             self.schedule.resume(target, time.time())
-            self.news.set()
+            self.wakeup.set()
 
     def started(self, place: Place) -> None:
-        """Note that a task has started, so that neither it nor its queue is said to wait."""
+        """Note that a task has started, so that neither it nor its queue is reported as waiting."""
         self.end_hold(place)
         queue = place._replace(key="")
         if queue in self._holds and self._holds[queue].until <= time.time():
@@ -177,7 +191,7 @@ class TaskRunner(ABC, Generic[T]):
         return self.schedule.has(target)
 
     def review_holds(self, *, freed: bool = False) -> None:
-        """Resume held work whose time has come; with `freed`, also work that only lacked capacity."""
+        """Retry held work whose backoff has elapsed; with `freed`, also work that only lacked capacity."""
         now = time.time()
         for target, hold in list(self._holds.items()):
             if not (self.has_queue(target) if hold.refused_queue else self.schedule.has(target)):
@@ -187,94 +201,117 @@ class TaskRunner(ABC, Generic[T]):
                     self.admits(target)
             elif hold.until and (hold.until <= now or (freed and hold.busy)):
                 hold.until = 0.0
-                self.schedule.resume(target, now)
-                self.news.set()
+                if hold.probe is None:
+                    self._release(target, hold)
+                elif hold.probing is None or hold.probing.done():
+                    hold.probing = asyncio.create_task(
+                        self._probe(target, hold, hold.probe), name=f"probe of {target}"
+                    )
 
-    # --- what the store tells
+    def _release(self, target: Place, hold: _Hold) -> None:
+        hold.until = 0.0
+        self.schedule.resume(target, time.time())
+        self.wakeup.set()
+
+    async def _probe(self, target: Place, hold: _Hold, probe: Probe) -> None:
+        """Resume held work if its obstacle is gone. Claiming it to find out would cost two writes."""
+        try:
+            async with self._probe_slots:
+                await probe()
+        except Exception as error:  # noqa: BLE001 - or the work would stay paused forever
+            if self._holds.get(target) is not hold:
+                return
+            if classify(error) is not StartError.INVALID:
+                self.hold(target, error, probe)
+                return
+        # After an error of the work itself, the real start follows and reports it.
+        self._release(target, hold)
+
+    # --- changes in the store
     def forget(self) -> None:
-        """Forget all that the store has told: it is told anew. What runs goes on."""
+        """Drop all cached records before they are loaded again. Running tasks continue."""
         self.schedule = Schedule()
         self.claiming.clear()
 
-    def told_all(self) -> None:
-        """All that the store has was told since `forget`, or at the start."""
+    def on_synced(self) -> None:
+        """Handle the end of the initial load, or of the reload after `forget`."""
 
     def take(self, place: Place, value: bytes | None, version: int) -> None:
-        """A record has changed; None: it was removed."""
+        """Dispatch a changed record. A value of None means that it was deleted."""
         try:
             if place.kind != self.kind:
-                self.told(place, value, version)
+                self.on_record(place, value, version)
             else:
-                self.told_of_task(place, None if value is None else self.read(value), version)
+                self.on_task(place, None if value is None else self.read(value), version)
         except Exception as error:  # noqa: BLE001 - one record must not stop the work on all others
             _log.warning("%s: %s", place, error if isinstance(error, LocalError) else repr(error))
             self.claiming.discard(place)
             self.schedule.remove(place)
 
     def read(self, content: bytes) -> T:
-        """Read the record of a task. Raises `LocalError`."""
+        """Decode the record of a task. Raises `LocalError`."""
         return cast("T", self.record.read(content))
 
-    def told(self, place: Place, value: bytes | None, version: int) -> None:
-        """A record of a kind in `follows` has changed; None: it was removed. Raises `LocalError`."""
+    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
+        """Handle a changed record of a kind in `follows`; None if it was deleted. Raises `LocalError`."""
 
-    def told_of_task(self, place: Place, task: T | None, version: int) -> None:
-        """A task has changed; None: it has ended, or was removed."""
+    def on_task(self, place: Place, task: T | None, version: int) -> None:
+        """Handle a changed task; None if it has finished or was removed."""
         self.claiming.discard(place)
         if task is None:
             self.schedule.remove(place)
             return
         self.schedule.put(place, task, version)
-        # The answer to the claim may have been lost: what the store says is what counts.
+        # The response to a claim can be lost, so tasks start from the stored record instead.
         run = task.fence or version
         if task.holder and task.holder == self.worker.mine and (place, run) not in self.running:
-            self._begin(place, task, version, run)
+            self._launch(place, task, version, run)
 
-    # --- what is done
+    # --- running
     async def prepare_claim(self, place: Place, task: T) -> Claim:
         """Return the writes of a claim. Kinds that have to read the store for that override this."""
         return Claim(*self.claim(place, task))
 
     def claim(self, place: Place, task: T) -> tuple[dict[str, bytes], list[str]]:
-        """The records that are written when this node claims a task, and the keys that are deleted."""
+        """Return the records to write and the keys to delete when this node claims a task."""
         return {str(place): self.claimed(task).content()}, []
 
     def claimed(self, task: T) -> T:
-        """The record of a task that this node has claimed."""
+        """Return the record of a task after this node has claimed it."""
         return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
 
-    def _begin(self, place: Place, task: T, version: int, run: int) -> None:
-        doing = asyncio.create_task(self.do(place, task, version), name=f"{place.kind}{place.key}")
-        self.running[place, run] = doing
+    def _launch(self, place: Place, task: T, version: int, run: int) -> None:
+        execution = asyncio.create_task(self.do(place, task, version), name=f"{place.kind}{place.key}")
+        self.running[place, run] = execution
 
         def ended(_: object) -> None:
             del self.running[place, run]
-            self.news.set()
+            self.wakeup.set()
             if self._holds and not any(each in self._holds for each in (place, place._replace(key=""))):
                 self.review_holds(freed=True)
-            if not doing.cancelled() and (error := doing.exception()) is not None:
-                _log.error("%s was given up here: %r", place, error)
+            if not execution.cancelled() and (error := execution.exception()) is not None:
+                _log.error("the runner of %s failed: %r", place, error)
 
-        doing.add_done_callback(ended)
+        execution.add_done_callback(ended)
 
     @abstractmethod
     async def do(self, place: Place, task: T, version: int) -> None:
-        """Do a task that this node has claimed, and write what has become of it.
+        """Run a task that this node has claimed, and store its outcome.
 
         Args:
             place: the task.
-            task: its record, as this node has written it.
-            version: the version of the record.
+            task: its record, as this node wrote it.
+            version: the version of that record.
         """
 
     @abstractmethod
     async def give_up(self, choice: Choice, task: T) -> None:
-        """Write that a task was begun as often as it may be, and its last node was lost."""
+        """Fail a task that has no attempts left because its last node was lost."""
 
     async def stop(self) -> None:
-        """End all that runs: others may have it."""
-        running = list(self.running.values())
-        for doing in running:
-            doing.cancel()
+        """Cancel all running tasks, since other nodes may claim them now."""
+        running = [*self.running.values(), *(hold.probing for hold in self._holds.values() if hold.probing)]
+        for execution in running:
+            execution.cancel()
         if running:
             await asyncio.wait(running)

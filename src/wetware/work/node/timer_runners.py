@@ -1,4 +1,4 @@
-"""Tasks that a claim ends: a schedule adds its job, and a result that has expired is removed."""
+"""Tasks that finish with their claim: a schedule adds its job, and an expired result is deleted."""
 
 from __future__ import annotations
 
@@ -22,28 +22,28 @@ __all__ = ["ExpiryRunner", "ScheduleRunner"]
 
 T = TypeVar("T", bound=Task)
 
-ROOM = 32
+MAX_TIMERS_PER_CLAIM = 32
 
 _log = logging.getLogger("wetware.jobs")
 
 
-class _ChoreRunner(TaskRunner[T]):
+class _TimerRunner(TaskRunner[T]):
     def __init__(self, worker: Worker) -> None:
-        super().__init__(worker, ROOM)
+        super().__init__(worker, MAX_TIMERS_PER_CLAIM)
 
-    def told_of_task(self, place: Place, task: T | None, version: int) -> None:
+    def on_task(self, place: Place, task: T | None, version: int) -> None:
         if task is not None and not self.schedule.knows(place.queue):
             self.schedule.use(place.queue, Bounds())
-        super().told_of_task(place, task, version)
+        super().on_task(place, task, version)
 
     async def do(self, place: Place, task: T, version: int) -> None:
-        """Nobody holds such a task."""
+        """Do nothing: no node ever holds such a task."""
 
     async def give_up(self, choice: Choice, task: T) -> None:
-        """Nothing is given up: a chore may be begun any number of times."""
+        """Do nothing: a timer has no limit on its attempts."""
 
 
-class ScheduleRunner(_ChoreRunner[Times]):
+class ScheduleRunner(_TimerRunner[Times]):
     """Adds the jobs of schedules."""
 
     kind: ClassVar[str] = EVERY
@@ -58,25 +58,25 @@ class ScheduleRunner(_ChoreRunner[Times]):
         return await super().prepare_claim(place, task)
 
     def claim(self, place: Place, task: Times) -> tuple[dict[str, bytes], list[str]]:
-        told, job, then = task.take(time.time())
-        added = place._replace(kind=JOB, key=f"{place.key} {told}")
+        run_time, job, then = task.take(time.time())
+        added = place._replace(kind=JOB, key=f"{place.key} {run_time}")
         put = {str(added): job.content()}
         try:
             self.worker.quota.admit(place.account, put)
         except LimitError as error:
-            _log.warning("the schedule %s adds no job for %s: %s", place.key, told, error)
+            _log.warning("the schedule %s adds no job for %s: %s", place.key, run_time, error)
             put = {}
         return {str(place): then.content(), **put}, []
 
 
-class ExpiryRunner(_ChoreRunner[Task]):
-    """Removes results that are kept no longer."""
+class ExpiryRunner(_TimerRunner[Task]):
+    """Deletes expired results."""
 
     kind: ClassVar[str] = OLD
     record: ClassVar[type[Task]] = Task
 
     def check_queue(self, queue: str) -> None:
-        """Results expire for every account, also for a denied one."""
+        """Accept every queue: results expire even for a denied account."""
 
     def claim(self, place: Place, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [str(place), *(str(place._replace(kind=kind)) for kind in (DONE, RUNS))]

@@ -1,32 +1,30 @@
-"""A node's part in the work of its cluster: it claims tasks that are due, and has them done.
+"""The job worker of a node: it claims the tasks that are due, and hands them to their runners.
 
-Rules that hold here:
+`work/core/schedule.py` decides which tasks start, and one `TaskRunner` per kind runs them. Invariants:
 
-1. A node holds one lease for all its tasks, from the first one on: where there are none, the store is left
-   alone. When the lease ends, with the node or for want of the store, the tasks are free for others
-   (test_no_job_is_lost_with_a_node).
-2. What comes of a task is written only if its record is as this node has left it. So a node that was taken
-   for dead writes nothing over the work of the one that came after it
-   (test_no_job_is_lost_and_each_has_one_result).
-3. A node that has not reached the store for as long as its lease lasts without it says so (`cut_off`): by
-   then others may have its tasks. Jobs go on, since their results are compared.
-4. Which tasks are begun is decided in `work/core/schedule.py`; what is done with those of one kind,
-   by its `TaskRunner`.
-5. A node whose clock has jumped too far begins nothing (test_a_clock_that_jumps_by_a_year).
-6. A task that cannot be claimed is held alone (`task_runner.py`); all other work continues.
+1. A node holds one lease for all its tasks. It takes the lease with its first task, so an idle node writes
+   nothing. When the lease expires, because the node died or lost the store, other nodes can claim the tasks.
+2. The outcome of a task is written only if its record is unchanged since the claim. So a node that was
+   presumed dead cannot overwrite the work of its successor.
+3. A node that has not reached the store for a whole lease period sets `cut_off`: other nodes may have its
+   tasks by then. Jobs continue, since rule 2 protects their results.
+4. A node whose clock has jumped too far starts nothing.
+5. If a task cannot be claimed, only that task is held (`task_runner.py`). All other work continues.
 
-The named tests are in `tests/cli/test_cli_work.py` and `tests/work/`.
+Tests: `tests/work/` and `tests/cli/test_cli_work.py`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import logging
 import random
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.backoff import exponential
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError, Transaction
 from wetware.kv.server import RESERVED
@@ -50,36 +48,37 @@ if TYPE_CHECKING:
 
 __all__ = ["Worker"]
 
-SECONDS: Final = 6.0
-"""The lease's time where this node cannot be reached."""
-PAUSE: Final = 0.5
-"""Seconds before the store is asked again when it has failed."""
-LOOK: Final = 1.0
-"""Seconds between two questions whether this node still has its lease."""
-AT_ONCE: Final = MAX_KEYS // 8
-"""The maximum number of tasks in one claim, which names up to eight keys for each."""
+LEASE_SECONDS: Final = 6.0
+"""How long the lease lasts while this node is unreachable."""
+RETRY_DELAY_SECONDS: Final = 0.5
+"""The delay before a failed request to the store is retried."""
+LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
+"""How often the node checks that it still has its lease."""
+MAX_FULL_STORE_DELAY_SECONDS: Final = 30.0
+MAX_TASKS_PER_CLAIM: Final = MAX_KEYS // 8
+"""The maximum number of tasks in one claim, which uses up to eight keys for each."""
 
 _log = logging.getLogger("wetware.jobs")
 
 
-class _LostError(Exception):
-    """This node's lease has ended, or may have: others may have its tasks."""
+class _LeaseLostError(Exception):
+    """This node's lease has expired, so other nodes may have its tasks."""
 
 
 class Worker:
-    """The part of one node in the work of its cluster.
+    """Claims and runs the cluster's tasks on one node.
 
     Args:
-        store: the part of the cluster's store that has the records of work.
-        name: the name of this node.
-        kinds: what is done with each kind of task.
-        quota: counts the records of accounts; by default, none has a limit.
-        admission: checks work against the node's policy; by default, all is accepted.
+        store: the records of work.
+        name: this node's peer id.
+        kinds: creates the runner for each kind of task.
+        quota: counts the records of accounts; by default, no account has a quota.
+        admission: checks work against the node's policy; by default, all work is accepted.
 
     Attributes:
-        name, quota, admission: the same.
-        mine: the number of this node's lease; 0 before there is one.
-        cut_off: set while others may have the tasks of this node, since it does not reach the store.
+        name, quota, admission: as above.
+        mine: the number of this node's lease; 0 until it has one.
+        cut_off: set while this node cannot reach the store, so that other nodes may have its tasks.
     """
 
     def __init__(
@@ -96,7 +95,7 @@ class Worker:
         self.cut_off = asyncio.Event()
         self._store = store
         self._clock = ClockWatch()
-        self._paused = False  # whether tasks were left alone, since the clock is wrong
+        self._paused = False  # True while no tasks start because the clock is wrong
         self.name = name
         self._draining = False
         self._lease: HeldLease | None = None
@@ -106,24 +105,24 @@ class Worker:
         self._held = contextlib.AsyncExitStack()
         self._leasing = asyncio.Lock()
         self._runners = [make(self) for make in kinds]
-        self._random = random.Random()  # noqa: S311 - which task comes first is no secret
+        self._random = random.Random()  # noqa: S311 - not used for security
 
     async def run(self) -> None:
         """Work until cancelled."""
-        told = ""
+        logged = ""
         while True:
             try:
                 async with contextlib.AsyncExitStack() as self._held:
                     await self._follow_and_work()
             except WetwareError as error:
-                if str(error) != told:
-                    _log.warning("nothing is begun here for now: %s", error)
-                    told = str(error)
-            except _LostError as error:
-                _log.warning("%s: others have its work", error)
+                if str(error) != logged:
+                    _log.warning("this node cannot start work for now: %s", error)
+                    logged = str(error)
+            except _LeaseLostError as error:
+                _log.warning("%s: other nodes take over its work", error)
             except Exception:  # noqa: BLE001 - or the node would do no work from here on, and not say so
                 _log.exception("the job worker failed and restarts; please report this")
-            await asyncio.sleep(PAUSE)
+            await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def drain(self, seconds: float) -> None:
         """Claim no more tasks, and wait for at most `seconds` until the running jobs have their results."""
@@ -134,7 +133,7 @@ class Worker:
                     if runs := [run for runner in self._runners for run in runner.finishing]:
                         await asyncio.wait(runs)
                     elif self.mine and any(runner.claiming for runner in self._runners):
-                        await asyncio.sleep(PAUSE / 10)
+                        await asyncio.sleep(RETRY_DELAY_SECONDS / 10)
                     else:
                         return
 
@@ -149,7 +148,7 @@ class Worker:
         self._notes_changed.set()
 
     async def _write_notes(self) -> None:
-        """Write what `note` was given, under this node's lease, so that the records end with the node."""
+        """Store the records passed to `note` under this node's lease, so that they expire with the node."""
         self._unwritten = set(self._notes)
         while True:
             self._notes_changed.clear()
@@ -164,13 +163,13 @@ class Worker:
                         await self._store.delete(key)
                 except (BrokenError, ClosedError):
                     self._unwritten.add(key)
-                    await asyncio.sleep(PAUSE)
+                    await asyncio.sleep(RETRY_DELAY_SECONDS)
                 except WetwareError as error:  # the store is full; the log has the reason
                     _log.debug("cannot store why work waits: %s", error)
             await self._notes_changed.wait()
 
     async def _follow_and_work(self) -> None:
-        """Work for as long as the lease lasts."""
+        """Work until the lease is lost."""
         self.mine = 0
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -185,64 +184,67 @@ class Worker:
             await asyncio.gather(*(runner.stop() for runner in self._runners))
 
     async def _take_lease(self) -> None:
-        async with self._leasing:  # one for all kinds
+        async with self._leasing:  # all kinds of tasks share one lease
             if not self.mine:
-                lease = await self._held.enter_async_context(self._store.lease(SECONDS))
+                lease = await self._held.enter_async_context(self._store.lease(LEASE_SECONDS))
                 await self._store.put(f"{HOLDERS}{lease.number}", self.name, lease=lease)
                 self.mine, self._lease = lease.number, lease
 
     async def _keep_contact(self) -> None:
-        """Ask the store now and then whether this node still has its lease (rule 3)."""
+        """Check periodically that this node still has its lease, and maintain `cut_off`."""
         loop = asyncio.get_running_loop()
         reached = loop.time()
         while True:
             asked = loop.time()
             for runner in self._runners:
                 runner.review_holds()
-            if self._clock.is_right() and self._paused:
+            if self._clock.is_plausible() and self._paused:
                 self._paused = False
                 self._wake()
             with contextlib.suppress(BrokenError, ClosedError, TimeoutError):
-                async with asyncio.timeout_at(max(reached, asked - LOOK) + SECONDS):
+                async with asyncio.timeout_at(
+                    max(reached, asked - LEASE_CHECK_INTERVAL_SECONDS) + LEASE_SECONDS
+                ):
                     if self.mine and await self._store.get(f"{HOLDERS}{self.mine}") is None:
-                        raise _LostError("the store has taken this node for dead")
+                        raise _LeaseLostError("this node's lease has expired")
                 reached = asked
-            if loop.time() < reached + SECONDS:
+            if loop.time() < reached + LEASE_SECONDS:
                 self.cut_off.clear()
-                await asyncio.sleep(LOOK)
+                await asyncio.sleep(LEASE_CHECK_INTERVAL_SECONDS)
             else:
                 self.cut_off.set()
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
 
-    # --- what there is
+    # --- watching the store
     async def _follow(self) -> None:
-        """Keep the schedules as the store is; where changes were missed, read it all again."""
+        """Keep the schedulers in sync with the store. Reload all records if the watch has missed changes."""
         while True:
             try:
                 since = await self._store.revision()
                 self.quota.forget()
                 for runner in self._runners:
                     runner.forget()
-                # the holders first: a task is free where its holder is not known
+                # Load the leases first: a task whose holder is unknown would count as free.
                 for prefix in (HOLDERS, WORK):
                     async for item in self._store.items(prefix):
-                        # A turn that is newer than the tasks read so far would let a bound be broken: the
-                        # watch tells of it, after the tasks that it was taken for.
+                        # A `Turn` record that is newer than the tasks loaded so far would let a claim exceed
+                        # the queue's limit. The watch delivers it later, after the tasks that were claimed
+                        # with it.
                         if item.version <= since or not item.key.endswith(f"/{TURN}"):
                             self._take(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
-                    runner.told_all()
+                    runner.on_synced()
                 self._wake()
                 async for key, value, version in self._store.watch(since=since):
                     if value is None and key == f"{HOLDERS}{self.mine}":
-                        raise _LostError("the store has taken this node for dead")
+                        raise _LeaseLostError("this node's lease has expired")
                     self._take(key, value, version)
             except (BrokenError, ClosedError, CompactedError):
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     def _wake(self) -> None:
         for runner in self._runners:
-            runner.news.set()
+            runner.wakeup.set()
 
     def _take(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
         if key.startswith(HOLDERS):
@@ -258,32 +260,32 @@ class Worker:
                     runner.schedule.created(place, created)
                 if place.kind == runner.kind or place.kind in runner.follows:
                     runner.take(place, value, version)
-                    runner.news.set()
+                    runner.wakeup.set()
 
-    # --- what is done
+    # --- claiming
     async def _work(self, runner: TaskRunner[Any]) -> None:
-        """Claim tasks of one kind while there is room for them."""
+        """Claim tasks of one kind whenever there are free slots."""
         while True:
-            runner.news.clear()
-            self._paused = self._paused or not self._clock.is_right()
-            stopped, room = self._paused or self._draining, min(runner.room_left, AT_ONCE)
+            runner.wakeup.clear()
+            self._paused = self._paused or not self._clock.is_plausible()
+            stopped, slots = self._paused or self._draining, min(runner.free_slots, MAX_TASKS_PER_CLAIM)
             runner.schedule.me = self.mine
             if not stopped and (
                 choices := runner.schedule.next(
-                    time.time(), room, self._random.randrange, runner.spare_room()
+                    time.time(), slots, self._random.randrange, runner.spare_slots()
                 )
             ):
-                for choice in choices[AT_ONCE:]:
+                for choice in choices[MAX_TASKS_PER_CLAIM:]:
                     runner.schedule.give_back(choice)
-                await self._claim_or_give_back(runner, choices[:AT_ONCE])
+                await self._claim_or_give_back(runner, choices[:MAX_TASKS_PER_CLAIM])
                 continue
             due = None if stopped else runner.schedule.wakes_at
             wait = None if due is None else due - time.time()
-            if not stopped and room <= 0 and runner.schedule.has_ready:  # the CPU may become idle
+            if not stopped and slots <= 0 and runner.schedule.has_ready:  # the CPU may become idle
                 wait = SAMPLE_SECONDS
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(wait):
-                    await runner.news.wait()
+                    await runner.wakeup.wait()
 
     async def _claim_or_give_back(self, runner: TaskRunner[Any], choices: list[Choice]) -> None:
         queues = {choice.place._replace(key="") for choice in choices}
@@ -300,21 +302,21 @@ class Worker:
                 await self._take_lease()
             claimed = await self._claim(runner, choices)
         except (BrokenError, ClosedError):
-            await asyncio.sleep(PAUSE)
+            await asyncio.sleep(RETRY_DELAY_SECONDS)
         except LimitError as error:  # the store is full: giving up the lease would end the running tasks
             for queue in queues:
                 runner.hold(queue, error)
         if claimed < len(choices):
-            free = await self._left(choices)
+            free = await self._unclaimed(choices)
             for choice in choices:
                 if choice in free:
                     runner.claiming.discard(choice.place)
                 runner.schedule.give_back(choice, changed=choice not in free)
 
     async def _claim(self, runner: TaskRunner[Any], choices: list[Choice]) -> int:
-        """Write this node into the records of tasks, as far as nobody was faster; `_take` begins them.
+        """Claim the chosen tasks that no other node has claimed first, and return their number.
 
-        Returns the number of tasks that this node has got.
+        The tasks start when the watch delivers the changed records to `_take`.
         """
         wanted: dict[str, tuple[Choice, Claim]] = {}
         size = 0
@@ -361,13 +363,13 @@ class Worker:
             }
         return 0
 
-    async def _left(self, choices: list[Choice]) -> list[Choice]:
-        """The chosen tasks whose records are as they were: nobody has claimed them."""
+    async def _unclaimed(self, choices: list[Choice]) -> list[Choice]:
+        """Return the chosen tasks whose records are unchanged, so that no node has claimed them."""
         while True:
             try:
                 versions = {item.key: item.version for item in await self._items(choices)}
             except (BrokenError, ClosedError):
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
             else:
                 return [choice for choice in choices if versions.get(str(choice.place)) == choice.version]
 
@@ -375,12 +377,12 @@ class Worker:
         return await self._store.get_all([str(choice.place) for choice in choices])
 
     async def read(self, key: str) -> Item | None:
-        """A record, however long the store takes: the caller ends with the lease."""
+        """Read a record, retrying until the store responds. Losing the lease cancels the caller."""
         while True:
             try:
                 return await self._store.get(key)
             except (BrokenError, ClosedError):
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def write(
         self,
@@ -389,21 +391,40 @@ class Worker:
         delete: Collection[str] = (),
         blobs: Collection[str] = (),
     ) -> Committed:
-        """Write what has come of a task, however long the store takes: the caller ends with the lease.
+        """Write the outcome of a task, retrying until the store responds.
 
-        Where the answer was lost, the next try finds other versions: a write that has happened may be told as
-        one that has not.
+        Losing the lease cancels the caller.
+
+        If a response is lost, the retry finds changed versions, so a successful write may be reported as
+        failed.
         """
         while True:
             try:
                 return await self._store.commit(expect=expect, put=put, delete=delete, blobs=blobs)
             except (BrokenError, ClosedError):
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
+
+    async def write_when_possible(
+        self,
+        expect: Mapping[str, int],
+        put: Mapping[str, bytes],
+        delete: Collection[str] = (),
+        blobs: Collection[str] = (),
+    ) -> Committed:
+        """Like `write`, but also retry while the store is full: giving up would run the task again."""
+        for attempt in itertools.count():
+            try:
+                return await self.write(expect, put, delete, blobs)
+            except LimitError as error:
+                if not attempt:
+                    _log.warning("cannot store the outcome of %s yet: %s", next(iter(expect)), error)
+                await asyncio.sleep(exponential(attempt, RETRY_DELAY_SECONDS, MAX_FULL_STORE_DELAY_SECONDS))
+        raise AssertionError("unreachable")
 
     async def clear(self, prefix: str) -> None:
-        """Remove all records whose keys begin so, however long the store takes."""
+        """Delete all records with this prefix, retrying until the store responds."""
         while True:
             try:
                 return await remove_all(self._store, prefix)
             except (BrokenError, ClosedError):
-                await asyncio.sleep(PAUSE)
+                await asyncio.sleep(RETRY_DELAY_SECONDS)

@@ -1,0 +1,142 @@
+"""The options that give inputs, rights and limits to jobs, services and durable functions."""
+
+from __future__ import annotations
+
+import sys
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import click
+
+from wetware.cli.command_error import CommandError
+from wetware.cli.durable_capabilities import capabilities_given, capability_option
+from wetware.cli.exit_codes import ExitCode
+from wetware.cli.network import headers_by_host
+from wetware.cli.options import (
+    GRANT,
+    VOLUME,
+    environment_given,
+    environment_options,
+    limit_options,
+    limits_of,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from wetware.cluster_client import ClusterClient
+
+__all__ = ["file_option", "files_given", "read_input", "resource_options", "resources_given", "secret_option"]
+__all__ += ["source_options", "source_spec"]
+
+F = TypeVar("F", bound="Callable[..., Any]")
+
+file_option = click.option(
+    "--file",
+    "files",
+    type=click.Path(),
+    multiple=True,
+    help="Put a file into the program's working directory. Repeatable.",
+)
+secret_option = click.option(
+    "--secret",
+    "secrets",
+    metavar="VARIABLE=NAME",
+    multiple=True,
+    help="Set an environment variable to the value of a secret (`ww secret`). Repeatable.",
+)
+_RESOURCE_OPTIONS = (
+    environment_options,
+    click.option(
+        "--dir",
+        "directories",
+        type=GRANT,
+        metavar="HOST[:GUEST]",
+        multiple=True,
+        help="Upload a directory of this machine, and mount it read-only. Repeatable.",
+    ),
+    click.option(
+        "--volume",
+        "volumes",
+        type=VOLUME,
+        metavar="VOLUME[:GUEST]",
+        multiple=True,
+        help="Mount a volume of the node. Repeatable.",
+    ),
+    click.option("--network", is_flag=True, help="Allow the HTTP and TCP access that the node grants you."),
+    click.option(
+        "--http-secret",
+        metavar="HEADER=NAME@HOST",
+        multiple=True,
+        help="With --network: send a secret to HOST as a header that the program never sees. Repeatable.",
+    ),
+    capability_option,
+)
+
+
+def resource_options(command: F) -> F:
+    """Add the options that all kinds of work share. `resources_given` reads them."""
+    for option in reversed(_RESOURCE_OPTIONS):
+        command = option(command)
+    return command
+
+
+def source_options(command: F) -> F:
+    """Add the options of work that runs Python source. `source_spec` reads them."""
+    packages = click.option(
+        "--package", "packages", multiple=True, help="A package that may be imported. Repeatable."
+    )
+    return file_option(packages(resource_options(limit_options(command))))
+
+
+def read_input(name: str) -> bytes:
+    """Return the content of a file, or of stdin for `-`."""
+    try:
+        return sys.stdin.buffer.read() if name == "-" else Path(name).read_bytes()
+    except OSError as error:
+        raise CommandError(f"cannot read {name}: {error.strerror}", exit_code=ExitCode.NOT_FOUND) from None
+
+
+def files_given(paths: Sequence[str]) -> dict[str, bytes]:
+    """Return the contents of the `--file` options, by file name."""
+    files = {Path(path).name: read_input(path) for path in paths}
+    if len(files) < len(paths):
+        raise click.UsageError("two --file options have the same file name")
+    return files
+
+
+async def resources_given(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
+    """Pop the values of `resource_options` and `secret_option`, upload directories, and return the spec."""
+    from wetware.services.blobs.client import Blobs
+    from wetware.work.access import ClientAccess
+
+    access, dirs = ClientAccess(client), dict[str, Any]()
+    for volume in given.pop("volumes"):
+        if volume.inside or volume.writable:
+            raise click.UsageError("durable work mounts only whole volumes: use --volume VOLUME[:GUEST]")
+        dirs[volume.guest] = volume.volume
+    for grant in given.pop("directories"):
+        if grant.writable:
+            raise click.UsageError("an uploaded directory is read-only: use --dir HOST[:GUEST]")
+        dirs[grant.guest] = await access.blobs(partial(Blobs.put, content=grant.host, pin=False))
+    spec = {
+        **await capabilities_given(client, given.pop("capability")),
+        "env": environment_given(given),
+        "dirs": dirs,
+        "network": given.pop("network"),
+    }
+    if secrets := given.pop("secrets", ()):
+        if not all("=" in text for text in secrets):
+            raise click.UsageError("--secret takes VARIABLE=NAME, such as MAIL_TOKEN=mail")
+        spec["secrets"] = dict(text.split("=", 1) for text in secrets)
+    if headers := given.pop("http_secret"):
+        spec["secret_headers"] = headers_by_host(headers, "NAME")
+    return spec
+
+
+async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
+    """Return the spec for `source_options`, without defaults. `given` must contain no other options."""
+    spec = {"files": files_given(given.pop("files")), "packages": list(given.pop("packages"))}
+    found = {**spec, **await resources_given(client, given), "limits": limits_of(given)}
+    return {name: value for name, value in found.items() if value}

@@ -1,0 +1,67 @@
+"""Maintains the stored attempts of a job or a durable function (`Runs`)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import LocalError
+from wetware.process.reasons import NodeLost
+from wetware.work.core.records import Runs
+
+if TYPE_CHECKING:
+    from wetware.kv.core.transaction import Item
+    from wetware.process.reasons import ExitReason
+
+__all__ = [
+    "error_text",
+    "last_node",
+    "read_stored",
+    "with_ended",
+    "with_lost",
+    "with_started",
+    "without_last",
+]
+
+MAX_STORED_ATTEMPTS: Final = 20
+MAX_ERROR_LENGTH: Final = 500
+
+
+def read_stored(item: Item | None) -> Runs:
+    """Return the well-formed attempts in a record. An account can write anything into its records."""
+    try:
+        attempts = [] if item is None else Runs.read(item.value).attempts
+    except LocalError:
+        attempts = []
+    return Runs([a for a in attempts if isinstance(a, list) and len(a) == 5 and isinstance(a[0], int)])
+
+
+def with_lost(runs: Runs) -> Runs:
+    """Mark the attempts that never ended as lost with their nodes."""
+    return replace(runs, attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
+
+
+def with_started(runs: Runs, number: int, node: str, now: float) -> Runs:
+    """Append a new attempt, and drop the oldest ones beyond the limit."""
+    return replace(runs, attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
+
+
+def with_ended(runs: Runs, error: str, now: float) -> Runs:
+    """End the last attempt; `error` is empty if it succeeded."""
+    last = [[*attempt[:3], now, error[:MAX_ERROR_LENGTH]] for attempt in runs.attempts[-1:]]
+    return replace(runs, attempts=[*runs.attempts[:-1], *last])
+
+
+def without_last(runs: Runs) -> Runs:
+    """Drop the last attempt, whose program never started."""
+    return replace(runs, attempts=runs.attempts[:-1])
+
+
+def last_node(runs: Runs) -> str:
+    """Return the node of the last attempt; empty if that is unknown, or the attempt has ended."""
+    return str(runs.attempts[-1][1]) if runs.attempts and not runs.attempts[-1][3] else ""
+
+
+def error_text(reason: ExitReason, stderr: str) -> str:
+    """Return why a run failed, with the last line of its traceback."""
+    return ": ".join([str(reason), *stderr[-MAX_ERROR_LENGTH:].strip().splitlines()[-1:]])

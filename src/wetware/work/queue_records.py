@@ -1,0 +1,156 @@
+"""Reads the records of one queue: the part that jobs and durable functions have in common."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
+
+from wetware.base import plain_data
+from wetware.errors import LocalError
+from wetware.kv.client import Store, item_of
+from wetware.kv.core.transaction import CompactedError, Item
+from wetware.work.core.records import DONE, JOB, RUNS
+from wetware.work.core.waiting import WAITING, Waiting
+from wetware.work.job_records import read_attempts, read_result
+from wetware.work.node.names import content_of
+from wetware.work.results import unpack
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from wetware.work.access import Access
+    from wetware.work.job_types import JobResult
+
+__all__ = ["QueueRecords"]
+
+T = TypeVar("T")
+
+_BATCHING_THRESHOLD: Final = 32
+"""The number of unfinished jobs above which `results` lets changes accumulate."""
+_BATCHING_DELAY_SECONDS: Final = 0.02
+"""How long changes accumulate. One response per change would slow the node down."""
+
+_log: Final = logging.getLogger("wetware.jobs")
+
+
+class QueueRecords:
+    """The records under `work/ACCOUNT/NAME/`.
+
+    Args:
+        access: the connection to the account's work.
+        name: the name of the queue.
+    """
+
+    # The key prefixes of unfinished tasks, results and attempts. Durable functions override them.
+    _tasks: ClassVar[str] = JOB
+    _results: ClassVar[str] = DONE
+    _attempts: ClassVar[str] = RUNS
+
+    def __init__(self, access: Access, name: str) -> None:
+        self.name = name
+        self._access = access
+        self._warned: set[str] = set()
+
+    async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
+        return await self._access.work(lambda work: request(work.narrowed(f"{self.name}/")))
+
+    async def _items(self, prefix: str) -> list[Item]:
+        async def listed(store: Store) -> list[Item]:
+            return [item async for item in store.items(prefix)]
+
+        return await self._ask(listed)
+
+    async def _get(self, *keys: str) -> dict[str, Item]:
+        """Return the records of those keys that exist, all from one revision."""
+
+        async def get(store: Store) -> dict[str, Item]:
+            return {each.key: item_of(each) for each in (await store.capability.get(keys=keys)).items}
+
+        return await self._ask(get)
+
+    async def _by_key(self, kind: str) -> dict[str, Item]:
+        return {item.key.removeprefix(kind): item for item in await self._items(kind)}
+
+    async def waiting(self) -> list[Waiting]:
+        """Return which nodes do not start this queue's jobs or schedules, why, and since when."""
+        found = []
+        for item in await self._items(WAITING):
+            with contextlib.suppress(LocalError):
+                found.append(Waiting.read(item.value))
+        return found
+
+    async def warn_if_waiting(self) -> None:
+        """Log a warning for each new entry of `waiting`."""
+        for each in await self.waiting():
+            self.warn(str(each))
+
+    def warn(self, reason: str) -> None:
+        """Log why work of this queue cannot start, once for each reason. An empty reason is ignored."""
+        if reason and reason not in self._warned:
+            self._warned.add(reason)
+            _log.warning("work of %r has to wait or run elsewhere: %s", self.name, reason)
+
+    async def result(self, key: str) -> JobResult | None:
+        """Return the result of a job, or None if it has none (`state` explains why)."""
+        found = await self._get(f"{self._results}{key}", f"{self._attempts}{key}")
+        done = found.get(f"{self._results}{key}")
+        return None if done is None else await self._with_attempts(done, found.get(f"{self._attempts}{key}"))
+
+    async def results(self, after: int = 0, *, follow: bool = False) -> AsyncGenerator[JobResult, None]:
+        """Yield the stored results, oldest first, and then each new one as its job finishes.
+
+        Args:
+            after: a cursor: the `version` of the last result that the caller has processed.
+            follow: keep waiting when no job is left. By default, iteration ends with the last job.
+        """
+        while True:
+            revision = await self._ask(Store.revision)
+            unfinished = {item.key for item in await self._items(self._tasks)}
+            # A listing is not a snapshot: it could include a new result and miss an older one, which a caller
+            # that resumes from the newer version would never see. So results after `since` are left to the
+            # watch.
+            since = await self._ask(Store.revision)
+            listed = [item for item in await self._items(self._results) if after < item.version <= since]
+            runs = await self._by_key(self._attempts) if listed else {}
+            for item in sorted(listed, key=lambda item: item.version):
+                after = item.version
+                yield await self._with_attempts(item, runs.get(item.key.partition("/")[2]))
+            if unfinished:
+                await self.warn_if_waiting()
+            if not unfinished and not follow:
+                return
+            with contextlib.suppress(CompactedError):
+                # The last result may follow the deletion of its job, so the outer loop lists once more.
+                while unfinished or follow:
+                    events, revision = await self._ask(partial(Store.changes, prefix="", since=revision))
+                    for key, value, version in events:
+                        if key.startswith(self._attempts) and value is not None:  # it precedes its result
+                            runs = {key.removeprefix(self._attempts): Item(key, value, version, 0)}
+                        elif key.startswith(WAITING) and value is not None:
+                            await self.warn_if_waiting()
+                        elif key.startswith(self._results) and value is not None and version > since:
+                            after, its_runs = version, runs.get(key.partition("/")[2])
+                            yield await self._with_attempts(Item(key, value, version, 0), its_runs)
+                        elif key.startswith(self._tasks):
+                            (unfinished.discard if value is None else unfinished.add)(key)
+                    if len(unfinished) > _BATCHING_THRESHOLD > len(events):
+                        await asyncio.sleep(_BATCHING_DELAY_SECONDS)
+
+    async def _load_result(self, key: str, version: int, content: bytes) -> JobResult:
+        """Decode a result, and fetch its value, images and files if they are stored as a blob."""
+        result = read_result(key, version, content)
+        if result.begun and (cid := unpack(content).get("large")):
+            found = plain_data.decode(await self._access.blobs(partial(content_of, cid)))
+            return replace(
+                result, value=found["value"], display=found["display"], files=found.get("files", {})
+            )
+        return result
+
+    async def _with_attempts(self, done: Item, runs: Item | None) -> JobResult:
+        result = await self._load_result(done.key, done.version, done.value)
+        attempts = read_attempts(runs, done.version)
+        return replace(result, attempts=attempts) if attempts else result
