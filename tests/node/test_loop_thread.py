@@ -12,7 +12,7 @@ from wetware.process.reasons import Killed
 from wetware.wasm.hostcall import CURRENT
 from wetware.wasm.loop_thread import AFFINITY_AFTER
 from wetware.wasm.streams.channel import Reader
-from wetware.wasm.thread_hop import SHORTEST, Thresholds
+from wetware.wasm.thread_hop import MIN_HOP_NS, Thresholds
 
 # reads a byte from the channel and answers it; after a byte of 1, it computes for a while before it answers
 ECHO = guest(
@@ -70,7 +70,7 @@ YIELDING = ECHO.replace(
 
 # Far above what an echo takes on any machine, and below the tick that ends the slice of a guest which only
 # computes: so neither this machine's speed nor its load decides who is trusted.
-APART = Thresholds.of(SHORTEST)._replace(tiny=2_000_000, short=2_000_000, long=2_000_000, first=2_000_000)
+APART = Thresholds.of(MIN_HOP_NS)._replace(tiny=2_000_000, short=2_000_000, long=2_000_000, first=2_000_000)
 
 
 class Peer:

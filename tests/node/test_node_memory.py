@@ -178,5 +178,5 @@ def test_default_limit_follows_the_cgroup_limit(tmp_path, monkeypatch):
     monkeypatch.setattr(node_memory, "_containers", lambda: [4 * MIB, 8 * MIB])
     assert node_memory.default_memory() == 3 * MIB
     monkeypatch.setattr(node_memory, "_containers", list)
-    monkeypatch.setattr(node_memory, "_machine", lambda: None)
+    monkeypatch.setattr(node_memory, "_physical_memory", lambda: None)
     assert node_memory.default_memory() == 3 << 30

@@ -10,7 +10,7 @@ from node_guests import CAP, READING, SLEEPING, SPIN, guest, responsive, settled
 from wetware import Node
 from wetware.node import Limits
 from wetware.process.reasons import Exited, Limit
-from wetware.wasm.preemption import LONGEST_WAIT, Clock
+from wetware.wasm.preemption import MAX_WAIT_SECONDS, Clock
 from wetware.wasm.wasi import abi
 
 MONOTONIC, REALTIME = abi.CLOCK_MONOTONIC, abi.CLOCK_REALTIME
@@ -289,7 +289,7 @@ async def test_timer_thread_sleeps_when_idle(node):
     clock = node._running[2]._scheduler.clock
     while not clock.resting:  # noqa: ASYNC110 - a thread's own state, of which it tells no one
         await asyncio.sleep(0.005)
-    assert LONGEST_WAIT < threading.TIMEOUT_MAX
+    assert MAX_WAIT_SECONDS < threading.TIMEOUT_MAX
     assert await code_of(node, sleeping(1_000_000)) == 0
 
 

@@ -277,7 +277,7 @@ async def test_session_resumes_on_another_node(node, tmp_path):
 
 async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch):
     """Each state shares the pages of those before it, however long the chain is."""
-    monkeypatch.setattr(memory_image, "FILES", 8)
+    monkeypatch.setattr(memory_image, "MAX_OVERLAY_FILES", 8)
     async with node.interpreter() as python:
         await python.run("table = bytearray(b'x' * (8 << 20)); number = 0")
         first = await python.save()

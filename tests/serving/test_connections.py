@@ -3,7 +3,7 @@
 import pytest
 from scripted_connection import Talk
 
-from wetware.serving.connection import DROPPING_SECONDS, HEAD_SECONDS
+from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEAD_SECONDS
 from wetware.serving.core.request_head import HEAD
 from wetware.serving.wire.records import LEFT, LENGTH, TAKEN
 
@@ -207,7 +207,7 @@ def test_early_response_drains_the_request_before_closing():
     talk.answer(b"no")
     assert talk.transport.end == "half"
     for _ in range(10):
-        talk.waits(int(DROPPING_SECONDS))
+        talk.waits(int(DISCARD_TIMEOUT_SECONDS))
         talk.says(b"more")
         assert talk.transport.end == "half"
     talk.waits(5)

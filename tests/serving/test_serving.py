@@ -370,7 +370,7 @@ async def test_drain_finishes_in_flight_requests(node):
 @pytest.mark.parametrize("fresh", [False, True])
 async def test_drain_serves_connections_not_yet_accepted(node, fresh, monkeypatch):
     """Clients have connected, and the site has not heard of it, when it is to end."""
-    monkeypatch.setattr("wetware.serving.site.LINGER", 60)
+    monkeypatch.setattr("wetware.serving.site.LINGER_SECONDS", 60)
     site = (await served(node, Serve("127.0.0.1:0", fresh=fresh, processes=1))).site
     sockets = [socket.create_connection(site.place) for _ in range(2)]
     draining = asyncio.ensure_future(site.drain(60))

@@ -2,9 +2,9 @@
 
 import pytest
 
-from wetware.wasm.gil_yield import BETWEEN, IDLE_LOOK, REST, GilYield
+from wetware.wasm.gil_yield import IDLE_CHECK_SECONDS, PAUSE_SECONDS, WORK_TO_PAUSE_RATIO, GilYield
 
-BUSY_LOOK = BETWEEN * REST
+BUSY_LOOK = WORK_TO_PAUSE_RATIO * PAUSE_SECONDS
 
 
 class Time:
@@ -45,23 +45,23 @@ def time():
 def test_busy_loop_yields_the_gil(time):
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [BUSY_LOOK] * 3
-    assert time.rests == [REST] * 3
-    assert REST <= BUSY_LOOK / 20
+    assert time.rests == [PAUSE_SECONDS] * 3
+    assert PAUSE_SECONDS <= BUSY_LOOK / 20
 
 
 def test_slow_machine_scales_yield_and_interval_equally():
-    time = Time(seconds=8 * REST)
+    time = Time(seconds=8 * PAUSE_SECONDS)
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3
-    assert time.rests == [8 * REST] * 3
+    assert time.rests == [8 * PAUSE_SECONDS] * 3
 
 
 def test_idle_loop_is_checked_less_often(time):
     time.gil_yield.begin()
-    assert [time.passes(0.1) for _ in range(3)] == [BUSY_LOOK, IDLE_LOOK, IDLE_LOOK]
+    assert [time.passes(0.1) for _ in range(3)] == [BUSY_LOOK, IDLE_CHECK_SECONDS, IDLE_CHECK_SECONDS]
     assert not time.rests
     time.passes(1.0)
-    assert time.rests == [REST]
+    assert time.rests == [PAUSE_SECONDS]
     assert time.passes(0.1) == BUSY_LOOK
 
 
@@ -75,4 +75,4 @@ def test_no_checks_while_no_runner_waits(time):
     time.wanted = True
     time.gil_yield.begin()
     time.passes(1.0)
-    assert time.rests == [REST]
+    assert time.rests == [PAUSE_SECONDS]

@@ -48,7 +48,7 @@ def write(memory, rng, count):
 @pytest.mark.parametrize("seed", range(4))
 def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, resident, seed):
     """However much of it was written to; also where no more than a part is kept in memory."""
-    monkeypatch.setattr(written_pages, "RESIDENT", resident)
+    monkeypatch.setattr(written_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(seed)
     memory = _Memory(image, ROOM)
     assert held(memory) == content
@@ -66,7 +66,7 @@ def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, r
 @pytest.mark.parametrize("resident", [ROOM, 2 * PAGE])
 def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident):
     """It is as that memory was, for new mappings and for used ones; the first image stays as it was."""
-    monkeypatch.setattr(written_pages, "RESIDENT", resident)
+    monkeypatch.setattr(written_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(2)
     first = _Memory(image, ROOM)
     write(first, rng, 10)

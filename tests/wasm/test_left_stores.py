@@ -3,7 +3,7 @@
 import pytest
 
 from wetware.wasm import capi
-from wetware.wasm.engine import LATER, Engine
+from wetware.wasm.engine import MAX_DEFERRED_STORES, Engine
 from wetware.wasm.image_memory import ImageMemories
 
 
@@ -17,14 +17,14 @@ def deleted(monkeypatch):
 def test_store_deletion_is_deferred_and_bounded(deleted):
     engine = Engine()
     other = engine.with_memories(ImageMemories())
-    for number in range(LATER):
+    for number in range(MAX_DEFERRED_STORES):
         other.leave(number, None)
     assert deleted == []
     engine.tidy()
-    assert deleted == [*range(LATER)]
-    for number in range(LATER + 1):
+    assert deleted == [*range(MAX_DEFERRED_STORES)]
+    for number in range(MAX_DEFERRED_STORES + 1):
         other.leave(number, None)
-    assert len(deleted) == 2 * LATER + 1
+    assert len(deleted) == 2 * MAX_DEFERRED_STORES + 1
     other.leave(-1, None)
     engine.close()
     assert deleted[-1] == -1

@@ -16,7 +16,7 @@ from wetware.wasm import capi
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.hostcall import CURRENT
 from wetware.wasm.image_memory import ImageMemories, MemoryImage
-from wetware.wasm.memories import KEPT, PAGE, ROOM, Memories, Memory
+from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE, Memories, Memory
 
 WASM_PAGE = 65536
 BEYOND = Trapped("out-of-bounds memory access")
@@ -33,8 +33,8 @@ PLACES = [
     (2 * WASM_PAGE + PAGE, 0, "8_u"),
     (0, 2 * WASM_PAGE, "8_u"),
     (3 * WASM_PAGE, 0, "8_u"),
-    (ROOM, 0, "8_u"),
-    (2 * ROOM + PAGE, 0, "8_u"),
+    (HEADROOM_BYTES, 0, "8_u"),
+    (2 * HEADROOM_BYTES + PAGE, 0, "8_u"),
     (0x7FFF_FFFF, 0, ""),
     (-1, 0, ""),
     (-1, WASM_PAGE, ""),
@@ -58,9 +58,9 @@ def test_pooled_memories_are_limited_in_number():
     first = memories.make(None, WASM_PAGE, 0, 0)
     memories.give_back(first)
     assert memories.make(None, WASM_PAGE, 0, 0) is first
-    for memory in [memories.make(None, 2 * WASM_PAGE, 0, 0) for _ in range(KEPT + 5)]:
+    for memory in [memories.make(None, 2 * WASM_PAGE, 0, 0) for _ in range(MAX_POOLED_MEMORIES + 5)]:
         memories.give_back(memory)
-    assert sum(map(len, memories._zeros.values())) == KEPT
+    assert sum(map(len, memories._pool.values())) == MAX_POOLED_MEMORIES
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
@@ -158,7 +158,7 @@ def test_reservation_and_guard_region_are_mapped(size):
     memory.unmap()
 
 
-@pytest.mark.parametrize("sizes", [[1, ROOM // WASM_PAGE + 2, 5000], [0, 1, 2, 3], [0, 2000, 2001]])
+@pytest.mark.parametrize("sizes", [[1, HEADROOM_BYTES // WASM_PAGE + 2, 5000], [0, 1, 2, 3], [0, 2000, 2001]])
 def test_memory_keeps_its_content_when_moved(sizes):
     memory = Memory(sizes[0] * WASM_PAGE, 0, 0)
     written = {}

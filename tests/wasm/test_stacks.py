@@ -8,7 +8,7 @@ import sys
 from wetware import Node
 from wetware.wasm import stacks
 from wetware.wasm.engine import FIBER_STACK, Engine, wat_to_wasm
-from wetware.wasm.stacks import KEPT, Stacks
+from wetware.wasm.stacks import MAX_POOLED_STACKS, Stacks
 
 EMPTY = wat_to_wasm(b'(module (func (export "_start")))')
 out = ctypes.create_string_buffer(24)
@@ -25,13 +25,13 @@ def test_stacks_are_reused_and_the_pool_is_bounded():
     ctypes.memset(first - FIBER_STACK, 1, FIBER_STACK)  # all of it can be written
     made._end(first)
     assert new(made) == first
-    others = [new(made) for _ in range(KEPT + 3)]
-    assert len({first, *others}) == KEPT + 4
+    others = [new(made) for _ in range(MAX_POOLED_STACKS + 3)]
+    assert len({first, *others}) == MAX_POOLED_STACKS + 4
     for top in (first, *others):
         made._end(top)
-    assert len(made._waiting) == KEPT
+    assert len(made._pool) == MAX_POOLED_STACKS
     made.rest()
-    assert not made._waiting
+    assert not made._pool
 
 
 async def test_sequential_processes_reuse_stacks():
@@ -39,7 +39,7 @@ async def test_sequential_processes_reuse_stacks():
         program = await node.load(EMPTY)
         for _ in range(20):
             assert await (await node.spawn(program)).wait() == 0
-        assert len(node._parts[0]._stacks._waiting) <= 2
+        assert len(node._parts[0]._stacks._pool) <= 2
 
 
 async def test_stack_allocation_failure_ends_only_that_process(monkeypatch):
@@ -62,7 +62,7 @@ async def main():
     async with Node(command=True, cache=False) as node:
         divides = '(module (func (export "_start") (drop (i32.div_s (i32.const 1) (i32.const 0)))))'
         print(await (await node.spawn(divides.encode())).monitor(), flush=True)
-        ctypes.memset(node._parts[0]._stacks._waiting[0] - {FIBER_STACK} - 1, 1, 1)
+        ctypes.memset(node._parts[0]._stacks._pool[0] - {FIBER_STACK} - 1, 1, 1)
 asyncio.run(main())
 """
 
@@ -77,4 +77,4 @@ def test_closed_engine_frees_its_stacks():
     engine = Engine()
     engine._stacks._end(new(engine._stacks))
     engine.close()
-    assert not engine._stacks._waiting
+    assert not engine._stacks._pool

@@ -4,20 +4,28 @@ import itertools
 
 import pytest
 
-from wetware.wasm.preemption import TICK
-from wetware.wasm.thread_hop import LONGEST, PATIENCE, SAMPLES, SHORTEST, Thresholds, hop_of, measured_hops
+from wetware.wasm.preemption import TICK_SECONDS
+from wetware.wasm.thread_hop import (
+    MAX_HOP_NS,
+    MAX_MEASUREMENT_NS,
+    MIN_HOP_NS,
+    SAMPLES,
+    Thresholds,
+    hop_of,
+    measured_hops,
+)
 
 
 def test_thresholds_are_proportional_to_a_hop():
-    quick, slow = Thresholds.of(SHORTEST), Thresholds.of(2 * SHORTEST)
+    quick, slow = Thresholds.of(MIN_HOP_NS), Thresholds.of(2 * MIN_HOP_NS)
     for name in Thresholds._fields:
         assert getattr(slow, name) == 2 * getattr(quick, name)
 
 
 def test_thresholds_stay_ordered_and_below_a_tick():
-    for hop in (SHORTEST, LONGEST):
+    for hop in (MIN_HOP_NS, MAX_HOP_NS):
         thresholds = Thresholds.of(hop)
-        assert thresholds.tiny < thresholds.short < thresholds.long < TICK * 1e9
+        assert thresholds.tiny < thresholds.short < thresholds.long < TICK_SECONDS * 1e9
 
 
 @pytest.mark.parametrize("bad", [[0], [10**10], [10**10] * 3, [0, *[10**10] * 3]])
@@ -26,8 +34,8 @@ def test_outlier_samples_are_ignored(bad):
 
 
 def test_hop_estimate_is_clamped():
-    assert hop_of([10**9] * SAMPLES) == LONGEST
-    assert hop_of([1] * SAMPLES) == SHORTEST
+    assert hop_of([10**9] * SAMPLES) == MAX_HOP_NS
+    assert hop_of([1] * SAMPLES) == MIN_HOP_NS
     assert hop_of([50_000]) == 50_000
 
 
@@ -37,5 +45,5 @@ def test_hop_is_half_a_round_trip():
 
 
 def test_measurement_time_is_bounded():
-    clock = itertools.count(0, PATIENCE)
-    assert measured_hops(lambda: next(clock)) == [PATIENCE // 2]
+    clock = itertools.count(0, MAX_MEASUREMENT_NS)
+    assert measured_hops(lambda: next(clock)) == [MAX_MEASUREMENT_NS // 2]

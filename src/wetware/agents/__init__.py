@@ -1,1 +1,1 @@
-"""Python for the agents of other frameworks, in sandboxes; each module needs its framework."""
+"""Adapters that give agent frameworks sandboxed Python. Each module requires its framework."""

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 __all__ = ["python_tool"]
 
 _DESCRIPTION: Final = (
-    "Run Python source in a sandbox; gives what it prints, and the value of its last expression. "
-    "Variables, functions and files stay for the next call."
+    "Run Python code in a sandbox. Returns what it prints, and the value of its last expression. "
+    "Variables, functions and files persist between calls."
 )
 
 
@@ -46,13 +46,13 @@ def python_tool(
     keep: str | None = None,
     **spec: Unpack[RunSpec],
 ) -> StructuredTool:
-    """A tool with an interpreter of its own, whose variables and files stay from call to call.
+    """Create a tool with its own interpreter, whose variables and files persist between calls.
 
     Args:
-        called: the tool's name for the model.
-        functions: functions (plain or async) and LangChain tools that the source may call, by name.
-        keep: a name under which the session outlives this program: see `Node.interpreter`.
-        **spec: what the source is given: see `RunSpec`.
+        called: The tool's name for the model.
+        functions: Functions (sync or async) and LangChain tools that the code may call, by name.
+        keep: A name under which the session outlives this program; see `Node.interpreter`.
+        **spec: The inputs, grants and limits of the code; see `RunSpec`.
     """
     session = Session(keep=keep, **spec)
     description = _DESCRIPTION
@@ -63,7 +63,7 @@ def python_tool(
     def run(source: str) -> str:
         return told(session.run(source))
 
-    async def run_later(source: str) -> str:
+    async def run_async(source: str) -> str:
         return await asyncio.to_thread(run, source)
 
-    return StructuredTool.from_function(run, run_later, name=called, description=description)
+    return StructuredTool.from_function(run, run_async, name=called, description=description)

@@ -1,7 +1,7 @@
-"""A session of snippets for programs without asyncio, as agents' frameworks use one.
+"""A blocking interpreter session for agent frameworks that do not use asyncio.
 
-The tools of a framework are functions that wait for their result. So they are called in threads, and in the
-session as plain functions, without `await`.
+A framework's tools are blocking functions. The host therefore calls them in threads, and snippets call them
+as plain functions, without `await`.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ for _name in _names:
 
 
 class Session:
-    """A persistent interpreter in the node of `wetware.run`, which is restarted if it ends.
+    """A persistent interpreter on the node of `wetware.run`, which is restarted if it ends.
 
     Args:
-        idle, keep: as for `Node.interpreter`; without `keep`, a session ends after an hour without a snippet.
-        **spec: the session's arguments, grants and limits: see `RunSpec`.
+        idle, keep: See `Node.interpreter`. Without `keep`, a session ends after an hour without a snippet.
+        **spec: The session's arguments, grants and limits; see `RunSpec`.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class Session:
         self._setup: dict[str, dict[str, Any]] = {}
         capabilities = {**(spec.pop("capabilities", None) or {}), _CALL: self._call}
         self._options: dict[str, Any] = {**spec, "idle": idle, "keep": keep, "capabilities": capabilities}
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._closed = False
         self._python = do(self._start)
 
@@ -76,7 +76,7 @@ class Session:
         tool = self._tools.get(name)
         if tool is None:
             raise LookupError(f"there is no tool {name!r}")
-        return await asyncio.to_thread(_call_to_end, tool, args, named)
+        return await asyncio.to_thread(_call_blocking, tool, args, named)
 
     def define(self, tools: Mapping[str, Callable[..., Any]]) -> None:
         """Let snippets call these functions, also async ones. Arguments and results are plain data."""
@@ -89,14 +89,14 @@ class Session:
         self._setup.setdefault(source, {}).update(values or {})
 
     def run(self, source: str, **given: Any) -> Result:
-        """Run a snippet, as `Interpreter.run`.
+        """Run a snippet; see `Interpreter.run`.
 
-        An interpreter that has ended, before or by this snippet, is replaced, and `stderr` says so.
+        If the interpreter ended before or during this snippet, it is restarted, and `stderr` says so.
         """
         return do(lambda node: self._run(node, source, given))
 
     async def _run(self, node: Node, source: str, given: dict[str, Any]) -> Result:
-        async with self._turn:  # else parallel calls would each start an interpreter
+        async with self._lock:  # otherwise parallel calls would each start an interpreter
             before = await self._restart(node) if self._has_ended else ""
             result = await self._python.run(source, **given)
             after = await self._restart(node) if self._has_ended else ""
@@ -118,8 +118,8 @@ class Session:
         self.close()
 
 
-def _call_to_end(tool: Callable[..., Any], args: list[Any], named: dict[str, Any]) -> Any:
-    """Call a tool in this thread. An async one gets a loop of its own, so that it cannot block the node's."""
+def _call_blocking(tool: Callable[..., Any], args: list[Any], named: dict[str, Any]) -> Any:
+    """Call a tool in this thread. An async tool gets its own loop, so that it cannot block the node's."""
     result = tool(*args, **named)
     return asyncio.run(result) if inspect.iscoroutine(result) else result
 

@@ -2,11 +2,11 @@
 
     agent = CodeAgent(tools=[search], model=model, executor=SandboxExecutor(packages=["jinja2"]))
 
-Rules that hold here:
+Invariants:
 
-1. The agent's code runs in a sandbox, and has what the executor is given: `RunSpec`. Its tools run in this
-   program, where the framework would run them.
-2. Variables, arguments and results are plain data: what is none is refused, and nothing is pickled.
+1. The agent's code runs in a sandbox, with only the grants that the executor was given (`RunSpec`). Its tools
+   run in the host program, as they normally would.
+2. Variables, arguments and results must be plain data. Other values are rejected; nothing is pickled.
 """
 
 from __future__ import annotations
@@ -42,15 +42,15 @@ def _ending(tool):
 """
 
 
-class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # as above
-    """Runs the code of an agent in a sandbox, whose variables and files stay from step to step.
+class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # untyped base class
+    """Runs an agent's code in a sandbox whose variables and files persist between steps.
 
     Args:
-        keep: a name under which the session outlives this program: see `Node.interpreter`.
-        **spec: what the code is given: see `RunSpec`.
+        keep: A name under which the session outlives this program; see `Node.interpreter`.
+        **spec: The inputs, grants and limits of the code; see `RunSpec`.
 
     Attributes:
-        state: the output of the latest step, where the framework looks for it after an error.
+        state: The output of the latest step, which the framework reads after an error.
     """
 
     def __init__(self, *, keep: str | None = None, **spec: Unpack[RunSpec]) -> None:
@@ -59,7 +59,7 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # as above
         self.state: dict[str, Any] = {}
 
     def send_tools(self, tools: Mapping[str, Any]) -> None:
-        """Let the agent's code call its tools; the one for the final answer ends the code."""
+        """Let the agent's code call its tools. Calling the final-answer tool ends the step."""
 
         def answer(*args: Any, **named: Any) -> None:
             self._answers.append(tools[_FINAL](*args, **named))
@@ -69,15 +69,15 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # as above
             self._session.set_up(_END)
 
     def send_variables(self, variables: Mapping[str, Any]) -> None:
-        """Set variables of the agent's code."""
+        """Define variables for the agent's code."""
         if variables:
             self._session.set_up("", variables)
 
     def __call__(self, code_action: str) -> CodeOutput:
-        """Run a step. Raises `InterpreterError` with what went wrong, for the model to read."""
+        """Run a step. On failure, raises `InterpreterError` with a message for the model."""
         self._answers.clear()
         result = self._session.run(code_action)
-        # standard error has warnings, and the notice of a restart
+        # Standard error contains warnings, and the notice of a restart.
         logs = shortened(result.stdout + result.stderr if result.ok else result.stdout)
         self.state["_print_outputs"] = logs
         if self._answers:
@@ -88,5 +88,5 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # as above
         return CodeOutput(output=output, logs=logs, is_final_answer=False)
 
     def cleanup(self) -> None:
-        """End the session: the agent is done."""
+        """End the session when the agent is done."""
         self._session.close()

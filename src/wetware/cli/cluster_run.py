@@ -263,9 +263,9 @@ async def _run(
             interrupts.on_first = lambda: killing.extend(
                 asyncio.ensure_future(drain(process)) for process in processes
             )
-            from wetware.serving.settings import GRACE
+            from wetware.serving.settings import DRAIN_GRACE_SECONDS
 
-            interrupts.patience += GRACE
+            interrupts.patience += DRAIN_GRACE_SECONDS
         several = len(processes) > 1
 
         async def until_end(process: RemoteProcess, row: NodeRow) -> tuple[str, NodeRow, float, ExitReason]:

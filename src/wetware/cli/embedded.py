@@ -248,7 +248,7 @@ async def _load_and_run(
 def _announce_site(site: Site, interrupts: Interrupts) -> None:
     """Print a web application's address once it is ready, and make the first signal drain it."""
     from wetware.cli.render import note
-    from wetware.serving.settings import GRACE
+    from wetware.serving.settings import DRAIN_GRACE_SECONDS
 
     async def announce() -> None:
         if await site.ready():
@@ -261,7 +261,7 @@ def _announce_site(site: Site, interrupts: Interrupts) -> None:
     announcing = asyncio.ensure_future(announce())
     draining: list[asyncio.Future[None]] = []
     interrupts.on_first = drain
-    interrupts.patience += GRACE
+    interrupts.patience += DRAIN_GRACE_SECONDS
 
 
 def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:

@@ -39,9 +39,11 @@ class RemoteSite:
 
     async def drain(self, seconds: float | None = None) -> None:
         """Stop accepting requests, wait up to `seconds` for those in progress, and end the program."""
-        from wetware.serving.settings import GRACE  # not at the top: the core must load no feature
+        from wetware.serving.settings import (
+            DRAIN_GRACE_SECONDS,  # not at the top: the core must load no feature
+        )
 
-        seconds = GRACE if seconds is None else seconds
+        seconds = DRAIN_GRACE_SECONDS if seconds is None else seconds
         await self._capability.drain(seconds=seconds)
 
     async def connect(self) -> SiteStream:

@@ -1,6 +1,6 @@
-"""The stream to the host as an asyncio transport, for whatever speaks a protocol over it.
+"""An asyncio transport over the guest's byte stream to its host, for custom protocols.
 
-There is one stream: connect it once.
+There is only one such stream, so it can be connected only once.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ HIGH_WATER: Final = 64 * 1024
 
 
 class ChannelTransport(asyncio.Transport):
-    """The stream to the host.
+    """The transport for the stream to the host.
 
     Args:
-        loop: the guest's.
-        protocol: gets what comes.
+        loop: The guest's event loop.
+        protocol: Receives the incoming data.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, protocol: asyncio.BaseProtocol) -> None:
@@ -38,7 +38,7 @@ class ChannelTransport(asyncio.Transport):
         self._reading = False
         self._read_ended = False
         self._write_paused = False
-        self._ending = False  # write_eof was called
+        self._eof_requested = False  # write_eof was called
         self._closing = False
         self._lost = False
         self.began = loop.create_future()
@@ -79,19 +79,19 @@ class ChannelTransport(asyncio.Transport):
 
     # --- writing ---
     def write(self, data: bytes | bytearray | memoryview) -> None:
-        if self._ending:
-            raise RuntimeError("nothing can be written after write_eof")
+        if self._eof_requested:
+            raise RuntimeError("cannot call write() after write_eof()")
         if self._lost or not data:
             return
         if not self._buffer:
             try:
-                taken = host.write(data)
+                written = host.write(data)
             except BrokenPipeError as error:
-                self._lose(error)
+                self._force_close(error)
                 return
-            if taken == len(data):
+            if written == len(data):
                 return
-            data = memoryview(data)[taken:]
+            data = memoryview(data)[written:]
             self._loop.add_writer(host.CHANNEL, self._writable)
         self._buffer += data
         if len(self._buffer) > self._high and not self._write_paused:
@@ -100,20 +100,20 @@ class ChannelTransport(asyncio.Transport):
 
     def _writable(self) -> None:
         try:
-            taken = host.write(self._buffer)
+            written = host.write(self._buffer)
         except BrokenPipeError as error:
-            self._lose(error)
+            self._force_close(error)
             return
-        del self._buffer[:taken]
+        del self._buffer[:written]
         if self._write_paused and len(self._buffer) <= self._low:
             self._write_paused = False
             self._protocol.resume_writing()
         if not self._buffer:
             self._loop.remove_writer(host.CHANNEL)
-            if self._ending:
+            if self._eof_requested:
                 host.end()
             if self._closing:
-                self._lose(None)
+                self._force_close(None)
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
         self._high = high if high is not None else 4 * low if low is not None else HIGH_WATER
@@ -129,12 +129,12 @@ class ChannelTransport(asyncio.Transport):
         return True
 
     def write_eof(self) -> None:
-        if not self._ending:
-            self._ending = True
+        if not self._eof_requested:
+            self._eof_requested = True
             if not self._buffer:
                 host.end()
 
-    # --- the end ---
+    # --- closing ---
     def get_protocol(self) -> asyncio.BaseProtocol:
         return self._protocol
 
@@ -145,18 +145,18 @@ class ChannelTransport(asyncio.Transport):
         return self._closing
 
     def close(self) -> None:
-        """Stop reading; what was written still leaves."""
+        """Stop reading, and close once the buffered data has been sent."""
         if self._closing:
             return
         self._closing = True
         self.pause_reading()
         if not self._buffer:
-            self._lose(None)
+            self._force_close(None)
 
     def abort(self) -> None:
-        self._lose(None)
+        self._force_close(None)
 
-    def _lose(self, error: Exception | None) -> None:
+    def _force_close(self, error: Exception | None) -> None:
         if self._lost:
             return
         self._lost = self._closing = True
@@ -169,21 +169,21 @@ class ChannelTransport(asyncio.Transport):
 
 
 def _fill(protocol: asyncio.BufferedProtocol, content: bytes) -> None:
-    """Give bytes to a protocol that says where it wants them."""
+    """Copy bytes into the buffers that a `BufferedProtocol` provides."""
     view = memoryview(content)
     while view:
-        room = memoryview(protocol.get_buffer(len(view)))
-        count = min(len(room), len(view))
-        room[:count] = view[:count]
+        buffer = memoryview(protocol.get_buffer(len(view)))
+        count = min(len(buffer), len(view))
+        buffer[:count] = view[:count]
         protocol.buffer_updated(count)
         view = view[count:]
 
 
 async def connect(protocol: Callable[[], P]) -> tuple[ChannelTransport, P]:
-    """Speak a protocol with the host; as `loop.create_connection`.
+    """Connect a protocol to the host, like `loop.create_connection`.
 
     Raises:
-        LocalError: the program is connected already.
+        LocalError: The program is already connected.
     """
     loop = asyncio.get_running_loop()
     if isinstance(loop, GuestLoop):
@@ -195,7 +195,7 @@ async def connect(protocol: Callable[[], P]) -> tuple[ChannelTransport, P]:
 
 
 async def open_streams(limit: int = 1 << 16) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """The stream as a reader and a writer; as `asyncio.open_connection`."""
+    """Return a reader and a writer for the stream to the host, like `asyncio.open_connection`."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(limit=limit)
     transport, protocol = await connect(lambda: asyncio.StreamReaderProtocol(reader))

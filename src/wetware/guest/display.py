@@ -1,9 +1,9 @@
-"""The pictures and tables of a snippet: what it shows as it would in a notebook.
+"""Rich output of snippets: images, tables and charts, as in a notebook.
 
-Rules that hold here:
+Invariants:
 
-1. The class of a value says in which forms it shows itself (`_repr_html_` and others), as for IPython.
-2. A form that fails is told on standard error, and the others are shown.
+1. As in IPython, a value's class defines its representations (`_repr_html_` and others).
+2. A representation that fails is reported on standard error, and the others are still shown.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = ["display", "install", "keep", "restore", "show", "taken"]
 
-_FORMS: Final = {
+_REPR_METHODS: Final = {
     "_repr_html_": "text/html",
     "_repr_svg_": "image/svg+xml",
     "_repr_png_": "image/png",
@@ -38,8 +38,11 @@ _BINARY: Final = ("image/png", "image/jpeg", "image/gif", "image/webp", "applica
 _shown: Final[list[dict[str, str | bytes]]] = []
 
 
-def _as_sent(media_type: str, content: Any) -> str | bytes:
-    """Text or bytes, whichever the type has: IPython takes images in base64, too, and JSON as data."""
+def _normalize(media_type: str, content: Any) -> str | bytes:
+    """Convert content to text or bytes, by media type.
+
+    IPython also accepts base64 images and JSON objects.
+    """
     if media_type in _BINARY:
         return base64.b64decode(content) if isinstance(content, str) else bytes(content)
     if isinstance(content, bytes | bytearray | memoryview):
@@ -53,9 +56,9 @@ def _reporting(origin: str) -> Iterator[None]:
     """Report an exception on standard error and continue, so that the other forms are still shown."""
     try:
         yield
-    except NotImplementedError:  # IPython's way to say that there is no such form
+    except NotImplementedError:  # IPython's convention for a missing representation
         pass
-    except Exception as error:  # noqa: BLE001 - whatever a class of the snippet's raises
+    except Exception as error:  # noqa: BLE001 - user code may raise anything
         print(f"{origin} has failed: {type(error).__name__}: {error}", file=sys.stderr)  # noqa: T201 - as above
 
 
@@ -63,22 +66,22 @@ def _add(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) 
     for media_type, content in bundle.items():
         if content is not None and media_type != "text/plain":
             with _reporting(origin):
-                forms.setdefault(str(media_type), _as_sent(str(media_type), content))
+                forms.setdefault(str(media_type), _normalize(str(media_type), content))
 
 
 def _forms(value: Any) -> dict[str, str | bytes]:
-    """The forms of a value besides plain text, by media type."""
+    """Return the representations of a value other than plain text, by media type."""
     forms: dict[str, str | bytes] = {}
-    for method in (_BUNDLE, *_FORMS):
-        if not callable(getattr(type(value), method, None)) or _FORMS.get(method) in forms:
+    for method in (_BUNDLE, *_REPR_METHODS):
+        if not callable(getattr(type(value), method, None)) or _REPR_METHODS.get(method) in forms:
             continue
         origin = f"{type(value).__name__}.{method}"
         with _reporting(origin):
             function = getattr(value, method)
             found = _call_bundle(function) if method == _BUNDLE else function()
-            if isinstance(found, tuple):  # its second part says how to show it
+            if isinstance(found, tuple):  # the second item is display metadata
                 found = found[0]
-            _add(forms, (found or {}) if method == _BUNDLE else {_FORMS[method]: found}, origin)
+            _add(forms, (found or {}) if method == _BUNDLE else {_REPR_METHODS[method]: found}, origin)
     return forms
 
 
@@ -93,14 +96,14 @@ def _call_bundle(method: Callable[..., Any]) -> Any:
 
 
 def keep(value: object) -> bool:
-    """Have a value shown in all forms that it has; whether there are any."""
+    """Queue all rich representations of a value for display. Return True if it has any."""
     if forms := _forms(value):
         _shown.append(forms)
     return bool(forms)
 
 
 def display(*values: Any, raw: bool = False, **_options: object) -> None:
-    """Print values, and show them in the result's `display`: the function of that name in notebooks.
+    """Print values and add them to the result's `display`, like `display` in a notebook.
 
     With `raw`, each value is a mapping from media types to content.
     """
@@ -118,20 +121,20 @@ def display(*values: Any, raw: bool = False, **_options: object) -> None:
 
 
 def show(value: object, *_arguments: object, **_options: object) -> None:
-    """Show a figure: what its own `show` does here."""
+    """Display a figure. This replaces the `show` functions of plotting libraries."""
     if getattr(builtins, "display", None) is not display:
-        said = "a program shows no figures: write it to a file"
-        print(f"{type(value).__name__}.show: {said}", file=sys.stderr)  # noqa: T201 - for the program's user
+        message = "a program cannot display figures: write the figure to a file"
+        print(f"{type(value).__name__}.show: {message}", file=sys.stderr)  # noqa: T201 - for the program's user
     elif not keep(value):
         print(repr(value))  # noqa: T201 - as `display`
 
 
-def taken(most: int) -> tuple[list[dict[str, str | bytes]], int]:
-    """The values shown since the last call, up to so many bytes; and the size of all of them."""
+def taken(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
+    """Remove the queued values. Return those that fit in `max_bytes`, and the size of all of them."""
     fitting, total = [], 0
     for forms in _shown:
         total += len(plain_data.encode(forms))
-        if total <= most:
+        if total <= max_bytes:
             fitting.append(forms)
     _shown.clear()
     return fitting, total
@@ -143,5 +146,5 @@ def restore(shown: list[dict[str, str | bytes]]) -> None:
 
 
 def install() -> None:
-    """Give snippets `display`, as notebooks have it."""
-    builtins.display = display  # type: ignore[attr-defined]  # it is new
+    """Add `display` to the builtins, as notebooks do."""
+    builtins.display = display  # type: ignore[attr-defined]  # a new builtin

@@ -1,6 +1,6 @@
-"""The host's functions, as a Python guest calls them (`runner/guest.wit`).
+"""Python wrappers for the host functions that a guest imports (`runner/guest.wit`).
 
-Importing this file outside a guest fails: there is no host.
+This module can be imported only inside a guest.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ __all__ = [
 
 STDIN: Final = 0
 CHANNEL: Final = 1 << 30
-"""The descriptor of the stream to the host, for the event loop alone: no file or socket has that number."""
+"""The pseudo-descriptor of the stream to the host, used only by the event loop. No real file has it."""
 
 READABLE: Final = 1
 WRITABLE: Final = 2
@@ -86,39 +86,39 @@ FILES_OPEN: Final = 2
 
 
 def read(limit: int) -> bytes | None:
-    """At most so many of the bytes that have come; empty at the end, None where there are none yet."""
+    """Read up to `limit` bytes without blocking. Return b"" at EOF, or None if no data is available."""
     content = _host.reads(limit)
     return None if content is None else content.encode("latin-1")
 
 
 def write(content: bytes | bytearray | memoryview) -> int:
-    """The number of bytes that were taken: 0 where there is no room now.
+    """Write without blocking, and return the number of bytes accepted: 0 if the buffer is full.
 
     Raises:
-        BrokenPipeError: the host takes no more.
+        BrokenPipeError: The host has closed the channel.
     """
-    taken = _host.writes(str(content, "latin-1"))
-    if taken < 0:
+    written = _host.writes(str(content, "latin-1"))
+    if written < 0:
         raise BrokenPipeError("the host has closed the channel")
-    return taken
+    return written
 
 
 def end() -> None:
-    """Say that nothing more will be written."""
+    """Close the writing side of the channel."""
     _host.ends()
 
 
 def wait(interest: int, seconds: float | None) -> int:
-    """Sleep until something of `interest` can be done, or so long; what can be done."""
+    """Block until an event in `interest` is ready or the timeout passes, and return the ready events."""
     return _host.wait(interest, None if seconds is None else max(0, int(seconds * 1e9)))
 
 
 def exchange(content: bytes | bytearray, interest: int, seconds: float | None) -> tuple[int, bytes]:
-    """Write all of it, sleep as `wait` does, and read: all in one crossing to the host.
+    """Write all of `content`, wait like `wait`, and read, all in one host call.
 
     Returns:
-        What can be done, `REFUSED` where the content was not taken and nothing else was done; and what was
-        read, empty at the end, where `READABLE` is of that.
+        The ready events and the bytes read. `REFUSED` means that the content was not accepted and nothing
+            else was done. With `READABLE`, empty bytes mean EOF.
     """
     answer = _host.exchange(
         str(content, "latin-1"), interest, -1 if seconds is None else max(0, int(seconds * 1e9))
@@ -127,80 +127,80 @@ def exchange(content: bytes | bytearray, interest: int, seconds: float | None) -
 
 
 def serve(content: bytes, interest: int, seconds: float | None) -> tuple[int, bytes]:
-    """As `exchange`, with the stream of requests, which is read where `REQUESTS` is of interest."""
+    """Like `exchange`, but on the request stream, which is read if `interest` includes `REQUESTS`."""
     answer = _host.serve(
         str(content, "latin-1"), interest, -1 if seconds is None else max(0, int(seconds * 1e9))
     )
     return ord(answer[0]), answer[1:].encode("latin-1")
 
 
-def _taken(taken: int) -> int:
-    if taken < 0:
-        raise OSError(-taken, os.strerror(-taken))
-    return taken
+def _check_errno(written: int) -> int:
+    if written < 0:
+        raise OSError(-written, os.strerror(-written))
+    return written
 
 
 def print_bytes(descriptor: int, content: bytes | bytearray | memoryview) -> int:
-    """Write to standard output or error; how many of the bytes were taken. Raises OSError."""
-    return _taken(_host.prints(descriptor, str(content, "latin-1")))
+    """Write to standard output or error, and return the number of bytes written. Raises `OSError`."""
+    return _check_errno(_host.prints(descriptor, str(content, "latin-1")))
 
 
 def read_input(limit: int) -> bytes:
-    """At most so many bytes of standard input, for which it waits; empty at the end."""
+    """Read up to `limit` bytes of standard input, blocking if necessary. Return b"" at EOF."""
     return _host.inputs(limit).encode("latin-1")
 
 
 def read_request() -> str:
-    """The first request on standard input, one character a byte.
+    """Return the first request on standard input, with one character per byte.
 
-    Empty where its length and what follows are to be read with `read_input`.
+    If it is empty, the caller must read the length and the request with `read_input`.
     """
     return _host.request()
 
 
 def interrupt_by(signal: int) -> None:
-    """From now on, have this signal's handler called while there is something to read on standard input."""
+    """Make the host trigger this signal's handler whenever standard input is readable."""
     _host.interrupts(signal)
 
 
 def code(path: str) -> bytes:
-    """The compiled code of one of this program's files; empty where the program is to compile it."""
+    """Return the precompiled code of one of this program's files, or b"" if the guest must compile it."""
     return _host.code(path).encode("latin-1")
 
 
 def files() -> int:
-    """The files of the process: `FILES` once it has looked for some, `FILES_OPEN` while one is open."""
+    """Return flags: `FILES` once the process has accessed any file, `FILES_OPEN` while one is open."""
     return _host.files()
 
 
 def put_file(path: str, content: bytes) -> None:
-    """Write a file of the process's own tree, which does not count as changed; folders are made."""
+    """Create a file and its parents in the in-memory file tree, without marking it as changed."""
     _host.put_file(path, str(content, "latin-1"))
 
 
 def changed_files() -> list[tuple[str, int]]:
-    """Name and size of the files that were written since the last call."""
+    """Return the name and size of each file written since the last call."""
     changed: list[tuple[str, int]] = json.loads(_host.changed_files())
     return changed
 
 
 def print_files(size: int) -> None:
-    """Write the content of the files that were told last to standard output, one after the other."""
+    """Write the content of the files from the last `changed_files` to standard output, in order."""
     start = 0
     while start < size:
-        start += _taken(_host.print_files(start))
+        start += _check_errno(_host.print_files(start))
 
 
 def forget_directories() -> None:
-    """Have C's library ask for the process's directories anew, and close all that is open."""
+    """Close everything that is open, and make the C library query the preopened directories again."""
     _host.forget_directories()
 
 
 def prepare_rest() -> list[tuple[int, str, bool, bool]]:
-    """Say that the state of this process can be taken once it rests; the open files of its own tree.
+    """Allow a snapshot the next time this process is idle, and return its open in-memory files.
 
-    For each: inode, path, whether it can be read, and written. The path of a file without a name is one that
-    it gets in a process that goes on from there.
+    Each entry is (inode, path, readable, writable). An unlinked file is given the path that it will have in a
+    process that resumes from the snapshot.
     """
     return [(inode, path, reads, writes) for inode, path, reads, writes in json.loads(_host.prepare_rest())]
 
@@ -212,5 +212,5 @@ def disk_space(path: str) -> list[int] | None:
 
 
 def disown() -> None:
-    """Have C's library forget all that is open, without closing it: it is of the process before this one."""
+    """Make the C library forget, without closing, the handles inherited from the snapshot's process."""
     _host.disown()

@@ -1,10 +1,10 @@
-"""Functions and objects of Python that this program was handed, as it calls them.
+"""The guest-side proxies for Python functions and objects that the host has granted.
 
     await granted("shop").email("ada@site.test", subject="Hello")
     await host.capability("price")("tea", count=2)
 
-Arguments and results are plain data. An exception that the call has caused is raised here, too; the other
-side is `spawn/host_objects.py`.
+Arguments and results are plain data. An exception raised by the call is raised again here. The host side is
+`spawn/host_objects.py`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ __all__ = ["GrantedObject", "ObjectClient", "found"]
 
 
 class ObjectClient(Client):
-    """A capability without a schema: a function or an object of Python, whose methods are awaited."""
+    """A proxy for a Python function or object, which needs no schema. Its calls must be awaited."""
 
     __slots__ = ()
 
@@ -40,11 +40,11 @@ class ObjectClient(Client):
 
 
 class GrantedObject:
-    """A function or an object that is looked up by its name when it is called.
+    """A proxy for a granted function or object that is looked up by name on each call.
 
     Args:
-        name: as its spawner wrote it.
-        find: gives the capability of that name, or raises.
+        name: The name under which it was granted.
+        find: Returns the capability with that name, or raises.
     """
 
     __slots__ = ("_find", "_name")
@@ -66,7 +66,7 @@ class GrantedObject:
 
 
 async def found(what: object) -> object:
-    """The capability itself, in the place of its name: what a child can be handed."""
+    """Resolve a `GrantedObject` to its capability, so that it can be passed to a child."""
     return await what._find(what._name) if isinstance(what, GrantedObject) else what  # noqa: SLF001 - of this file
 
 
@@ -77,7 +77,7 @@ async def _call(what: ObjectClient | GrantedObject, method: str, /, *args: objec
         answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
     except UnimplementedError:
         raise LocalError(
-            "this capability is no function or object of Python: name the class of its interface, as in "
+            "this capability is not a Python function or object: pass its interface class, as in "
             "`host.capability(name, Journal)`"
         ) from None
     if answer.raised:

@@ -1,15 +1,14 @@
-"""Interrupts a snippet where its host asks for that, by a signal that nobody else handles.
+"""Interrupts a running snippet at the host's request, using a signal that nothing else handles.
 
-Rules that hold here:
+Invariants:
 
-1. The host has the handler called every few milliseconds for as long as its request is unread, and ends what
-   the guest waits for (`host.interrupt_by`). An exception can be swallowed, as in `__del__`: after `AGAIN`
-   seconds there is another one.
-2. Code of the snippet, and of libraries that it has called, gets a `KeyboardInterrupt`. Our own code and
-   asyncio's would lose or repeat what it has half done: it goes on, and the exception is raised where it
-   returns to.
-3. In the event loop the snippet's task is cancelled, and what computes on there gets a `CancelledError`, too.
-   What leaves the loop otherwise would reach whoever awaits it later: the next snippet.
+1. While the interrupt request is unread, the host triggers the handler every few milliseconds and wakes any
+   wait (`host.interrupt_by`). An exception can be swallowed, for example in `__del__`, so it is raised again
+   after `RETRY_SECONDS`.
+2. The snippet's code, and libraries that it calls, get a `KeyboardInterrupt`. Interrupting wetware's own code
+   or asyncio would leave it half done, so there the exception is deferred until control returns.
+3. Inside the event loop, the snippet's task is cancelled, and code that keeps computing also gets a
+   `CancelledError`. Any other exception would escape the loop and reach the next snippet that awaits.
 """
 
 from __future__ import annotations
@@ -28,26 +27,27 @@ if TYPE_CHECKING:
 
 __all__ = ["Interruption"]
 
-AGAIN: Final = 0.2
-BUSY: Final = 0.05
-"""Seconds in which an event loop that has turns would have seen the request."""
+RETRY_SECONDS: Final = 0.2
+LOOP_GRACE_SECONDS: Final = 0.05
+"""The time within which a responsive event loop would have seen the interrupt request."""
 
 _MESSAGE: Final = "interrupted by the host"
 _SIGNAL: Final = 30
 _MONITORING_TOOL: Final = 4
-"""The number of `sys.monitoring` that no debugger or profiler takes."""
-_STEP: Final = Handle._run.__code__  # noqa: SLF001 - there is no other way
+"""A `sys.monitoring` tool id that debuggers and profilers do not use."""
+_HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there is no other way
 """The function that runs each callback of an event loop."""
-_RUNS_SNIPPETS: Final = "wetware.guest.snippets"
-_OURS: Final = ("wetware.", "asyncio.")
+_SNIPPET_RUNNER_MODULE: Final = "wetware.guest.snippets"
+_PROTECTED_PREFIXES: Final = ("wetware.", "asyncio.")
 
 
 class Interruption:
-    """The interruption of the snippet that runs.
+    """The interruption state of the running snippet.
 
     Attributes:
-        active: whether one runs. It is set and read without a call, in which the handler could be called.
-        happened: whether that one was interrupted.
+        active: Whether a snippet is running. It is a plain attribute, because the signal handler could run
+            during a method call.
+        happened: Whether that snippet was interrupted.
     """
 
     def __init__(self) -> None:
@@ -55,78 +55,78 @@ class Interruption:
         self.happened = False
         self._not_before = 0.0
         self._task: asyncio.Task[Any] | None = None
-        self._again: asyncio.TimerHandle | None = None
+        self._retry_timer: asyncio.TimerHandle | None = None
 
     def install(self) -> None:
-        """From now on, the host can interrupt."""
-        signal.signal(_SIGNAL, self._look_up)
+        """Install the signal handler, so that the host can interrupt snippets."""
+        signal.signal(_SIGNAL, self._handle_signal)
         host.interrupt_by(_SIGNAL)
 
     def begin(self) -> None:
-        """A snippet begins."""
+        """Reset the state at the start of a snippet."""
         self.happened = False
         self._not_before = 0.0
         self.active = True
 
     # --- in the event loop
     def watch(self, loop: asyncio.AbstractEventLoop, task: asyncio.Task[Any]) -> None:
-        """The event loop runs a task of the snippet, until `unwatch`."""
+        """Cancel `task` if an interrupt request arrives before `unwatch` is called."""
         self._task = task
         if self.active:
             loop.add_reader(host.STDIN, self._cancel, loop)
 
     def unwatch(self, loop: asyncio.AbstractEventLoop) -> None:
-        """The event loop has ended."""
+        """Stop watching, because the event loop has stopped."""
         self._task = None
         loop.remove_reader(host.STDIN)
-        if self._again is not None:
-            self._again.cancel()
-            self._again = None
+        if self._retry_timer is not None:
+            self._retry_timer.cancel()
+            self._retry_timer = None
 
     def _cancel(self, loop: asyncio.AbstractEventLoop) -> None:
         loop.remove_reader(host.STDIN)
-        self._note()
+        self._mark_interrupted()
         if self._task is not None:
             self._task.cancel(_MESSAGE)
-            self._again = loop.call_later(AGAIN, self._cancel, loop)
+            self._retry_timer = loop.call_later(RETRY_SECONDS, self._cancel, loop)
 
-    def told(self, error: asyncio.CancelledError) -> BaseException:
-        """The exception that ends the snippet whose task was cancelled."""
+    def exception_for(self, error: asyncio.CancelledError) -> BaseException:
+        """Return the exception with which a snippet ends after its task was cancelled."""
         return KeyboardInterrupt(_MESSAGE).with_traceback(error.__traceback__) if self.happened else error
 
     # --- the handler
-    def _look_up(self, _signal: int, frame: FrameType | None) -> None:
-        if not self.active or time.monotonic() < self._not_before or not _is_asked():
+    def _handle_signal(self, _signal: int, frame: FrameType | None) -> None:
+        if not self.active or time.monotonic() < self._not_before or not _request_pending():
             return
-        place, in_step = _place(frame)
+        place, in_step = _interruptible_frame(frame)
         if self._task is not None and not self._not_before:
-            self._not_before = time.monotonic() + BUSY  # the loop may see to it
+            self._not_before = time.monotonic() + LOOP_GRACE_SECONDS  # give the loop time to cancel the task
         elif place is None:
             return
         elif place is frame or (not in_step and asyncio._get_running_loop() is not None):  # noqa: SLF001 - as asyncio
             self._interrupt()
         else:
-            self._call_when_back(place.f_code)
+            self._interrupt_on_return(place.f_code)
 
-    def _note(self) -> None:
+    def _mark_interrupted(self) -> None:
         self.happened = True
-        self._not_before = time.monotonic() + AGAIN
+        self._not_before = time.monotonic() + RETRY_SECONDS
 
     def _interrupt(self) -> NoReturn:
-        self._note()
+        self._mark_interrupted()
         if self._task is not None:
             self._task.cancel(_MESSAGE)
             raise asyncio.CancelledError(_MESSAGE)
         raise KeyboardInterrupt(_MESSAGE)
 
-    def _call_when_back(self, code: CodeType) -> None:
-        """Interrupt this code once what it has called returns."""
+    def _interrupt_on_return(self, code: CodeType) -> None:
+        """Interrupt `code` as soon as its current callee returns."""
         monitoring: Any = sys.monitoring  # type: ignore[attr-defined]  # guests have Python 3.14
         events = monitoring.events
 
-        def back(code: CodeType, *_place: object) -> None:
+        def back(code: CodeType, *_position: object) -> None:
             monitoring.set_local_events(_MONITORING_TOOL, code, 0)
-            if self.active and time.monotonic() >= self._not_before and _is_asked():
+            if self.active and time.monotonic() >= self._not_before and _request_pending():
                 self._interrupt()
 
         if monitoring.get_tool(_MONITORING_TOOL) is None:
@@ -136,24 +136,25 @@ class Interruption:
         monitoring.set_local_events(_MONITORING_TOOL, code, events.JUMP | events.LINE)
 
 
-def _is_asked() -> bool:
-    """True if there is a request, which can only ask for an interruption while a snippet runs."""
+def _request_pending() -> bool:
+    """Return whether a request is pending. While a snippet runs, it can only be an interrupt."""
     return bool(host.wait(host.STDIN_READABLE, 0))
 
 
-def _place(frame: FrameType | None) -> tuple[FrameType | None, bool]:
-    """The innermost frame that our own code has not called, and whether it is in the step of an event loop.
+def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, bool]:
+    """Return the innermost frame that is safe to interrupt, and whether it is in an event loop callback.
 
-    None where neither the snippet nor a library runs.
+    A frame is safe if wetware and asyncio did not call it. The frame is None if neither the snippet nor a
+    library is running.
     """
     found = None
     while frame is not None:
-        if frame.f_code is _STEP:
+        if frame.f_code is _HANDLE_RUN_CODE:
             return found, True
         module = str(frame.f_globals.get("__name__"))
-        if module == _RUNS_SNIPPETS:
+        if module == _SNIPPET_RUNNER_MODULE:
             break
-        if module.startswith(_OURS):
+        if module.startswith(_PROTECTED_PREFIXES):
             found = None
         elif found is None:
             found = frame

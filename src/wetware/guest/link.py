@@ -1,14 +1,13 @@
-"""A guest's connection with its host: Cap'n Proto straight over the stream, without a transport in between.
+"""A guest's RPC connection to its host: Cap'n Proto directly on the channel, without an asyncio transport.
 
-Rules that hold here:
+Invariants:
 
-1. The loop asks for what is to be written before it waits, and gives what has come: both leave and arrive in
-   one crossing to the host. So there is one write a turn, and none that has a turn of its own. What is not
-   to wait until this turn's tasks have had their steps is written at once.
-2. What the host does not take at once waits here and counts as not taken (`Encoder.probe`), until the host
-   has room.
-3. It ends when the host has closed, or when this side closes: what was sent before still leaves, if the
-   host takes it in time.
+1. The event loop collects outgoing data just before it waits, and delivers incoming data afterwards, all in
+   one host call. So each loop iteration makes at most one such write. Data that should not wait for this
+   iteration's tasks is written immediately.
+2. Data that the host cannot accept yet is buffered here, and counts as unsent (`Encoder.probe`).
+3. The connection ends when either side closes it. Data sent before that is still delivered if the host
+   accepts it in time.
 """
 
 from __future__ import annotations
@@ -30,21 +29,21 @@ if TYPE_CHECKING:
 
 __all__ = ["GuestLink"]
 
-TOGETHER: Final = 64 * 1024
-"""Bytes that leave with an asking; more are written by themselves."""
+MAX_PIGGYBACK_BYTES: Final = 64 * 1024
+"""The maximum data to piggyback on a poll. More than this is written separately."""
 
 
 class GuestLink(Link):
-    """The connection, as the guest's loop drives it.
+    """The RPC connection, driven by the guest's event loop.
 
     Args:
-        loop: the guest's.
-        runner: the loop's runner.
-        bootstrap: gives the capability that the host may ask for.
-        options: how the connection is kept; it has no watch.
+        loop: The guest's event loop.
+        runner: The RPC runner of that loop.
+        bootstrap: Returns the capability that the host may request.
+        options: The connection options. Keep-alive is not supported.
 
     Attributes:
-        interest: what of the stream it waits for (`host.READABLE`, `host.WRITABLE`).
+        interest: The channel events to wait for (`host.READABLE`, `host.WRITABLE`).
     """
 
     def __init__(
@@ -56,62 +55,62 @@ class GuestLink(Link):
     ) -> None:
         super().__init__(runner, bootstrap, options)
         self._loop = loop
-        self._held = bytearray()
-        self._room: asyncio.Future[None] | None = None
+        self._unsent = bytearray()
+        self._flushed: asyncio.Future[None] | None = None
         self._shut = False
         self.interest = host.READABLE
         loop.attach(self)
 
-    # --- for the loop
+    # --- called by the event loop
     def take(self) -> bytes | bytearray:
-        """The bytes to be written with this question to the host."""
+        """Return the bytes to write with the next poll."""
         agenda = self.runner.agenda
-        if agenda.due:  # what the turn's tasks let go of is released with the same write
+        if agenda.due:  # so that releases from this iteration go out in the same write
             agenda.run()
         encoder = self.peer.encoder
         if not encoder.pieces:
             return b""
-        if self._held or encoder.size > TOGETHER:
+        if self._unsent or encoder.size > MAX_PIGGYBACK_BYTES:
             self.flush()
             return b""
         pieces: list[Any] = encoder.take()
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
 
     def give(self, content: bytes) -> None:
-        """Bytes have come; none at the end."""
+        """Handle received bytes. Empty bytes mean EOF."""
         try:
             if content:
                 more = self.peer.feed(content, 0 if self.blocked else self.options.messages_per_turn)
                 self._after(more=more)
             elif not self._shut:
                 self.ended("the host has closed the connection")
-        except Exception as error:  # noqa: BLE001 - a bug of ours is told, and ends neither loop nor task
+        except Exception as error:  # noqa: BLE001 - report our own bugs without ending the loop or a task
             self._loop.call_exception_handler(
-                {"message": "what the host sent was not handled", "exception": error}
+                {"message": "failed to handle data from the host", "exception": error}
             )
 
     def write(self, content: bytes | bytearray) -> None:
-        """Give the host what it takes now, and hold the rest."""
+        """Write as much as the host accepts now, and buffer the rest."""
         try:
-            taken = 0 if self._held else host.write(content)
+            taken = 0 if self._unsent else host.write(content)
         except BrokenPipeError:
             self.shut()
             self.ended("the host has closed the connection")
             return
         if taken < len(content):
-            self._held += memoryview(content)[taken:]
-            self.peer.encoder.probe = self._held.__len__
+            self._unsent += memoryview(content)[taken:]
+            self.peer.encoder.probe = self._unsent.__len__
             self.steer()
 
     def writable(self) -> None:
-        """The host has room."""
-        held, self._held = self._held, bytearray()
+        """Flush buffered data, now that the host has space."""
+        unsent, self._unsent = self._unsent, bytearray()
         self.peer.encoder.probe = None
-        self.write(held)
-        if not self._held:
-            if self._room is not None:
-                self._room.set_result(None)
-                self._room = None
+        self.write(unsent)
+        if not self._unsent:
+            if self._flushed is not None:
+                self._flushed.set_result(None)
+                self._flushed = None
             self.drained()
 
     # --- Link
@@ -120,56 +119,56 @@ class GuestLink(Link):
             super().flush()
 
     def send(self, pieces: list[Any]) -> None:
-        """Write now."""
+        """Write immediately."""
         if not self._shut:
             self.write(pieces[0] if len(pieces) == 1 else b"".join(pieces))
 
     def _wake(self) -> None:
-        """The loop asks by itself."""
+        """Do nothing: the event loop polls by itself."""
 
     def steer(self) -> None:
         if not self._shut:
-            self.interest = (host.READABLE if self.wants_more else 0) | (host.WRITABLE if self._held else 0)
+            self.interest = (host.READABLE if self.wants_more else 0) | (host.WRITABLE if self._unsent else 0)
             self._loop.look()
 
     def shut(self) -> None:
-        """Part from the loop; what the host has not taken is lost."""
+        """Detach from the event loop. Data that the host has not accepted is lost."""
         if not self._shut:
             self._shut = True
             self._loop.detach(self)
             host.end()
-            if self._room is not None:
-                self._room.set_result(None)
-                self._room = None
+            if self._flushed is not None:
+                self._flushed.set_result(None)
+                self._flushed = None
 
-    # --- the end
+    # --- closing
     def lose(self, why: str) -> None:
-        """End the connection without a word to the host, which is another one by now."""
+        """Drop the connection without notifying the host, which is a different one after a resume."""
         self._shut = True
         self._loop.detach(self)
         self.kill(why)
 
     def kill(self, why: str) -> None:
-        """End the connection now."""
+        """Abort the connection immediately."""
         self.peer.connection.disconnect(DisconnectedError(why))
         self.runner.agenda.run()
         self.peer.encoder.take()
-        self._held.clear()
+        self._unsent.clear()
         self.ended(why)
 
     async def taken(self) -> None:
-        """Wait until the host has taken what was sent, for `linger` seconds at most."""
+        """Wait up to `linger` seconds until the host has accepted all sent data."""
         self.flush()
-        if self._held and self._room is None:
-            self._room = self._loop.create_future()
+        if self._unsent and self._flushed is None:
+            self._flushed = self._loop.create_future()
             try:
                 async with asyncio.timeout(self.options.linger):
-                    await self._room
+                    await self._flushed
             except TimeoutError:
-                self._room = None
+                self._flushed = None
 
     async def close(self) -> None:
-        """End the connection; what was sent before reaches the host, if it takes it in time."""
+        """Close the connection, after delivering sent data if the host accepts it in time."""
         if self.closed.done():
             return
         await self.taken()

@@ -1,23 +1,20 @@
-"""asyncio inside a guest: an event loop that waits in the host.
+"""The asyncio event loop of a guest, which waits by calling the host.
 
-Rules that hold here:
+Invariants:
 
-1. There is one thread and one process: nothing wakes the loop but time, the stream to the host, sockets and
-   standard input. What `run_in_executor` and `asyncio.to_thread` are given runs at once, where it is
-   called.
-2. A turn asks the host for nothing that it does not need: not for the time where there is no timer, and,
-   while there is work and nothing to be written, for what has come only every `PATIENCE` turns. An asking
-   costs as much as a turn.
-3. The connection with the host (`attach`) is written to and read from in the asking itself, before anything
-   else runs.
-4. A task that waits for an answer while there is nothing else to do waits in its own step (`wait_here`): it
-   is what the loop would do next anyway, without the way there and back. That is not done where it could hold
-   anything up: while anything is ready, below a callback, or in a task that was begun in another one's step
-   (test: `test_waiting_in_a_step_holds_nothing_up`).
-5. The connection with the host outlives its loop: who makes a new loop after that was closed gets the same
-   one, opened again. So each `asyncio.run` of a program can use what the program was handed.
-6. `add_reader` and `add_writer` know `host.CHANNEL`, standard input and sockets. The host wakes the loop when
-   something has come for any socket; which one it is, the loop then asks `poll` (`guest/sockets.py`).
+1. A guest has one thread, so only timers, the channel to the host, sockets and standard input wake the loop.
+   `run_in_executor` and `asyncio.to_thread` call their function synchronously.
+2. A host call costs as much as a loop iteration, so they are avoided. The clock is read only if there is a
+   timer. While callbacks are ready and there is nothing to write, the host is polled only every
+   `MAX_ITERATIONS_WITHOUT_POLL` iterations.
+3. The RPC connection (`attach`) is written and read within the poll itself, before anything else runs.
+4. If a task awaits an RPC result while nothing else is ready, it polls from within its own step
+   (`wait_here`), which saves a round trip through the loop. This is skipped if it could delay anything: while
+   callbacks are ready, inside a plain callback, or in a task that was started eagerly by another task.
+5. The RPC connection outlives its loop: after that loop is closed, `new_event_loop` reopens it. So every
+   `asyncio.run` of a program can use the granted capabilities.
+6. `add_reader` and `add_writer` support `host.CHANNEL`, standard input and sockets. The host wakes the loop
+   if any socket is ready, and the loop uses `poll` to find out which (`guest/sockets.py`).
 """
 
 from __future__ import annotations
@@ -41,30 +38,30 @@ if TYPE_CHECKING:
     from wetware.guest.link import GuestLink
     from wetware.guest.serving.stream import RequestStream
 
-__all__ = ["LOST", "GuestLoop", "install"]
+__all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install"]
 
-PATIENCE: Final = 8
+MAX_ITERATIONS_WITHOUT_POLL: Final = 8
 READ_SIZE: Final = 256 * 1024
-LOST: Final = "this connection was open when the session was saved, and did not go along: connect again"
-MANY: Final = 100
-"""Timers that were cancelled, from which on asyncio's own turn throws them out."""
+CONNECTION_LOST_MESSAGE: Final = "this connection did not survive saving the session: connect again"
+MAX_CANCELLED_TIMERS: Final = 100
+"""The number of cancelled timers above which asyncio's own iteration runs, to purge them."""
 
 _Event = tuple[selectors.SelectorKey, int]
 
 
 class _HostSelector(selectors.BaseSelector):
-    """A selector over what the host can wait for.
+    """A selector for the events that the host can wait for.
 
     Attributes:
-        link: the connection with the host.
-        requests: the stream of requests, in a program that serves.
-        on_idle: called when nothing is left but to wait; whether there is something to do after all.
+        link: The RPC connection to the host.
+        requests: The request stream, in a web application.
+        on_idle: Called before blocking. Returns True if it has scheduled more work.
     """
 
     def __init__(self) -> None:
         self._keys: dict[int, selectors.SelectorKey] = {}
         self._interest = 0
-        self._busy = 0  # turns since the host was asked
+        self._iterations_since_poll = 0  # iterations since the last poll
         self._context = contextvars.copy_context()
         self._sockets = Sockets()
         self.link: GuestLink | None = None
@@ -92,7 +89,7 @@ class _HostSelector(selectors.BaseSelector):
         return key
 
     def look(self) -> None:
-        """Note what is of interest."""
+        """Recompute the set of events to wait for."""
         interest = 0 if self.link is None else self.link.interest
         interest |= host.SOCKETS if self._sockets else 0
         for descriptor, key in self._keys.items():
@@ -105,7 +102,7 @@ class _HostSelector(selectors.BaseSelector):
 
     @property
     def waits_for_sockets(self) -> bool:
-        """True while a socket is waited for."""
+        """Whether any socket is registered."""
         return bool(self._sockets)
 
     def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
@@ -117,11 +114,11 @@ class _HostSelector(selectors.BaseSelector):
     def select(self, timeout: float | None = None) -> list[_Event]:
         link = self.link
         if timeout is not None and timeout <= 0:
-            self._busy += 1
+            self._iterations_since_poll += 1
             if (
                 (link is None or not link.peer.encoder.pieces)
                 and (self.requests is None or not self.requests.out)
-                and (self._busy < PATIENCE or not self._interest)
+                and (self._iterations_since_poll < MAX_ITERATIONS_WITHOUT_POLL or not self._interest)
             ):
                 return []
         elif self.on_idle is not None and self.on_idle():
@@ -129,19 +126,19 @@ class _HostSelector(selectors.BaseSelector):
         return self.wait(timeout)
 
     def wait(self, timeout: float | None) -> list[_Event]:
-        """Ask the host, and do what concerns the connection; what else can be done."""
+        """Poll the host, handle the RPC connection's I/O, and return the other ready events."""
         if not self._sockets:
-            return self._ask(timeout)
+            return self._poll(timeout)
         ready = self._sockets.ready()
-        events = self._ask(0 if ready else timeout)
+        events = self._poll(0 if ready else timeout)
         return [
             (self._keys[fd], mask) for fd, mask in ready or self._sockets.ready() if fd in self._keys
         ] + events
 
-    def _ask(self, timeout: float | None) -> list[_Event]:
-        self._busy = 0
+    def _poll(self, timeout: float | None) -> list[_Event]:
+        self._iterations_since_poll = 0
         if self.requests is not None:
-            return self._ask_for_requests(self.requests, timeout)
+            return self._poll_with_requests(self.requests, timeout)
         link = self.link
         if link is None:
             ready = host.wait(self._interest, timeout)
@@ -152,29 +149,30 @@ class _HostSelector(selectors.BaseSelector):
                 link.write(out)
                 return []
             if ready & host.READABLE:
-                self._context.run(link.give, content)  # what it begins has nothing of a task that waits here
+                # a clean context: new tasks must not inherit the waiter's
+                self._context.run(link.give, content)
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
             ready &= host.STDIN_READABLE
         ready &= ~host.SOCKETS
         return self._events(ready) if ready else []
 
-    def _ask_for_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
-        """As `_ask`, where the stream of requests is what is written, waited for and read in one crossing."""
+    def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
+        """Like `_poll`, but the request stream is the one that is written and read in the same host call."""
         link = self.link
         if link is not None and (out := link.take()) and host.exchange(out, 0, 0)[0] & host.REFUSED:
             link.write(out)
         content = requests.take()
         if requests.out:
             timeout = 0
-        ready, came = host.serve(content, self._interest | requests.interest, timeout)
+        ready, received = host.serve(content, self._interest | requests.interest, timeout)
         if ready & host.REFUSED:
             requests.refused(content)
             return []
         if ready & host.REQUESTS_WRITABLE:
             requests.writable()
         if ready & host.REQUESTS:
-            self._context.run(requests.give, came)
+            self._context.run(requests.give, received)
         if link is not None:
             if ready & host.READABLE and (got := host.read(READ_SIZE)) is not None:
                 self._context.run(link.give, got)
@@ -195,7 +193,7 @@ class _HostSelector(selectors.BaseSelector):
         return events
 
     def lose(self, descriptors: Collection[int]) -> list[selectors.SelectorKey]:
-        """Wait no more for sockets that are gone; those that were waited for."""
+        """Unregister sockets that no longer exist, and return their keys."""
         found = [self._keys.pop(descriptor) for descriptor in descriptors if descriptor in self._keys]
         for key in found:
             self._sockets.unregister(key.fd)
@@ -213,64 +211,64 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def __init__(self) -> None:
         self._host = _HostSelector()
-        self._step: asyncio.Handle | None = None  # what is run
-        self._resting = False  # it has nothing to do but to wait for the host
-        self._signals: set[int] = set()  # that have a handler here
+        self._step: asyncio.Handle | None = None  # the callback that is running
+        self._blocked = False  # whether it is blocked in the host with nothing ready
+        self._signals: set[int] = set()  # signals with a handler on this loop
         super().__init__(self._host)
 
     # --- the connection with the host
     def check_free(self) -> None:
-        """Raise `LocalError` if somebody has the stream to the host."""
+        """Raise `LocalError` if the channel to the host is already in use."""
         if self._host.link is not None or host.CHANNEL in self._host.get_map():
             raise LocalError("this program is connected with its host already; there is one connection")
 
     def attach(self, link: GuestLink) -> None:
-        """Write and read for a connection from now on."""
+        """Start handling the I/O of an RPC connection."""
         self.check_free()
         self._host.link = link
         self._host.look()
         _connected[:] = [self]
 
     def detach(self, link: GuestLink) -> None:
-        """Do no more for it."""
+        """Stop handling the I/O of an RPC connection."""
         if self._host.link is link:
             self._host.link = None
             self._host.look()
             _connected.clear()
 
     def close(self) -> None:
-        """Close the loop; with the connection, it stays ready to be opened again."""
+        """Close the loop. If it holds the RPC connection, it can be reopened later."""
         if self._host.link is None or self.is_running():
             super().close()
             return
         self._closed = True
-        self._scheduled.clear()  # type: ignore[attr-defined]  # asyncio's own
+        self._scheduled.clear()  # type: ignore[attr-defined]  # private to asyncio
         self._timer_cancelled_count = 0
         self._host.close()
 
     def open_again(self) -> None:
-        """Open the loop after `close`, as if it were new, but for the connection."""
+        """Reopen the loop after `close`, resetting everything except the RPC connection."""
         self._closed = self._asyncgens_shutdown_called = self._executor_shutdown_called = False
         self._exception_handler = self._default_executor = None
         self.set_task_factory(None)
         self._host.look()
 
     def serve(self, requests: RequestStream) -> None:
-        """Take requests from now on, and send their answers."""
+        """Start receiving requests and sending their responses."""
         self._host.requests = requests
 
     def look(self) -> None:
-        """Note that the connection waits for something else."""
+        """Recompute the events to wait for, after the connection's interest has changed."""
         self._host.look()
 
     @property
     def asks_next(self) -> bool:
-        """True if the host will be asked before anything else runs."""
-        return self._resting and not self._ready  # type: ignore[attr-defined]  # asyncio's own
+        """Whether the loop will poll the host before anything else runs."""
+        return self._blocked and not self._ready  # type: ignore[attr-defined]  # private to asyncio
 
     @property
     def asks_host(self) -> bool:
-        """True while a call to the host is under way, or a socket is waited for."""
+        """Whether an RPC call to the host is in flight, or a socket is being waited for."""
         link = self._host.link
         return self._host.waits_for_sockets or (
             link is not None and bool(link.peer.connection.questions.entries)
@@ -278,7 +276,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     @property
     def on_idle(self) -> Callable[[], bool] | None:
-        """Called when nothing is left but to wait; it answers whether there is something to do after all."""
+        """The callback that runs before the loop blocks. It returns True if it has scheduled more work."""
         return self._host.on_idle
 
     @on_idle.setter
@@ -286,40 +284,41 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._host.on_idle = called
 
     def wait_here(self, answer: Answer) -> None:
-        """Wait for an answer without leaving the task that asks, as long as there is nothing else to do."""
+        """Wait for an RPC result inside the calling task's step, as long as nothing else is ready."""
         step: Any = self._step
         task: Any = asyncio.current_task(self)
-        # whether it is a step of this task, and not of another one that has begun it
-        if step is None or task is None or getattr(step._callback, "__self__", None) is not task:  # noqa: SLF001 - asyncio's own
+        # Only in this task's own step: blocking in the step of a task that started it eagerly would stall
+        # that task.
+        if step is None or task is None or getattr(step._callback, "__self__", None) is not task:  # noqa: SLF001 - private to asyncio
             return
         selector = self._host
-        ready = self._ready  # type: ignore[attr-defined]  # as above
-        self._step = None  # what the answers run is no step of its own
+        ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
+        self._step = None  # code that the responses trigger must not wait here too
         try:
-            while not (answer.done or ready or self._stopping or task.cancelling()):  # type: ignore[attr-defined,union-attr]  # as above
+            while not (answer.done or ready or self._stopping or task.cancelling()):  # type: ignore[attr-defined,union-attr]  # private to asyncio
                 timeout = self._until_timer()
-                if timeout is not None and (timeout <= 0 or self._has_dead_timers()):
+                if timeout is not None and (timeout <= 0 or self._has_cancelled_timers()):
                     return
                 if events := selector.wait(timeout):
-                    self._process_events(events)  # type: ignore[attr-defined]  # as above
+                    self._process_events(events)  # type: ignore[attr-defined]  # private to asyncio
         finally:
             self._step = step
 
-    # --- in a process that goes on with the memory of another one
+    # --- after resuming from a snapshot
     def lose(self, descriptors: Collection[int]) -> None:
-        """Tell whoever uses connections that these did not go along."""
+        """Fail the transports and waiters of connections that did not survive the snapshot."""
         waited_for = self._host.lose(descriptors)
-        transports: Any = self._transports  # type: ignore[attr-defined]  # asyncio's own
+        transports: Any = self._transports  # type: ignore[attr-defined]  # private to asyncio
         for descriptor in descriptors:
             if (transport := transports.get(descriptor)) is not None:
-                transport._force_close(ConnectionResetError(LOST))  # noqa: SLF001 - as above
+                transport._force_close(ConnectionResetError(CONNECTION_LOST_MESSAGE))  # noqa: SLF001 - as above
         for key in waited_for:
             for handle in key.data if key.fd not in transports else ():
                 if handle is not None:
                     handle._run()  # noqa: SLF001 - it uses the socket, and fails
-                    handle.cancel()  # else it would end the waiting for the next socket of this number
+                    handle.cancel()  # or it would unregister the next socket with this number
 
-    # --- turns
+    # --- iterations
     def run_forever(self) -> None:
         set_shortcut(self.wait_here)
         try:
@@ -327,39 +326,39 @@ class GuestLoop(asyncio.SelectorEventLoop):
         finally:
             set_shortcut(None)
             if self._host.link is not None:
-                self._host.link.flush()  # no asking follows
+                self._host.link.flush()  # no poll follows that would write it
 
     def _until_timer(self) -> float | None:
-        """Seconds until the first timer; None where there is none."""
-        scheduled = self._scheduled  # type: ignore[attr-defined]  # asyncio's own
+        """Return the seconds until the next timer, or None if there is none."""
+        scheduled = self._scheduled  # type: ignore[attr-defined]  # private to asyncio
         return scheduled[0].when() - self.time() if scheduled else None
 
-    def _has_dead_timers(self) -> bool:
-        """True if timers that were cancelled are to be thrown out."""
-        first = self._scheduled[0]  # type: ignore[attr-defined]  # asyncio's own
-        return bool(first.cancelled() or self._timer_cancelled_count > MANY)
+    def _has_cancelled_timers(self) -> bool:
+        """Return whether cancelled timers should be purged."""
+        first = self._scheduled[0]  # type: ignore[attr-defined]  # private to asyncio
+        return bool(first.cancelled() or self._timer_cancelled_count > MAX_CANCELLED_TIMERS)
 
     def _run_once(self) -> None:
         timeout = self._until_timer()
-        if self._debug or (timeout is not None and (timeout <= 0 or self._has_dead_timers())):  # type: ignore[attr-defined]  # asyncio's own
-            super()._run_once()  # type: ignore[misc]  # as above
+        if self._debug or (timeout is not None and (timeout <= 0 or self._has_cancelled_timers())):  # type: ignore[attr-defined]  # private to asyncio
+            super()._run_once()  # type: ignore[misc]  # private to asyncio
             return
-        ready = self._ready  # type: ignore[attr-defined]  # as above
-        if ready or self._stopping:  # type: ignore[attr-defined]  # as above
+        ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
+        if ready or self._stopping:  # type: ignore[attr-defined]  # private to asyncio
             events = self._host.select(0)
         else:
-            self._resting = True
+            self._blocked = True
             events = self._host.select(timeout)
-            self._resting = False
+            self._blocked = False
         if events:
-            self._process_events(events)  # type: ignore[attr-defined]  # as above
+            self._process_events(events)  # type: ignore[attr-defined]  # private to asyncio
         for _ in range(len(ready)):
             self._step = handle = ready.popleft()
             if not handle._cancelled:  # noqa: SLF001 - as above
                 handle._run()  # noqa: SLF001 - as above
         self._step = None
 
-    # the pipe by which other threads wake a loop: there are none
+    # The self-pipe lets other threads wake a loop, but a guest has no other threads.
     def _make_self_pipe(self) -> None:
         self._ssock = self._csock = None
         self._internal_fds = 1
@@ -370,14 +369,14 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def _write_to_self(self) -> None:
         pass
 
-    # signals: none comes from outside, and a program can raise one itself
+    # Signals never come from outside, but a program can raise one itself.
     def add_signal_handler(self, sig: int, callback: Callable[..., Any], *args: Any) -> None:  # type: ignore[override]  # generic in both
         """Call a function in the loop when the program raises a signal."""
         signal.signal(sig, lambda _number, _frame: self.call_soon(callback, *args))
         self._signals.add(sig)
 
     def remove_signal_handler(self, sig: int) -> bool:
-        """Take the handler away; False if there was none."""
+        """Remove a signal's handler. Return False if there was none."""
         if sig not in self._signals:
             return False
         self._signals.remove(sig)
@@ -385,22 +384,22 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return True
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
-        """Call a function now: there is no other thread that could."""
+        """Call the function synchronously, because a guest has no other threads."""
         del executor
         answer = self.create_future()
         try:
             answer.set_result(func(*args))
-        except Exception as error:  # noqa: BLE001 - it belongs to whoever awaits it
+        except Exception as error:  # noqa: BLE001 - the future carries it to the caller
             answer.set_exception(error)
         return answer
 
 
 _connected: Final[list[GuestLoop]] = []
-"""The loop with the connection, once there is one."""
+"""The loop that holds the RPC connection, if any."""
 
 
 def new_event_loop() -> GuestLoop:
-    """A loop that nobody uses (rule 5)."""
+    """Return an unused loop: the closed one that holds the RPC connection, or a new one (invariant 5)."""
     for loop in _connected:
         if loop.is_closed():
             loop.open_again()
@@ -409,5 +408,5 @@ def new_event_loop() -> GuestLoop:
 
 
 def install() -> None:
-    """Make it the loop of `asyncio.run` and of everything else in this interpreter."""
+    """Make `GuestLoop` the default event loop of this interpreter, including for `asyncio.run`."""
     asyncio.new_event_loop = asyncio.events.new_event_loop = new_event_loop

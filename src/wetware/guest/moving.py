@@ -1,15 +1,14 @@
-"""The open files and connections of an interpreter, when another process goes on with its memory.
+"""Restores an interpreter's open files, and invalidates its connections, after resuming from a snapshot.
 
-The memory names resources that the host has given to the first process. The other one has none of them, and
-would end at the first use.
+The snapshot's memory refers to handles that the host gave to the original process. The resumed process has
+none of them, and would trap on first use.
 
-Rules that hold here:
+Invariants:
 
-1. `note` writes down what is open, and changes nothing: the first process goes on with all of it.
-2. `take_over` is called in the process that has begun with the memory, before anything else there. Files of
-   the process's own tree are opened again, with their descriptors and places.
-3. What cannot go along fails when it is used, with an error that names it: connections, and files of granted
-   directories.
+1. `note` records what is open without changing anything, so the original process can continue.
+2. `take_over` runs in the resumed process before anything else. It reopens in-memory files with the same
+   descriptors and offsets.
+3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ import sys
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from wetware.guest import host
-from wetware.guest.loop import LOST
+from wetware.guest.loop import CONNECTION_LOST_MESSAGE
 from wetware.guest.session import forget_host
 
 if TYPE_CHECKING:
@@ -33,8 +32,8 @@ if TYPE_CHECKING:
 
 __all__ = ["note", "take_over"]
 
-_MOST: Final = 1100
-"""Above all descriptors of files that a process can have (`wasm/wasi2/file_tree.py`)."""
+_MAX_DESCRIPTORS: Final = 1100
+"""An upper bound on a process's file descriptors (`wasm/wasi2/file_tree.py`)."""
 _BUFFERS: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
     *("accept", "connect", "recv", "recv_into", "recvfrom", "send", "sendall", "sendto", "getpeername"),
@@ -43,7 +42,7 @@ _SOCKET_CALLS: Final = (
 
 
 class _File(NamedTuple):
-    """An open file of the process's own tree."""
+    """An open file in the process's in-memory file tree."""
 
     descriptor: int
     path: str
@@ -53,18 +52,18 @@ class _File(NamedTuple):
 
 _files: Final[list[_File]] = []
 _lost: Final[dict[int, str]] = {}
-"""The names, in errors, of what cannot go along, by descriptor."""
+"""The resources that cannot be restored, by descriptor, as error messages name them."""
 
 
 def note() -> Collection[str]:
-    """Write down what is open now; what of it cannot go along."""
+    """Record what is open, and return the names of the resources that cannot be restored."""
     _files.clear()
     _lost.clear()
     own = {inode: (path, reads, writes) for inode, path, reads, writes in host.prepare_rest()}
     if not host.files() & ~host.FILES:
         return ()
     named = {each.fileno(): each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed}
-    for descriptor in range(3, _MOST):
+    for descriptor in range(3, _MAX_DESCRIPTORS):
         try:
             state = os.fstat(descriptor)
         except OSError:
@@ -82,21 +81,21 @@ def note() -> Collection[str]:
 
 
 def take_over(loop: GuestLoop | None) -> None:
-    """Make what the memory names this process's own, or have it fail."""
+    """Reopen the resources that the snapshot refers to, or make them fail on use."""
     host.disown()
-    forget_host("this session goes on in another process")
+    forget_host("this session was resumed in another process")
     if _files or _lost:
-        lost = _lost | {file.descriptor: file.path for file in _open_again(_files)}
-        _lose(lost, gc.get_objects(), loop)
+        lost = _lost | {file.descriptor: file.path for file in _reopen(_files)}
+        _invalidate(lost, gc.get_objects(), loop)
 
 
-def _open_again(files: Iterable[_File]) -> list[_File]:
-    """Open files with the descriptors that they had; those that cannot be."""
+def _reopen(files: Iterable[_File]) -> list[_File]:
+    """Reopen files with their former descriptors, and return those that could not be reopened."""
     missing, others = [], []
     for file in files:
         try:
             descriptor = os.open(file.path, file.flags)
-            while descriptor < file.descriptor:  # the lowest one that is free
+            while descriptor < file.descriptor:  # dup returns the lowest free number
                 others.append(descriptor)
                 descriptor = os.dup(descriptor)
             if descriptor != file.descriptor:
@@ -104,8 +103,8 @@ def _open_again(files: Iterable[_File]) -> list[_File]:
                 missing.append(file)
             elif not file.flags & os.O_APPEND:
                 os.lseek(descriptor, file.offset, os.SEEK_SET)
-            if file.path.startswith("/tmp/.open-"):  # noqa: S108 - the host's name for a file without one
-                os.unlink(file.path)  # noqa: PTH108 - nobody needs pathlib for that
+            if file.path.startswith("/tmp/.open-"):  # noqa: S108 - the host's name for an unlinked file
+                os.unlink(file.path)  # noqa: PTH108 - avoids importing pathlib
         except OSError:
             missing.append(file)
     for descriptor in others:
@@ -113,58 +112,58 @@ def _open_again(files: Iterable[_File]) -> list[_File]:
     return missing
 
 
-# --- what does not go along
-class _Lost(io.RawIOBase):
-    """The file below a buffer, in place of one that did not go along."""
+# --- resources that cannot be restored
+class _LostFile(io.RawIOBase):
+    """A raw file that raises on use, in place of one that could not be restored."""
 
     def __init__(self, name: str) -> None:
         self.name = name
 
     def _fail(self, *_arguments: object) -> NoReturn:
         raise OSError(
-            f"{self.name} was open when this session was saved, and did not go along: open it again"
+            f"{self.name} was open when this session was saved, and could not be restored: open it again"
         )
 
     def readable(self) -> bool:
         return True
 
     def tell(self) -> int:
-        return 0  # buffers ask for it when they are made
+        return 0  # buffered wrappers call this when they are created
 
     writable = seekable = readable
     readinto = write = seek = truncate = _fail
 
 
-def _lose(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
-    """Have everything fail that uses one of these descriptors, which new files will get."""
+def _invalidate(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
+    """Make every object that uses one of these descriptors fail, because new files will reuse them."""
     for each in objects:
         if type(each) in _BUFFERS:
-            with contextlib.suppress(ValueError, OSError):  # it is closed, or was taken apart
+            with contextlib.suppress(ValueError, OSError):  # closed or detached
                 if type(each.raw) is io.FileIO and each.raw.fileno() in lost:
-                    each.__init__(_Lost(lost[each.raw.fileno()]))
+                    each.__init__(_LostFile(lost[each.raw.fileno()]))
     for each in objects:
-        if type(each) is io.TextIOWrapper:  # it would go on to ask the file that was below
+        if type(each) is io.TextIOWrapper:  # it caches a reference to the old raw file
             with contextlib.suppress(ValueError, OSError, AttributeError):
-                if type(each.buffer.raw) is _Lost:
+                if type(each.buffer.raw) is _LostFile:
                     io.TextIOWrapper.__init__(each, each.buffer, each.encoding)
     for each in objects:
         if type(each) is io.FileIO and not each.closed and each.fileno() in lost:
-            with contextlib.suppress(OSError):  # there is no such descriptor any more
+            with contextlib.suppress(OSError):  # the descriptor no longer exists
                 each.close()
     module: Any = sys.modules.get("socket")
     if module is not None:
         for each in objects:
             if isinstance(each, module.socket) and each.fileno() in lost:
-                _lose_socket(module, each)
+                _invalidate_socket(module, each)
     if loop is not None:
         loop.lose(lost)
 
 
-def _lose_socket(module: Any, connection: Any) -> None:
+def _invalidate_socket(module: Any, connection: Any) -> None:
     def fail(_self: object, *_arguments: object, **_named: object) -> NoReturn:
-        raise ConnectionResetError(LOST)
+        raise ConnectionResetError(CONNECTION_LOST_MESSAGE)
 
     connection.detach()
     kind = type("socket", (module.socket,), {"__slots__": (), **dict.fromkeys(_SOCKET_CALLS, fail)})
-    with contextlib.suppress(TypeError):  # of a class of its own: its descriptor is gone all the same
+    with contextlib.suppress(TypeError):  # an incompatible subclass; it is detached anyway
         connection.__class__ = kind

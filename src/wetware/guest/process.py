@@ -1,4 +1,4 @@
-"""A process as a guest holds it, and how it ended."""
+"""A guest's handle to a process, and the description of how a process ended."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ __all__ = ["Ended", "Output", "Process"]
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """The end of a process.
+    """How a process ended.
 
     Attributes:
         kind: exited, killed, shutdown, linked, limit, trapped or node_lost.
-        code: its exit code where it exited by itself, else None.
-        reason: everything about it, as the schema has it.
+        code: The exit code if the process exited by itself, otherwise None.
+        reason: The full exit reason, as defined by the schema.
     """
 
     kind: str
@@ -33,7 +33,7 @@ class Ended:
 
     @property
     def well(self) -> bool:
-        """True if it exited with code 0."""
+        """Whether the process exited with code 0."""
         return self.code == 0
 
     def __str__(self) -> str:
@@ -54,20 +54,20 @@ class Ended:
 
 
 class Process(ProcessHandle):
-    """A process as a guest holds it: one that it has spawned, that it was handed, or itself."""
+    """A guest's handle to a process: a child, one that it was granted, or itself."""
 
     capability = ProcessHandle.bootstrap
 
     async def monitor(self) -> Ended:
-        """Wait until it has ended and released everything; how it ended."""
+        """Wait until the process has ended and released its resources, and return how it ended."""
         return Ended.of((await self.client.reason()).reason)
 
     async def info(self) -> Info:
-        """A snapshot of the process."""
+        """Return a snapshot of the process's status."""
         return (await self.client.info()).info
 
     async def write(self, content: bytes) -> None:
-        """Write to its stdin, if it was spawned with `stdin="pipe"`; waits while it does not read."""
+        """Write to the process's stdin, which must be a pipe. Waits while the pipe is full."""
         await self.stdin.write(content)
 
     async def write_eof(self) -> None:

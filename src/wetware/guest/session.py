@@ -1,17 +1,18 @@
-"""The beginning of a Python guest: its session, the processes that it spawns, and what it gives to its host.
+"""The entry point of the guest SDK: a guest's session, its child processes, and the capability it offers.
 
     async with connect() as host:
         child = await host.spawn(args=["worker"], capabilities={"ledger": Ledger()})
         worker = await child.capability(Worker)
 
-Rules that hold here:
+Invariants:
 
-1. A guest has one connection to its host; everything that it holds comes through it. The first `connect`, or
-   the first call of something `granted`, makes it, and it lasts as long as the process.
-2. What the session does not name was not granted, and is null: asking for it by name raises
-   `NotGrantedError`, calling it raises `LocalError`.
-3. A child receives exactly what its parent names: nothing is handed down by itself.
-4. What the program gives to its host, it gives until the last block of `connect` is left.
+1. A guest has one connection to its host, and obtains all its capabilities through it. The first `connect`,
+   or the first call of a `granted` object, opens it for the lifetime of the process.
+2. A capability that was not granted is null: looking it up by name raises `NotGrantedError`, and calling it
+   raises `LocalError`.
+3. A child receives only what its parent explicitly grants: nothing is inherited.
+4. The capability and event handlers that the program offers are withdrawn when the last `connect` block
+   exits.
 """
 
 from __future__ import annotations
@@ -45,17 +46,17 @@ if TYPE_CHECKING:
 __all__ = ["ChildSpec", "Host", "NotGrantedError", "connect", "granted"]
 
 C = TypeVar("C", bound="Client")
-SECONDS: Final = 15.0
-"""The time that the host has to answer the login."""
+LOGIN_TIMEOUT_SECONDS: Final = 15.0
+"""How long the host may take to respond to the login."""
 Handler = Callable[[], Awaitable[None] | None]
 
 
 class ChildSpec(SpawnSpec, total=False):
-    """The arguments that `Host.spawn` takes besides `SpawnSpec`; outputs are this process's own by default.
+    """The arguments of `Host.spawn` beyond `SpawnSpec`. By default, a child inherits stdout and stderr.
 
     Attributes:
-        cid: the name of a program that the host keeps, in place of its bytes.
-        link: whether the end of either ends the other, from before its first instruction.
+        cid: The CID of a program that the host already has, instead of its bytes.
+        link: Whether to link the child to this process before it starts, so that either's end ends both.
     """
 
     cid: bytes | None
@@ -63,16 +64,16 @@ class ChildSpec(SpawnSpec, total=False):
 
 
 class NotGrantedError(LocalError):
-    """This program was not given what it asks for; who spawned it decides that."""
+    """The program requested a capability that its spawner did not grant."""
 
 
 class Host:
-    """A guest's host.
+    """A guest's view of its host.
 
     Attributes:
-        session: what the guest was granted.
-        connection: the connection itself.
-        process: this process.
+        session: The capabilities that the guest was granted.
+        connection: The RPC connection.
+        process: The guest's own process.
     """
 
     def __init__(self, connection: Connection, session: Session) -> None:
@@ -82,34 +83,34 @@ class Host:
         self.process = Process(self._init.process().process)
         self._program = b""
         self._blocks = 0
-        self._gives = False
+        self._offers = False
 
-    # --- what was granted ---
+    # --- granted capabilities ---
     @property
     def executor(self) -> Executor:
-        """The executor. Raises `NotGrantedError` where it was not granted."""
+        """The executor. Raises `NotGrantedError` if it was not granted."""
         executor = self.session.exec
         if not executor:
-            raise NotGrantedError("no executor was granted; whoever spawns this program has to grant one")
+            raise NotGrantedError("no executor was granted; the spawner of this program must grant one")
         return executor
 
     @property
     def cap_store(self) -> Store:
-        """The capability store. Raises `NotGrantedError` where it was not granted."""
+        """The capability store. Raises `NotGrantedError` if it was not granted."""
         if not self.session.cap_store:
             raise NotGrantedError(
-                "no capability store was granted; whoever spawns this program has to hand it on"
+                "no capability store was granted; the spawner of this program must grant one"
             )
         return Store(self.session.cap_store)
 
     @property
     def blobs(self) -> Blobs:
-        """The blobs of the node. Raises `NotGrantedError` where they were not granted."""
+        """The node's blob store. Raises `NotGrantedError` if it was not granted."""
         return Blobs(self.capability("blobs"))
 
     @property
     def store(self) -> KeyValueStore:
-        """The keys and values of the cluster. Raises `NotGrantedError` where they were not granted."""
+        """The cluster's key-value store. Raises `NotGrantedError` if it was not granted."""
         return KeyValueStore(self.capability("store"))
 
     @overload
@@ -117,15 +118,15 @@ class Host:
     @overload
     def capability(self, name: str, kind: type[C]) -> C: ...
     def capability(self, name: str, kind: type[C] | None = None) -> Client | C:
-        """A capability of the session by its name.
+        """Return a granted capability by name.
 
         Args:
-            name: as its spawner wrote it.
-            kind: the generated class of its interface; without it, a function or an object of Python, to be
-                called as such.
+            name: The name under which it was granted.
+            kind: The generated class of its interface. Without it, the capability is treated as a Python
+                function or object.
 
         Raises:
-            NotGrantedError: nothing of that name was granted.
+            NotGrantedError: Nothing was granted under that name.
         """
         for extra in self.session.extra:
             if extra.name == name:
@@ -139,16 +140,16 @@ class Host:
         program: bytes | None = None,
         **spec: Unpack[ChildSpec],
     ) -> Process:
-        """Start a child. It has nothing but what is given here.
+        """Start a child process, which gets only what is granted here.
 
         Args:
-            program: a module, component or archive; without it and a `cid`, this very program.
-            **spec: what the child is given: see `ChildSpec`.
+            program: A module, component or archive. Without it or a `cid`, the child runs this same program.
+            **spec: The child's arguments, grants and limits; see `ChildSpec`.
 
         Raises:
-            NotGrantedError: no executor was granted to this program.
-            CallError: it cannot be run; nothing was started.
-            CancelledError: this task was cancelled; the child ends, if it was started.
+            NotGrantedError: This program was not granted an executor.
+            CallError: The program cannot be run; nothing was started.
+            CancelledError: This task was cancelled. The child is killed if it had started.
         """
         check_arguments(spec, ChildSpec)
         if capabilities := spec.get("capabilities"):
@@ -162,7 +163,7 @@ class Host:
         return Process((await undone_if_cancelled(spawned, spawned.process.kill)).process)
 
     def volume(self, name: str) -> Volume:
-        """A granted volume: clients name them with a prefix, whoever spawned this program as he liked."""
+        """Return a granted volume. Clients grant volumes with a name prefix; other spawners may omit it."""
         granted = [extra.name for extra in self.session.extra]
         return self.capability(VOLUME + name if VOLUME + name in granted else name, Volume)
 
@@ -170,31 +171,31 @@ class Host:
         self._program = self._program or bytes((await self.process.info()).cid)
         return self._program
 
-    # --- what this program gives ---
+    # --- what this program offers ---
     async def provide(self, capability: Client | Server | None) -> None:
-        """Offer a capability to whoever holds this process (`Process.capability`); None takes it back."""
-        self._gives = True
+        """Offer a capability to the holders of this process (`Process.capability`). None withdraws it."""
+        self._offers = True
         await self._init.provide(capability=capability)
 
     async def handle_events(self, *, pause: Handler, resume: Handler) -> None:
-        """Be told of pause and resume, instead of being suspended between two instructions.
+        """Handle pause and resume cooperatively, instead of being suspended at an arbitrary instruction.
 
-        Each may be a plain function or a coroutine function. A program whose `pause` has not returned within
-        a second, since it is busy or waits, is suspended all the same.
+        Each handler may be sync or async. If `pause` has not returned within a second, the program is
+        suspended anyway.
         """
-        self._gives = True
+        self._offers = True
         await self._init.events(handler=_Events(pause, resume))
 
     @contextlib.asynccontextmanager
     async def _block(self) -> AsyncIterator[Host]:
-        """A block of `connect`; the last one takes back what the program gives."""
+        """Track one `connect` block. The last to exit withdraws what the program offers."""
         self._blocks += 1
         try:
             yield self
         finally:
             self._blocks -= 1
-            if self._gives and not self._blocks:
-                self._gives = False
+            if self._offers and not self._blocks:
+                self._offers = False
                 with contextlib.suppress(WetwareError):  # the host has closed the connection
                     await self._init.provide(capability=None)
                     await self._init.events(handler=None)
@@ -223,42 +224,44 @@ async def _call(handler: Handler) -> None:
 
 _connection: Final[list[Connection]] = []
 _host: Final[list[Host]] = []
-"""The connection of this process, and the host behind it, once there are any."""
+"""This process's connection and `Host`, once they exist."""
 
 
 @contextlib.asynccontextmanager
-async def connect(*, seconds: float = SECONDS) -> AsyncIterator[Host]:
-    """Connect with the host and log in; blocks inside and after each other share the connection.
+async def connect(*, seconds: float = LOGIN_TIMEOUT_SECONDS) -> AsyncIterator[Host]:
+    """Connect to the host and log in. Nested and successive blocks share one connection.
 
     Raises:
-        LocalError: the program uses the stream to its host otherwise (`guest/channel.py`), or is connected in
-            an event loop that is still open.
-        BrokenError: nobody answers, or the process was spawned without a channel.
-        TimeoutError: no answer for that long.
+        LocalError: The program already uses the raw channel (`guest/channel.py`), or is connected in another
+            event loop that is still open.
+        BrokenError: The host does not respond, or the process was spawned without a channel.
+        TimeoutError: The login took longer than `seconds`.
     """
     async with (await _log_in(seconds))._block() as host:  # noqa: SLF001 - of this file
         yield host
 
 
 def granted(name: str) -> GrantedObject:
-    """A function or an object that this program was handed, by its name.
+    """Return a proxy for a granted function or object.
 
-    The first call connects with the host. It raises `NotGrantedError` where nothing of that name was granted,
-    and the errors of `connect`. As in `await granted("shop").email("ada@site.test")`.
+    For example: `await granted("shop").email("ada@site.test")`.
+
+    The first call through the proxy connects to the host. It raises `NotGrantedError` if nothing was granted
+    under that name, and the errors of `connect`.
 
     Args:
-        name: as its spawner wrote it.
+        name: The name under which it was granted.
     """
     return GrantedObject(name, _find)
 
 
 def uses_host() -> bool:
-    """Tell whether a block of `connect` is open."""
+    """Return whether a `connect` block is open."""
     return any(host._blocks for host in _host)  # noqa: SLF001 - of this file
 
 
 def forget_host(why: str) -> None:
-    """End the connection, in a process that goes on with the memory of another one: its host is new."""
+    """Drop the connection after resuming from a snapshot, because the process has a new host."""
     for connection in _connection:
         cast("GuestLink", connection.link).lose(why)
     _connection.clear()
@@ -266,13 +269,13 @@ def forget_host(why: str) -> None:
 
 
 async def _find(name: str) -> ObjectClient:
-    return (await _log_in(SECONDS)).capability(name)
+    return (await _log_in(LOGIN_TIMEOUT_SECONDS)).capability(name)
 
 
 async def _log_in(seconds: float) -> Host:
     loop = cast("GuestLoop", asyncio.get_running_loop())
     if not _connection:
-        # the host lives in the same memory: there is no need to ask whether it is there
+        # The host is local, so keep-alive pings are unnecessary.
         vat = Vat(options=Options(keep_alive=0))
         _connection.append(vat.over(lambda *how: GuestLink(loop, *how)))
     connection = _connection[0]
@@ -281,6 +284,6 @@ async def _log_in(seconds: float) -> Host:
     if not _host:
         async with asyncio.timeout(seconds):
             results = await connection.bootstrap(Terminal).login(account=None)
-        if not _host:  # else another task was quicker
+        if not _host:  # another task may have logged in first
             _host.append(Host(connection, results.session))
     return _host[0]

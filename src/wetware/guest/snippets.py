@@ -1,18 +1,17 @@
-"""Runs the Python source that a host sends: the inside of `Node.run` and `Node.interpreter`.
+"""Runs the Python source that a host sends: the guest side of `Node.run` and `Node.interpreter`.
 
-A request comes on standard input: its length in four bytes, then plain data. The reply goes to standard
-output, between what the snippet prints: a token that the request names, the length of the plain data in eight
-hexadecimal digits, these, and the content of the files that they name. So a snippet that only prints needs no
-connection with its host.
+A request arrives on standard input: a four-byte length, then plain data. The reply is embedded in standard
+output: the token from the request, a length in eight hexadecimal digits, the plain data, and the content of
+the files that it lists. So a snippet that only prints needs no RPC connection.
 
-Rules that hold here:
+Invariants:
 
-1. The bytes of standard input behind the first request are the snippet's own.
-2. An interpreter that stays is called for each request, and has nothing on its stack between two. While a
-   snippet runs, a request can only ask for its interruption (`interruption.py`), and stays unread until the
-   snippet has ended.
-3. What the host hands over by name is called over Cap'n Proto (`session.granted`).
-4. A snippet can change all that is here. It reaches nothing by that: the host trusts no reply.
+1. Standard input after the first request belongs to the snippet.
+2. A persistent interpreter is called once per request, and its stack is empty in between. A request that
+   arrives while a snippet runs can only be an interrupt (`interruption.py`), and stays unread until the
+   snippet ends.
+3. Granted host objects are called over Cap'n Proto (`session.granted`).
+4. A snippet can tamper with everything in this module, but gains nothing: the host trusts no reply.
 """
 
 from __future__ import annotations
@@ -52,12 +51,12 @@ __all__ = ["main"]
 
 _VALUE: Final = "__value__"
 _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
-_WAITS: Final = inspect.CO_COROUTINE
+_AWAITS_FLAG: Final = inspect.CO_COROUTINE
 _MAX_REPR: Final = 10_000
 _BYTES_PER_ITEM: Final = 8
 """The estimated size of an array's element as plain data."""
 
-_begun: Final[list[_SnippetRunner]] = []
+_runners: Final[list[_SnippetRunner]] = []
 
 
 class _SnippetRunner:
@@ -73,19 +72,21 @@ class _SnippetRunner:
         self._interruption = Interruption()
 
     def install(self) -> None:
-        """Put its event loop in the place of Python's, and have it reply before the process is left."""
-        leave = os._exit
+        """Patch asyncio to use one shared event loop, and `os._exit` to send a reply first."""
+        real_exit = os._exit
 
-        def reply_and_leave(status: int) -> None:
+        def reply_and_exit(status: int) -> None:
             self.reply({}, flush=False)
-            leave(status)
+            real_exit(status)
 
-        os._exit = reply_and_leave  # type: ignore[assignment]  # it does not return either
-        asyncio.run = asyncio.runners.run = self.run_coroutine  # type: ignore[assignment]  # for the snippet, it is the same
-        asyncio.create_task = asyncio.tasks.create_task = self.create_task  # type: ignore[assignment]  # as above
+        os._exit = reply_and_exit  # type: ignore[assignment]  # it never returns either
+        # equivalent for snippets
+        asyncio.run = asyncio.runners.run = self.run_coroutine  # type: ignore[assignment]
+        # likewise
+        asyncio.create_task = asyncio.tasks.create_task = self.create_task  # type: ignore[assignment]
 
     def begin(self, first: dict[str, Any]) -> None:
-        """Take what the first request says of all of them."""
+        """Apply the settings in the first request, which hold for all later ones."""
         self._token = first["token"]
         self._max_value = first["max_value"]
         self._large_numbers = first.get("large_numbers", False)
@@ -107,7 +108,7 @@ class _SnippetRunner:
             host.put_file(name, content)
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:
-        """Run one snippet; what there is to reply. Raises what the snippet raises."""
+        """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
         self.load_inputs(request)
         names = self.module.__dict__
         names.pop(_VALUE, None)
@@ -121,8 +122,8 @@ class _SnippetRunner:
             size = len(plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
             display.keep(value)
-            return {"repr": _text_of(value), **self._converted(value)}
-        return {"value": value} if size <= self._max_value else {"repr": _text_of(value), "too_large": size}
+            return {"repr": _safe_repr(value), **self._converted(value)}
+        return {"value": value} if size <= self._max_value else {"repr": _safe_repr(value), "too_large": size}
 
     def _converted(self, value: object) -> dict[str, Any]:
         """Return the reply's field for the plain form of a value; empty if it has none, or a large one."""
@@ -133,14 +134,17 @@ class _SnippetRunner:
         return {}
 
     def _evaluate(self, codes: list[CodeType], names: dict[str, Any]) -> Any:
-        """The value of the last part. Context variables stay, and with them the contexts of `decimal`."""
+        """Run a snippet's parts, and return the last one's value.
+
+        Context variables, including `decimal` contexts, persist between snippets.
+        """
         value = None
-        # where one part awaits, all of them have the event loop, as in a notebook
-        loop = self._open_loop() if any(code.co_flags & _WAITS for code in codes) else None
+        # As in a notebook, if any part awaits, all parts see a running event loop.
+        loop = self._open_loop() if any(code.co_flags & _AWAITS_FLAG for code in codes) else None
         others = set() if self._loop is None else asyncio.all_tasks(self._loop)
         for code in codes:
-            if code.co_flags & _WAITS:
-                work = eval(code, names)  # noqa: S307 - this is what it is for
+            if code.co_flags & _AWAITS_FLAG:
+                work = eval(code, names)  # noqa: S307 - running snippets is the purpose
                 value = self.run_coroutine(work, self._context, others, keep_tasks=self.persistent)
             else:
                 asyncio._set_running_loop(loop)  # noqa: SLF001 - there is no other way
@@ -151,12 +155,12 @@ class _SnippetRunner:
         return value
 
     def end(self) -> None:
-        """The only snippet has ended, as a program ends."""
+        """Finalize the process after its last snippet, as at the end of a program."""
         del self.module
         end_program()
 
     def reply(self, reply: dict[str, Any], *, flush: bool = True) -> None:
-        """Send what has become of a snippet, and the files that it has changed."""
+        """Send a snippet's outcome, and the files that it changed."""
         if flush:
             flush_output()
         files = host.changed_files() if host.files() else []
@@ -173,14 +177,14 @@ class _SnippetRunner:
             host.print_files(sum(size for _, size in files))
 
     def _open_loop(self) -> asyncio.AbstractEventLoop:
-        """The one event loop, which stays."""
+        """Return the shared event loop, creating it if necessary."""
         if self._loop is None or self._loop.is_closed():
             self._loop = asyncio.new_event_loop()
             asyncio.set_event_loop(self._loop)
         return self._loop
 
     def create_task(self, work: Coroutine[Any, Any, Any], **options: Any) -> asyncio.Task[Any]:
-        """A task, also of a snippet that awaits nothing: it goes on while later ones await."""
+        """Create a task, even from a snippet that awaits nothing. It runs while later snippets await."""
         loop = self._open_loop() if self.persistent else asyncio.get_running_loop()
         return loop.create_task(work, **options)
 
@@ -193,15 +197,15 @@ class _SnippetRunner:
         keep_tasks: bool = False,
         **_options: object,
     ) -> Any:
-        """Wait for a coroutine in the one event loop: in place of `asyncio.run`, whose loop ends with it.
+        """Run a coroutine on the shared event loop. This replaces `asyncio.run`, which would close the loop.
 
-        Tasks are cancelled that were begun since there were these `others`; with `keep_tasks`, only where the
+        Afterwards, all tasks not in `others` are cancelled. With `keep_tasks`, that happens only if the
         coroutine was interrupted.
         """
         loop, running = self._open_loop(), asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
         if running is not None and (running is not loop or loop.is_running()):
             work.close()
-            raise RuntimeError("asyncio.run() cannot be called where an event loop runs; await the coroutine")
+            raise RuntimeError("asyncio.run() cannot be called from a running event loop; await instead")
         asyncio._set_running_loop(None)  # noqa: SLF001 - `_evaluate` has set it
         others = asyncio.all_tasks(loop) if others is None else others
         task = loop.create_task(work, context=context)
@@ -211,20 +215,20 @@ class _SnippetRunner:
         except Exception:
             raise
         except BaseException as error:
-            keep_tasks = False  # whoever awaits what has ended so would hand it to the next snippet
+            keep_tasks = False  # tasks awaiting it would raise into the next snippet
             if isinstance(error, asyncio.CancelledError):
-                raise self._interruption.told(error) from None
+                raise self._interruption.exception_for(error) from None
             if task.done():
-                task.exception()  # which is told here
+                task.exception()  # mark it as retrieved: it is raised here
             raise
         finally:
             self._interruption.unwatch(loop)
             if not keep_tasks:
-                _end_tasks(loop, asyncio.all_tasks(loop) - others)
+                _cancel_and_wait(loop, asyncio.all_tasks(loop) - others)
             asyncio._set_running_loop(running)  # noqa: SLF001 - as above
 
-    def move_in(self, first: dict[str, Any]) -> None:
-        """Go on in a process that has begun with the memory of another one, whose request this is."""
+    def resume(self, first: dict[str, Any]) -> None:
+        """Initialize a process that was resumed from a snapshot, using its first request."""
         moving.take_over(cast("GuestLoop | None", self._loop))
         self._interruption.install()
         self._token = first["token"]
@@ -236,16 +240,16 @@ class _SnippetRunner:
             self.module.__dict__[name] = granted(name)
         self.load_inputs(first)
 
-    def take_turn(self) -> None:
-        """Do what the next request asks for."""
+    def handle_request(self) -> None:
+        """Read and handle the next request."""
         restore_reserve()
         request = read_request()
         if "token" in request:
-            self.move_in(request)
+            self.resume(request)
         elif "rest" in request:
             flush_files()
             moving.note()
-        if "source" not in request:  # it may also be an interruption that has come too late
+        if "source" not in request:  # for example, an interrupt that arrived too late
             return
         open_output()
         sys.stdin = io.TextIOWrapper(io.BytesIO(request.get("stdin", b"")), encoding="utf-8")
@@ -253,7 +257,7 @@ class _SnippetRunner:
         try:
             reply = {"done": True, **self._run_and_report(request)}
         except SystemExit as error:
-            left = SystemExit(error.code)  # as in `main`
+            left = SystemExit(error.code)  # a new exception, for the reason given in `main`
         if left is not None:
             self.end()
             self.reply({})
@@ -269,7 +273,7 @@ class _SnippetRunner:
             return self.run(request)
         except SystemExit:
             raise
-        except BaseException as error:  # noqa: BLE001 - whatever a snippet ends with
+        except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
             interruption.active = False
             _print_traceback(error, request["name"])
             return {
@@ -281,37 +285,37 @@ class _SnippetRunner:
             interruption.active = False
 
 
-def _end_tasks(loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[Any]]) -> None:
-    """Cancel tasks, and wait until they have ended."""
+def _cancel_and_wait(loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[Any]]) -> None:
+    """Cancel tasks, and wait until they have finished."""
     for task in tasks:
         task.cancel()
     ending = asyncio.gather(*tasks, return_exceptions=True) if tasks else None
     while ending is not None and not ending.done():
-        with contextlib.suppress(KeyboardInterrupt):  # which leaves the loop wherever a task ends with it
+        with contextlib.suppress(KeyboardInterrupt):  # a task that raises it stops the loop
             loop.run_until_complete(ending)
 
 
-def _text_of(value: object) -> str:
-    """The beginning of a value's `repr`; or why there is none, which is no fault of the snippet's."""
+def _safe_repr(value: object) -> str:
+    """Return a value's truncated `repr`, or a placeholder if `repr` fails, without failing the snippet."""
     try:
         return repr(value)[:_MAX_REPR]
-    except Exception as error:  # noqa: BLE001 - whatever a class of the snippet's raises
+    except Exception as error:  # noqa: BLE001 - user code may raise anything
         return f"<{type(value).__name__}, whose repr has failed: {type(error).__name__}>"
 
 
 def _compile(source: str, name: str) -> list[CodeType]:
-    """The code of a snippet, part by part: the value of its last expression is that of the last part.
+    """Compile a snippet into parts, the last of which evaluates its final expression.
 
-    Else it is left under a name of ours.
+    If it cannot be split, the single part stores that value in the variable `_VALUE` names.
     """
     linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
     return _split(source, name) or [_with_value(source, name)]
 
 
 def _split(source: str, name: str) -> list[CodeType]:
-    """The code before the last line, and that line's, where it is an expression; nothing elsewhere.
+    """Compile the last line separately if it is an expression. Return an empty list otherwise.
 
-    This is the common case, and takes a third of what it takes to change a tree.
+    This is the common case, and takes a third of the time of rewriting the AST.
     """
     before, newline, last = source.rstrip().rpartition("\n")
     if not last or last[0] in " \t\f#" or " = " in last or before.endswith("\\"):
@@ -321,10 +325,10 @@ def _split(source: str, name: str) -> list[CodeType]:
         if not before:
             return [code]
         first = compile(before + "\n", name, "exec", _AWAIT, dont_inherit=True)
-    except SyntaxError:  # it belongs to what is before it, or is no expression
+    except SyntaxError:  # the line continues an earlier one, or is not an expression
         return []
-    # what the first part has begun would be ended with it
-    return [] if first.co_flags & _WAITS else [first, code]
+    # Do not split if the first part awaits: its tasks would be cancelled before the last line runs.
+    return [] if first.co_flags & _AWAITS_FLAG else [first, code]
 
 
 def _with_value(source: str, name: str) -> CodeType:
@@ -337,7 +341,7 @@ def _with_value(source: str, name: str) -> CodeType:
 
 
 def _print_traceback(error: BaseException, name: str) -> None:
-    """Print a traceback that begins in the snippet."""
+    """Print a traceback that starts in the snippet."""
     trace = error.__traceback__
     while trace is not None and trace.tb_frame.f_code.co_filename != name:
         trace = trace.tb_next
@@ -348,14 +352,14 @@ def _print_traceback(error: BaseException, name: str) -> None:
 
 # --- requests and replies
 def read_request() -> dict[str, Any]:
-    """The next request. Ends the process where there is none."""
+    """Read the next request. Exits the process at EOF."""
     size = int.from_bytes(_read_exactly(4), "big")
     request: dict[str, Any] = plain_data.decode(_read_exactly(size))
     return request
 
 
 def _read_first_request() -> dict[str, Any]:
-    """As `read_request`, in one call of the host where all of it is there."""
+    """Like `read_request`, but in a single host call if the whole request is available."""
     content = host.read_request()
     if not content:
         return read_request()
@@ -366,10 +370,10 @@ def _read_first_request() -> dict[str, Any]:
 def _read_exactly(size: int) -> bytes:
     content = bytearray()
     while len(content) < size:
-        piece = host.read_input(min(size - len(content), 1 << 20))
-        if not piece:
+        chunk = host.read_input(min(size - len(content), 1 << 20))
+        if not chunk:
             raise SystemExit(0)
-        content += piece
+        content += chunk
     return bytes(content)
 
 
@@ -380,17 +384,18 @@ def _write_all(descriptor: int, content: bytes) -> None:
 
 
 def prepare() -> None:
-    """Make what every run needs, when the interpreter is built, so that it costs no process anything.
+    """Warm up the snippet runner while the interpreter snapshot is being built.
 
-    Code is specialised when it has run a few times. Else each process would write that into its own memory.
+    CPython specialises bytecode after a few executions. Without the warm-up, each process would do that
+    itself, and so copy the pages that it writes to.
     """
-    for _ in range(_REHEARSALS):
-        for source, values in _REHEARSED:
-            _rehearse(source, values)
+    for _ in range(_WARM_UP_ROUNDS):
+        for source, values in _WARM_UP_SNIPPETS:
+            _warm_up(source, values)
 
 
-_REHEARSALS: Final = 10
-_REHEARSED: Final[tuple[tuple[str, dict[str, object]], ...]] = (
+_WARM_UP_ROUNDS: Final = 10
+_WARM_UP_SNIPPETS: Final[tuple[tuple[str, dict[str, object]], ...]] = (
     ("print(sum(range(3)))", {}),
     ("print(a)", {"a": 1.5, "b": b"c"}),
     ("for i in range(2): c = [f'{i}']\ndef f(x): return {x: len(c)}\nf(1)\nNone", {}),
@@ -399,15 +404,15 @@ _REHEARSED: Final[tuple[tuple[str, dict[str, object]], ...]] = (
 )
 
 
-def _rehearse(source: str, values: dict[str, object]) -> None:
-    """Run a snippet of nobody, in place of the host that there is not yet."""
+def _warm_up(source: str, values: dict[str, object]) -> None:
+    """Run a warm-up snippet against a fake host, because there is no real one at build time."""
     token = "0" * 32
     if values:
         first = {"token": token, **snippet_request.usual(), "source": source, "values": values}
         content = plain_data.encode(first)
     else:
         content = snippet_request.encode(token, source)
-    imports: Any = host._host  # noqa: SLF001 - so that what calls it is what calls the real one later
+    imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
     main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)
     real = imports.request, imports.files
     imports.request, imports.files = content.decode, int
@@ -429,46 +434,46 @@ def _rehearse(source: str, values: dict[str, object]) -> None:
 
 
 def begin() -> None:
-    """Do what comes before the first request, and is the same in all processes."""
+    """Perform the setup before the first request, which is the same for all processes."""
     runner = _SnippetRunner()
     runner.install()
     display.install()
-    sys.path.insert(0, "")  # a snippet's own modules lie in its current directory
-    _begun.append(runner)
+    sys.path.insert(0, "")  # let snippets import modules from the current directory
+    _runners.append(runner)
 
 
 def rests() -> bool:
-    """True if this process waits for its next snippet with nothing on its stack."""
-    return bool(_begun) and _begun[0].persistent
+    """Return whether this is a persistent interpreter, which waits for snippets with an empty stack."""
+    return bool(_runners) and _runners[0].persistent
 
 
 def go_on() -> bool:
-    """Do what the host asks for next, in an interpreter that stays; whether it rests again."""
-    _begun[0].take_turn()
+    """Handle the next request in a persistent interpreter. Return True if it is idle again."""
+    _runners[0].handle_request()
     return True
 
 
 def main() -> None:
-    """Run what the host sends; an interpreter that stays goes on with `go_on`."""
-    if not _begun:
+    """Handle the first request. A persistent interpreter continues through `go_on`."""
+    if not _runners:
         begin()
-    runner = _begun[0]
+    runner = _runners[0]
     request = _read_first_request()
     runner.begin(request)
     if runner.persistent:
         runner.load_inputs(request)
         return
     reply: dict[str, Any] = {}
-    end: BaseException | None = None  # another one than was raised: that one holds the snippet's variables
+    end: BaseException | None = None  # a new exception: the original keeps the snippet's variables alive
     try:
         reply = runner.run(request)
     except SystemExit as error:
         end = SystemExit(error.code)
-    except BaseException as error:  # noqa: BLE001 - whatever a snippet ends with
+    except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
         _print_traceback(error, request["name"])
         end = SystemExit(1)
-        if isinstance(error, MemoryError | KeyboardInterrupt):  # whose exit code is another one
-            sys.excepthook = lambda *_: None  # it was printed
+        if isinstance(error, MemoryError | KeyboardInterrupt):  # these have their own exit codes
+            sys.excepthook = lambda *_: None  # the traceback is already printed
             end = MemoryError() if isinstance(error, MemoryError) else KeyboardInterrupt()
     runner.end()
     runner.reply(reply)

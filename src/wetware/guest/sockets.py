@@ -1,4 +1,4 @@
-"""Sockets, as the event loop of a guest waits for them."""
+"""Socket readiness for the guest's event loop."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Sockets:
         return bool(self._masks)
 
     def register(self, descriptor: int, events: int) -> None:
-        """Wait for one, for events of `selectors`. Raises `ValueError` for what is no socket."""
+        """Watch a socket for `selectors` events. Raises `ValueError` if the descriptor is not a socket."""
         import os
         import select
         import stat
@@ -34,17 +34,17 @@ class Sockets:
         self._masks[descriptor] = events
 
     def unregister(self, descriptor: int) -> None:
-        """Wait for it no more; without effect for another descriptor."""
+        """Stop watching a socket. Does nothing for other descriptors."""
         if self._masks.pop(descriptor, None) is not None:
             self._poll.unregister(descriptor)
 
     def clear(self) -> None:
-        """Wait for none."""
+        """Stop watching all sockets."""
         for descriptor in list(self._masks):
             self.unregister(descriptor)
 
     def ready(self) -> list[tuple[int, int]]:
-        """The sockets that are ready, each with the events that it is ready for."""
+        """Return the ready sockets, each with its ready events."""
         import select
 
         found = []

@@ -1,1 +1,1 @@
-"""Programs that answer the requests that their node takes (`docs/serving.md`)."""
+"""Web applications: sandboxed programs that handle a node's HTTP requests (`docs/serving.md`)."""

@@ -1,4 +1,4 @@
-"""Addresses and sites as capabilities (`serve.capnp`), for accounts that may serve at this node."""
+"""The capabilities (`serve.capnp`) with which accounts reserve addresses and control web applications."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ if TYPE_CHECKING:
 
 __all__ = ["Addresses", "SiteFacade", "own_site"]
 
-MOST: Final = 64
-"""The most addresses that one holder may have reserved without serving there."""
+MAX_UNUSED_RESERVATIONS: Final = 64
+"""The maximum number of addresses that one holder may have reserved but not used."""
 
 
 class Addresses(Addresses_Server):
-    """The addresses at which the holder of this capability may serve.
+    """The capability to listen on a set of addresses.
 
     Args:
-        granted: the granted addresses.
-        loader: returns the node's loader, once the node runs.
+        granted: The granted addresses.
+        loader: Returns the node's program loader, once the node is running.
     """
 
     __slots__ = ("_granted", "_loader", "_reserved", "_revoked")
@@ -48,24 +48,24 @@ class Addresses(Addresses_Server):
 
     @classmethod
     def of(cls, granted: str | Iterable[str], loader: Callable[[], Loader]) -> Addresses:
-        """The capability for addresses in the syntax of `AddressGrants`."""
+        """Create the capability from addresses in the syntax of `AddressGrants`."""
         return cls(AddressGrants.parse([granted] if isinstance(granted, str) else granted), loader)
 
     def lent(self) -> Addresses:
-        """The same capability for another holder, which can be revoked by itself."""
+        """Return a copy for another holder, which can be revoked independently."""
         return Addresses(self._granted, self._loader)
 
     def revoke(self, why: str = "the capability was revoked") -> None:
-        """Refuse further reservations, and give back unused ones.
+        """Refuse further reservations, and release unused ones.
 
-        The programs that serve run on: the caller ends them.
+        Running applications are not stopped: that is up to the caller.
         """
         self._revoked = why
         for site in list(self._reserved):
             site.released()
 
-    def _check(self, site: SiteFacade | None = None) -> None:
-        """Raise `FailedError` if the capability was revoked, and give back a site that was made meanwhile."""
+    def _check_not_revoked(self, site: SiteFacade | None = None) -> None:
+        """Raise `FailedError` if the capability was revoked, releasing a site reserved in the meantime."""
         if self._revoked:
             if site is not None:
                 site.released()
@@ -84,18 +84,20 @@ class Addresses(Addresses_Server):
             answer=how.answer,
             idle=how.idle,
         )
-        self._check()
+        self._check_not_revoked()
         if not self._granted.permits(settings.place):
             raise LocalError(f"no program may be served at {settings.place}: that address was not granted")
-        if len(self._reserved) >= MOST:
-            raise LocalError(f"{MOST} addresses are reserved and not used: use them, or let go of them")
+        if len(self._reserved) >= MAX_UNUSED_RESERVATIONS:
+            raise LocalError(
+                f"{MAX_UNUSED_RESERVATIONS} addresses are reserved but unused: use or release them"
+            )
         site = SiteFacade(await reserve(settings, self._loader()), self._reserved)
-        self._check(site)
+        self._check_not_revoked(site)
         return {"site": site}
 
 
 class SiteFacade(Site_Server):
-    """A reserved address, and the program that serves there."""
+    """The capability for a reserved address, and later for the application that listens on it."""
 
     __slots__ = ("_address", "_leader", "_reserved")
 
@@ -106,19 +108,19 @@ class SiteFacade(Site_Server):
         reserved.add(self)
 
     def take(self) -> ReservedAddress:
-        """The address, for the one program that may use it. Raises `LocalError` at the second call."""
+        """Claim the address for an application. Raises `LocalError` if it was already claimed."""
         address, self._address = self._address, None
         if address is None:
-            raise LocalError("this address serves a program already, or was given back: reserve another one")
+            raise LocalError("this address is already in use or was released: reserve another one")
         self._reserved.discard(self)
         return address
 
     def serves(self, leader: Process) -> None:
-        """Note the leader of the program that serves at the address."""
+        """Record the leader process of the application at this address."""
         self._leader = leader
 
     def released(self) -> None:
-        """Give the address back if no program serves there: the capability has no holder any more."""
+        """Release the address if it is unused. Called when the capability has no more holders."""
         self._reserved.discard(self)
         if self._address is not None:
             self._address.close()
@@ -127,7 +129,7 @@ class SiteFacade(Site_Server):
     @property
     def _site(self) -> Site:
         if self._leader is None or self._leader.site is None:
-            raise LocalError("nothing serves there yet: spawn a process with this as its capability `serve`")
+            raise LocalError("no application is running here: spawn one with this site as `serve`")
         return self._leader.site
 
     async def url(self, *, context: Any) -> Any:
@@ -143,18 +145,18 @@ class SiteFacade(Site_Server):
     async def connect(self, *, context: Any) -> Any:
         site = self._site
         if site.draining:
-            raise BrokenError("the site takes no connection: it is ending")
+            raise BrokenError("cannot connect to the site: it is shutting down")
         host, port = site.place
         try:
             streams = await asyncio.open_connection(host, port)
         except OSError as error:
-            raise BrokenError(f"the site takes no connection: {error.strerror or error}") from None
+            raise BrokenError(f"cannot connect to the site: {error.strerror or error}") from None
         return {"connection": TcpConnection(streams, Scope(None), site.relayed)}
 
 
 def own_site(capability: Any) -> SiteFacade:
-    """The site behind a capability. Raises `LocalError` for anything but a site of this node."""
+    """Return the site behind a capability. Raises `LocalError` unless it belongs to this node."""
     server = local(capability)
     if not isinstance(server, SiteFacade):
-        raise LocalError("what is to be served needs an address of its own node: reserve one there")
+        raise LocalError("the address must be reserved on the node that runs the application")
     return server

@@ -1,17 +1,17 @@
-"""A client's connection: it parses HTTP/1, gives the requests to processes, and writes their answers.
+"""A client connection: parses HTTP/1, dispatches requests to processes, and writes their responses.
 
-Rules that hold here:
+Invariants:
 
-1. One request of a connection is answered at a time. Requests that come meanwhile wait, and the connection is
-   read no further. An invalid request is refused once all requests before it are answered.
-2. All buffers are bounded: heads (`HEAD`), bodies (`Serve.body`), the bytes between the pieces of a body, and
-   the bytes that wait for a slow program or a slow client (`WINDOW`).
-3. While the node waits for the client, there is a deadline (`expect`): `HEAD_SECONDS` for a head, and
-   `Serve.idle` for a client that sends nothing, or reads nothing.
-4. Where an answer comes before the end of its request, the rest is read and dropped for a while: a connection
-   that is closed with unread bytes takes the answer with it (RFC 9112, 9.6).
-5. A client that has closed its sending side may still read: the program is told that the client may be gone,
-   and the answer is sent all the same.
+1. A connection handles one request at a time. Pipelined requests are queued, and reading pauses meanwhile. An
+   invalid request is rejected after all earlier ones have their responses.
+2. Every buffer is bounded: request heads (`HEAD`), bodies (`Serve.body`), the bytes between body chunks, and
+   data waiting for a slow application or client (`WINDOW`).
+3. Every wait for the client has a deadline (`expect`): `HEAD_SECONDS` for a request head, and `Serve.idle`
+   for a client that sends or reads nothing.
+4. If a response finishes before its request does, the rest of the request is read and discarded for a while.
+   Closing a socket with unread data sends a reset, which can destroy the response (RFC 9112, 9.6).
+5. A client that has half-closed the connection may still read. The application is notified that the client
+   may be gone, but the response is still sent.
 """
 
 from __future__ import annotations
@@ -33,39 +33,49 @@ from wetware.serving.wire.records import LEFT
 if TYPE_CHECKING:
     from wetware.serving.site import Site
 
-__all__ = ["DROPPING_SECONDS", "HEAD_SECONDS", "HttpConnection"]
+__all__ = ["DISCARD_TIMEOUT_SECONDS", "HEAD_SECONDS", "HttpConnection"]
 
 HEAD_SECONDS: Final = 10.0
-DROPPING_SECONDS: Final = 3.0
-"""Seconds that a client may be silent while the rest of its unwanted request is dropped."""
-_RESET: Final = struct.pack("ii", 1, 0)
+DISCARD_TIMEOUT_SECONDS: Final = 3.0
+"""How long a client may be silent while the rest of its request is being discarded."""
+_LINGER_RESET: Final = struct.pack("ii", 1, 0)
 _FIRST_LINE: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
 
 class HttpConnection:
-    """A client's connection, as an `asyncio.Protocol`.
+    """A client connection, implemented as an `asyncio.Protocol`.
 
     Args:
-        site: the site that the client has connected to.
+        site: The site that the client connected to.
 
     Attributes:
-        deadline: the time at which a silent connection expires, in the site's seconds.
-        slow: whether so many bytes wait for the client that it has to read first.
+        deadline: The time on the site's clock at which a silent connection expires.
+        slow: Whether the write buffer is full, so that the client must read before more is sent.
     """
 
     __slots__ = (
         *(
             "_active",
-            "_between",
+            "_bytes_since_chunk",
             "_client",
-            "_coming",
-            "_dropping",
-            "_ended",
+            "_receiving",
+            "_discard_until",
+            "_half_closed",
             "_framing",
             "_head",
             "_headers",
         ),
-        *("_large", "_left", "_parser", "_paused", "_refusal", "_server", "_socket", "_url", "_waiting"),
+        *(
+            "_check_head_size",
+            "_sent_at_deadline",
+            "_parser",
+            "_paused",
+            "_refusal",
+            "_server",
+            "_socket",
+            "_url",
+            "_waiting",
+        ),
         *("_written", "deadline", "site", "slow", "transport"),
     )
 
@@ -77,19 +87,19 @@ class HttpConnection:
         self._parser = httptools.HttpRequestParser(self)
         self._url = b""
         self._headers: list[tuple[bytes, bytes]] = []
-        self._head = -1  # bytes that have come since a head began; less than 0 before the first one
-        self._large = False  # whether a head may be too long
-        self._between = 0  # bytes since a body's last piece
-        self._framing = b""  # the head that names the body's length again, for a request to upgrade
-        self._coming: HttpRequest | None = None  # the request whose body is being read
-        self._active: HttpRequest | None = None  # the request whose answer is being written
+        self._head = -1  # bytes received for the current head; negative before the first
+        self._check_head_size = False  # whether the head needs a size check
+        self._bytes_since_chunk = 0  # bytes received since the last body chunk
+        self._framing = b""  # a synthetic head with the body's length, for a declined upgrade
+        self._receiving: HttpRequest | None = None  # the request whose body is being read
+        self._active: HttpRequest | None = None  # the request whose response is being written
         self._waiting: deque[HttpRequest] = deque()
-        self._refusal: RefusedError | None = None  # the answer to the invalid request behind all these
+        self._refusal: RefusedError | None = None  # the rejection to send after the queued requests
         self._paused = False
-        self._ended = False  # whether the client has closed its sending side
-        self._dropping = FOREVER  # while unwanted input is dropped, the time at which that ends
-        self._written = 0  # bytes for the client …
-        self._left = 0  # … and how many of them had left when its time to read began
+        self._half_closed = False  # whether the client has half-closed the connection
+        self._discard_until = FOREVER  # while input is being discarded, the time at which that ends
+        self._written = 0  # total bytes written to the transport
+        self._sent_at_deadline = 0  # bytes actually sent when the client's read deadline was set
         self._socket: WebSocket | None = None
 
     # --- asyncio.Protocol
@@ -118,9 +128,9 @@ class HttpConnection:
 
     def eof_received(self) -> bool:
         active = self._active
-        if active is None or not active.complete or self.site.scheme == "https":  # TLS ends both ways at once
+        if active is None or not active.complete or self.site.scheme == "https":  # TLS has no half-close
             return False
-        self._ended = True
+        self._half_closed = True
         if active.worker is not None:
             active.worker.say(LEFT, active.number)
         return True
@@ -132,49 +142,49 @@ class HttpConnection:
     def resume_writing(self) -> None:
         self.slow = False
         if self._socket is not None:
-            self._socket.tell()
+            self._socket.acknowledge()
             self.expect()
         elif self._active is not None:
-            self._active.tell()
+            self._active.acknowledge()
             self.expect()
-        elif self._dropping == FOREVER and not self.transport.is_closing():
-            self._follow()
+        elif self._discard_until == FOREVER and not self.transport.is_closing():
+            self._start_next()
 
     def data_received(self, data: bytes) -> None:
         if self._socket is not None:
             self._socket.received(data)
             return
-        if self._dropping != FOREVER or self._refusal is not None:
-            if self._dropping != FOREVER:
-                self.deadline = min(self.site.now + DROPPING_SECONDS, self._dropping)
+        if self._discard_until != FOREVER or self._refusal is not None:
+            if self._discard_until != FOREVER:
+                self.deadline = min(self.site.now + DISCARD_TIMEOUT_SECONDS, self._discard_until)
             return
-        if self._coming is None:
+        if self._receiving is None:
             if self._head <= 0 and self._active is None:
                 self.deadline = self.site.now + HEAD_SECONDS
             self._head += len(data)
         else:
-            self._between += len(data)
-        self._large = self._head > HEAD or len(data) > HEAD
+            self._bytes_since_chunk += len(data)
+        self._check_head_size = self._head > HEAD or len(data) > HEAD
         try:
             self._feed(data)
-            if self._between > HEAD:
+            if self._bytes_since_chunk > HEAD:
                 raise RefusedError(431, f"too much data between body chunks (maximum {HEAD} bytes)")
-            if self._coming is None and self._head > HEAD:
+            if self._receiving is None and self._head > HEAD:
                 raise too_long(len(self._url))
         except (httptools.HttpParserError, RefusedError) as error:
             self._refuse_rest(_refusal(error, data))
             return
-        coming = self._coming
-        if coming is not None:
-            if coming.begun:
-                coming.push()
+        receiving = self._receiving
+        if receiving is not None:
+            if receiving.begun:
+                receiving.push()
                 self.expect()
-            elif coming is self._active:
-                self._begin(coming)
+            elif receiving is self._active:
+                self._begin(receiving)
             self.steer()
 
     def _feed(self, data: bytes) -> None:
-        """Give bytes to the parser, which stops behind each head that asks for another protocol."""
+        """Feed bytes to the parser, which stops after each head that requests a protocol upgrade."""
         rest: bytes | memoryview = data
         while True:
             try:
@@ -184,8 +194,9 @@ class HttpConnection:
                 if self._socket is not None:
                     self._socket.begin(bytes(rest))
                     return
-                # There is no such protocol here, and the request is one of HTTP (RFC 9110, 7.8). The parser
-                # has left its body out, so another one is told of the body alone.
+                # The upgrade is unsupported, so handle the request as plain HTTP (RFC 9110, 7.8). The parser
+                # has skipped the body, so a new parser is given a synthetic head that describes only the
+                # body.
                 self._parser = httptools.HttpRequestParser(self)
                 framing, self._framing = self._framing, b""
                 self._parser.feed_data(framing)
@@ -194,15 +205,15 @@ class HttpConnection:
 
     # --- httptools' callbacks
     def on_url(self, url: bytes) -> None:
-        if self._coming is None:
+        if self._receiving is None:
             self._url += url
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        if self._coming is None:  # during a body, the parser reports trailers, which belong to no head
+        if self._receiving is None:  # otherwise this is a trailer, which is ignored
             self._headers.append((name.lower(), value.rstrip()))
 
     def on_headers_complete(self) -> None:
-        if self._coming is not None:  # the parser was fed `_framing`, to read the body alone
+        if self._receiving is not None:  # the synthetic head from `_framing`
             return
         parser, url, headers = self._parser, self._url, self._headers
         self._url, self._headers = b"", []
@@ -210,7 +221,7 @@ class HttpConnection:
         if version not in ("1.1", "1.0"):
             raise RefusedError(505, "unsupported HTTP version: use HTTP/1.1")
         method = parser.get_method().decode("ascii")
-        if self._large:
+        if self._check_head_size:
             check_size(url, headers)
         path, raw_path, query, length, chunked, expects = read_head(method, url, version, headers)
         if length > self.site.settings.body:
@@ -244,16 +255,16 @@ class HttpConnection:
             framing = b"transfer-encoding: chunked" if chunked else b"content-length: %d" % length
             self._framing = b"POST / HTTP/1.1\r\n%b\r\n\r\n" % framing
         answer = Answer(head=method == "HEAD", old=old, keep=keep)
-        self._coming = request = HttpRequest(self, fields, answer, length, expects)
+        self._receiving = request = HttpRequest(self, fields, answer, length, expects)
         if self._active is not None:
             self._waiting.append(request)
             return
         self._active = request
 
     def on_body(self, body: bytes) -> None:
-        request = self._coming
+        request = self._receiving
         assert request is not None
-        self._between = 0
+        self._bytes_since_chunk = 0
         request.expects = False
         request.received += len(body)
         if request.received > self.site.settings.body:
@@ -263,11 +274,11 @@ class HttpConnection:
         request.body += body
 
     def on_message_complete(self) -> None:
-        request = self._coming
+        request = self._receiving
         if request is None or self._framing:  # a WebSocket, or a head whose body is still to be read
             return
-        self._coming = None
-        self._between = 0
+        self._receiving = None
+        self._bytes_since_chunk = 0
         request.complete = True
         if request is self._active:
             if request.begun:
@@ -279,7 +290,7 @@ class HttpConnection:
     # --- requests
     @property
     def asks(self) -> bool:
-        """Whether the client has begun a request that is not answered yet."""
+        """Whether the client has started a request that has no complete response yet."""
         return self._head > 0 or bool(self._url) or self._active is not None
 
     def _begin(self, request: HttpRequest) -> None:
@@ -291,7 +302,7 @@ class HttpConnection:
     def expect(self) -> None:
         """Set the deadline for the client's next bytes."""
         active = self._active
-        if self.slow:  # `_expect_reading` has set the deadline
+        if self.slow:  # `_expect_reading` has already set the deadline
             return
         if self._socket is not None:
             self._socket.expect()
@@ -301,20 +312,20 @@ class HttpConnection:
             self.deadline = self.site.now + self.site.settings.idle
 
     def _expect_reading(self) -> None:
-        """Set the deadline by which the client has to read some of the answer."""
-        self._left = self._written - self.transport.get_write_buffer_size()
+        """Set the deadline by which the client must read some of the response."""
+        self._sent_at_deadline = self._written - self.transport.get_write_buffer_size()
         self.deadline = self.site.now + self.site.settings.idle
 
     def steer(self) -> None:
-        """Pause reading while requests or parts of a body wait, and resume it afterwards."""
-        coming, paused = self._coming, self._paused
-        self.pause(pause=len(self._waiting) > 0 or (coming is not None and coming.full))
+        """Apply backpressure: pause reading while requests or body data are queued, otherwise resume."""
+        receiving, paused = self._receiving, self._paused
+        self.pause(pause=len(self._waiting) > 0 or (receiving is not None and receiving.full))
         if paused and not self._paused:
             self.expect()
 
     def pause(self, *, pause: bool) -> None:
-        """Pause reading from the client, or resume it."""
-        if pause != self._paused and not self._ended and not self.transport.is_closing():
+        """Pause or resume reading from the client."""
+        if pause != self._paused and not self._half_closed and not self.transport.is_closing():
             self._paused = pause
             if pause:
                 self.transport.pause_reading()
@@ -327,7 +338,7 @@ class HttpConnection:
             self.transport.write(content)
 
     def answered(self, request: HttpRequest) -> None:
-        """Go on to the next request: the answer to this one was written in full."""
+        """Continue with the next request, now that this one's response is completely written."""
         if not request.answer.keep:
             self.part()
             return
@@ -335,17 +346,17 @@ class HttpConnection:
             request.dismiss()
         self._active = None
         if not self.slow:
-            self._follow()
+            self._start_next()
 
-    def _follow(self) -> None:
-        """Begin the next request, if it has come already; else wait for it, or close."""
+    def _start_next(self) -> None:
+        """Start the next queued request. If there is none, wait for one or close the connection."""
         if self._waiting:
             self._active = following = self._waiting.popleft()
             self._begin(following)
             self.steer()
         elif self._refusal is not None:
             self.refuse(self._refusal.status, self._refusal.words)
-        elif self.site.draining or self._ended:
+        elif self.site.draining or self._half_closed:
             self.part()
         else:
             self.deadline = self.site.now + (
@@ -353,25 +364,25 @@ class HttpConnection:
             )
 
     def part(self) -> None:
-        """Close the connection once all answers have left and the client has stopped sending (rule 4)."""
+        """Close the connection once all responses are sent and the client stops sending (invariant 4)."""
         self._active = None
         self._waiting.clear()
-        sends = self._coming is not None or self._head != 0 or self._socket is not None
-        if sends and not self._ended:
+        sends = self._receiving is not None or self._head != 0 or self._socket is not None
+        if sends and not self._half_closed:
             now = self.site.now
-            self._dropping = now + self.site.settings.idle
+            self._discard_until = now + self.site.settings.idle
             self._socket = None
             if self.transport.can_write_eof():
                 self.transport.write_eof()
             self.pause(pause=False)
-            self.deadline = now + DROPPING_SECONDS
+            self.deadline = now + DISCARD_TIMEOUT_SECONDS
             return
         self._expect_reading()
         self.transport.close()
 
     def _refuse_rest(self, refusal: RefusedError) -> None:
-        """Refuse an invalid request, after the requests before it are answered."""
-        broken = self._coming
+        """Reject an invalid request once the requests before it have their responses."""
+        broken = self._receiving
         if broken is not None and broken is not self._active:
             self._waiting.remove(broken)
         if self._active is None or broken is self._active:
@@ -380,14 +391,14 @@ class HttpConnection:
             self._refusal = refusal
 
     def refuse(self, status: int, why: str) -> None:
-        """Answer with an error in place of the program; where it has begun to answer, cut the connection."""
+        """Send an error response for the application, or abort if its response has already started."""
         active, self._active = self._active, None
         if active is not None:
             self._abandon(active)
             if active.answer.begun:
-                if active.answer.until_close:  # without a reset, the answer would pass for a complete one
+                if active.answer.until_close:  # without a reset, the truncated response would look complete
                     self.transport.get_extra_info("socket").setsockopt(
-                        socket.SOL_SOCKET, socket.SO_LINGER, _RESET
+                        socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET
                     )
                 self.transport.abort()
                 return
@@ -398,11 +409,13 @@ class HttpConnection:
             self.part()
 
     def expire(self) -> None:
-        """Handle the deadline: the client has sent, or read, nothing for too long."""
+        """Handle an expired deadline: the client has not sent or read anything for too long."""
         unsent = self.transport.get_write_buffer_size()
-        if unsent and self._written - unsent > self._left:  # the client reads, if slowly
+        if (
+            unsent and self._written - unsent > self._sent_at_deadline
+        ):  # the client is reading, although slowly
             self._expect_reading()
-        elif unsent or self._dropping != FOREVER or self.transport.is_closing():
+        elif unsent or self._discard_until != FOREVER or self.transport.is_closing():
             self.transport.abort()
         elif self._socket is not None:
             self._socket.expire()
@@ -412,7 +425,7 @@ class HttpConnection:
             self.transport.close()
 
     def drain(self, *, idle: bool) -> None:
-        """Answer the requests that have begun, take no more, and close; `idle`: also where none has begun."""
+        """Close after the requests in progress. With `idle`, also close if there are none."""
         if self._socket is not None:
             self._socket.leave()
         elif idle and not self.asks:
@@ -421,22 +434,22 @@ class HttpConnection:
             self._active.answer.keep = False
 
     def tick(self, now: float) -> None:
-        """Check the deadlines, once a second."""
+        """Check the deadlines. Called once a second."""
         if self._paused:
             (self._socket or self).steer()
-        asked = self._socket or self._active
-        if asked is not None and asked.deadline < now and not self.transport.is_closing():
-            if asked.worker is not None:
-                asked.worker.forget(asked)
+        request = self._socket or self._active
+        if request is not None and request.deadline < now and not self.transport.is_closing():
+            if request.worker is not None:
+                request.worker.forget(request)
             else:
-                self.site.withdraw(asked)
-            asked.lost(504, "the application timed out")
+                self.site.withdraw(request)
+            request.lost(504, "the application timed out")
         elif self.deadline < now:
             self.expire()
 
 
 def _refusal(error: Exception, data: bytes) -> RefusedError:
-    """The refusal that answers a parser's error."""
+    """Convert a parser error to the HTTP error to respond with."""
     if isinstance(error, RefusedError):
         return error
     if isinstance(error, httptools.HttpParserCallbackError):
@@ -450,5 +463,5 @@ def _refusal(error: Exception, data: bytes) -> RefusedError:
 
 
 def _address(given: Any) -> tuple[str, int] | None:
-    """An address in ASGI's form: host and port; None for other kinds of sockets."""
+    """Convert a socket address to ASGI's (host, port), or None for other kinds of sockets."""
     return (str(given[0]), int(given[1])) if isinstance(given, tuple) else None

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 __all__ = ["ServingExtension"]
 
 DRAIN_SECONDS: Final = 5.0
-"""The time that web applications have to answer the requests in progress when the node stops."""
+"""How long web applications have to finish the requests in progress when the node stops."""
 
 
 class ServingExtension(Extension):
@@ -79,9 +79,7 @@ class ServingExtension(Extension):
         dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
         if address.settings.processes > 1 and any(directory.writable for directory in dirs):
             address.close()
-            raise LocalError(
-                "one process at a time may write to a directory: serve with one, or let it be read only"
-            )
+            raise LocalError("a writable directory cannot be shared: use one process, or make it read-only")
         leader = self.sites.open(address, plan)
         site.serves(leader)
         return leader

@@ -1,4 +1,4 @@
-"""HTTP requests between a client's connection and the process that answers them."""
+"""The state of one HTTP request, between the client's connection and the process that handles it."""
 
 from __future__ import annotations
 
@@ -25,21 +25,21 @@ if TYPE_CHECKING:
     from wetware.serving.core.answer import Answer
     from wetware.serving.worker import Worker
 
-__all__ = ["FOREVER", "Asked", "HttpRequest"]
+__all__ = ["FOREVER", "HttpRequest", "PendingRequest"]
 
 FOREVER: Final = float("inf")
-SHORT: Final = 64 * 1024
-"""The most unread bytes of a body that are read and dropped, so that the connection can be used again."""
+MAX_DISCARDED_BYTES: Final = 64 * 1024
+"""The maximum unread body size that is discarded so that the connection can be reused."""
 _CONTINUE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
 
 
-class Asked(Protocol):
-    """The interface of a request, or a WebSocket, for the worker that answers it.
+class PendingRequest(Protocol):
+    """The interface that a worker uses for an HTTP request or a WebSocket.
 
     Attributes:
-        worker: the worker that has the request; None while none has it.
-        number: the request's number at that worker.
-        deadline: the time until which the answer has to begin, in the site's seconds.
+        worker: The worker that handles the request; None while it is unassigned.
+        number: The request's id within that worker.
+        deadline: The time on the site's clock by which the response must start.
     """
 
     worker: Worker | None
@@ -47,35 +47,45 @@ class Asked(Protocol):
     deadline: float
 
     def record(self) -> tuple[Any, ...]:
-        """The record that gives the request to the process."""
+        """Return the record that sends the request to the process."""
 
     def said(self, kind: int, content: bytes) -> bool:
-        """Handle a record of the process for this request; returns whether it was the last one."""
+        """Handle a record from the process for this request. Return True if it was the last one."""
 
     def lost(self, status: int, why: str) -> None:
-        """Answer with an error in place of the process, which has failed."""
+        """Send an error response on behalf of a process that has failed."""
 
 
 class HttpRequest:
     """An HTTP request.
 
     Args:
-        connection: the client's connection.
-        fields: the fields of the head for the process's record.
-        answer: makes HTTP of the process's answer.
-        length: the length of the body by the head; 0 where the head names none.
+        connection: The client's connection.
+        fields: The parsed head, for the record that is sent to the process.
+        answer: Encodes the process's response as HTTP.
+        length: The declared content length; 0 if there is none.
 
     Attributes:
-        expects: whether the client waits for `100 Continue` before it sends the body. It gets that once the
-            program wants to read the body.
-        body: the part of the body that has come, and was not sent to the process yet.
-        received: the number of bytes of the body that have come.
-        complete: whether the whole body has come.
-        begun: whether a process has the request, or the request waits for one.
+        expects: Whether the client is waiting for `100 Continue`, which is sent once the application tries to
+            read the body.
+        body: Body data that has been received but not yet sent to the process.
+        received: The number of body bytes received so far.
+        complete: Whether the whole body has been received.
+        begun: Whether the request has been dispatched: a process has it, or it is queued for one.
     """
 
     __slots__ = (
-        *("_owed", "_untold", "answer", "begun", "body", "complete", "connection", "deadline", "expects"),
+        *(
+            "_credit_due",
+            "_unacknowledged",
+            "answer",
+            "begun",
+            "body",
+            "complete",
+            "connection",
+            "deadline",
+            "expects",
+        ),
         *("fields", "length", "number", "received", "worker"),
     )
 
@@ -94,19 +104,19 @@ class HttpRequest:
         self.received = 0
         self.complete = False
         self.begun = False
-        self._untold = 0  # bytes of the body that were sent to the program, and that it has not taken yet
-        self._owed = 0  # bytes of the answer for which the program was not given new room (`TAKEN`) yet
+        self._unacknowledged = 0  # body bytes sent to the application and not yet acknowledged
+        self._credit_due = 0  # response bytes not yet acknowledged to the application (`TAKEN`)
 
-    # --- for the worker
+    # --- called by the worker
     def record(self) -> tuple[Any, ...]:
         body, self.body = self.body, b""
-        self._untold = len(body)
+        self._unacknowledged = len(body)
         return (REQUEST, self.number, *self.fields, body, not self.complete)
 
     def said(self, kind: int, content: bytes) -> bool:
         connection, answer = self.connection, self.answer
         try:
-            if kind == ANSWER or kind == BEGIN:  # noqa: PLR1714, SIM109 - it is quicker
+            if kind == ANSWER or kind == BEGIN:  # noqa: PLR1714, SIM109 - faster than `in`
                 status, size = STATUS.unpack_from(content)
                 lines, body = content[4 : 4 + size], content[4 + size :]
                 if answer.begun:
@@ -120,7 +130,7 @@ class HttpRequest:
                     connection.answered(self)
                     return True
                 self.deadline = FOREVER
-                self._count(len(body))
+                self._count_response_bytes(len(body))
             elif kind == PART or kind == WHOLE:  # noqa: PLR1714, SIM109 - as above
                 if not answer.begun:
                     raise InvalidAnswerError("the application sent a body before starting its response")
@@ -129,9 +139,9 @@ class HttpRequest:
                 if last:
                     connection.answered(self)
                     return True
-                self._count(len(content))
+                self._count_response_bytes(len(content))
             elif kind == TAKEN:
-                self._untold -= LENGTH.unpack(content)[0]
+                self._unacknowledged -= LENGTH.unpack(content)[0]
                 if self.expects and not answer.begun:
                     self.expects = False
                     self.deadline = connection.site.now + connection.site.settings.answer
@@ -154,45 +164,45 @@ class HttpRequest:
         return False
 
     def lost(self, status: int, why: str) -> None:
-        self.worker, self.begun = None, False  # else `refuse` would withdraw the request from a process
+        self.worker, self.begun = None, False  # otherwise `refuse` would cancel the request a second time
         self.connection.refuse(status, why)
 
-    # --- for the connection
+    # --- called by the connection
     @property
     def full(self) -> bool:
-        """Whether the connection should read no more of the body for now.
+        """Whether the connection should pause reading the body.
 
-        So it is where a window of it waits for the program, or too many bytes of other requests do.
+        True if a full window of it is waiting for the application, or the worker has a large backlog.
         """
         crowded = self.worker is not None and self.worker.crowded
-        return crowded or len(self.body) + self._untold >= WINDOW
+        return crowded or len(self.body) + self._unacknowledged >= WINDOW
 
     @property
     def _ends_soon(self) -> bool:
-        return not self.expects and 0 < self.length <= self.received + SHORT
+        return not self.expects and 0 < self.length <= self.received + MAX_DISCARDED_BYTES
 
     def dismiss(self) -> None:
-        """Drop the rest of the body: the request is answered."""
-        self.worker, self.body, self._untold = None, b"", 0
+        """Discard the rest of the body, because the response is complete."""
+        self.worker, self.body, self._unacknowledged = None, b"", 0
 
     def push(self) -> None:
-        """Send the process the part of the body that has come since the last call."""
+        """Send the process the body data received since the last call."""
         if self.worker is not None and (self.body or self.complete):
             body, self.body = self.body, b""
-            self._untold += len(body)
+            self._unacknowledged += len(body)
             if not self.answer.begun:
                 self.deadline = self.connection.site.now + self.connection.site.settings.answer
             self.worker.say(PART, self.number, body, not self.complete)
 
-    def _count(self, count: int) -> None:
-        self._owed += count
-        if self._owed > 2 * WINDOW:
+    def _count_response_bytes(self, count: int) -> None:
+        self._credit_due += count
+        if self._credit_due > 2 * WINDOW:
             raise InvalidAnswerError("the application exceeded its flow control window")
-        if self._owed >= WINDOW // 4 and not self.connection.slow:
-            self.tell()
+        if self._credit_due >= WINDOW // 4 and not self.connection.slow:
+            self.acknowledge()
 
-    def tell(self) -> None:
-        """Tell the program how many bytes of its answer have left, so that it sends more."""
-        if self._owed and self.worker is not None:
-            self.worker.say(TAKEN, self.number, self._owed)
-            self._owed = 0
+    def acknowledge(self) -> None:
+        """Acknowledge the response bytes that were sent, so that the application can send more."""
+        if self._credit_due and self.worker is not None:
+            self.worker.say(TAKEN, self.number, self._credit_due)
+            self._credit_due = 0

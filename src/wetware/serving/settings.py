@@ -1,4 +1,4 @@
-"""The settings of a program that serves: its address, its processes, and the limits of requests."""
+"""The settings of a web application: its address, its processes, and the limits on requests."""
 
 from __future__ import annotations
 
@@ -10,32 +10,33 @@ from wetware.base.units import parse_duration, parse_size
 from wetware.cluster.net.addresses import Address, parse_address
 from wetware.errors import LocalError
 
-__all__ = ["GRACE", "MOST_PROCESSES", "Serve"]
+__all__ = ["DRAIN_GRACE_SECONDS", "MAX_PROCESSES", "Serve"]
 
-GRACE: Final = 10.0
-"""Seconds that a program has, once it is to end, to answer the requests under way and to stop."""
-MOST_PROCESSES: Final = 1000
+DRAIN_GRACE_SECONDS: Final = 10.0
+"""How long a stopping application has to finish the requests in progress and exit."""
+MAX_PROCESSES: Final = 1000
 
 
 @dataclass(frozen=True, slots=True)
 class Serve:
-    """The address and settings of a program that answers HTTP requests.
+    """The address and settings of a web application.
 
         await node.spawn("app.py", serve=Serve("127.0.0.1:8080", processes=4))
 
-    Sizes and times may be text, too: `Serve(…, body="1MiB", answer="10s")`.
+    Sizes and durations may also be text: `Serve(…, body="1MiB", answer="10s")`.
 
     Attributes:
-        address: `HOST:PORT`; port 0 is any free one.
-        app: the ASGI application, `NAME` in the program's main module or `MODULE:NAME`.
-        processes: the number of processes that run the program.
-        fresh: whether each request gets a process of its own; `processes` of them wait ready.
-        certificate: the certificate chain for `https`, in PEM form; without it, the program serves `http`.
-        key: the certificate's private key, in PEM form.
-        body: the most bytes of a request's body.
-        connections: the most connections that may be open at a time.
-        answer: seconds until an answer has to begin. A process that reads nothing for so long is replaced.
-        idle: seconds that a client may be silent, or read nothing.
+        address: `HOST:PORT`; port 0 picks a free port.
+        app: The ASGI application: `NAME` in the program's main module, or `MODULE:NAME`.
+        processes: The number of processes that run the program.
+        fresh: Whether each request gets a new process. `processes` of them are kept ready.
+        certificate: The PEM certificate chain for `https`. Without it, the application serves `http`.
+        key: The certificate's private key, in PEM form.
+        body: The maximum size of a request body, in bytes.
+        connections: The maximum number of open connections.
+        answer: The timeout in seconds for a response to start. A process that reads no requests for this long
+            is replaced.
+        idle: The timeout in seconds for a client that sends or reads nothing.
     """
 
     address: str
@@ -77,9 +78,9 @@ class Serve:
                     raise LocalError(f"serving: {name}: {error}") from None
             elif not isinstance(value, int | float) or not value > 0:
                 raise LocalError(f"serving: {name} must be a positive number, not {value!r}")
-        if not 1 <= self.processes <= MOST_PROCESSES:
+        if not 1 <= self.processes <= MAX_PROCESSES:
             raise LocalError(
-                f"serving: processes must be between 1 and {MOST_PROCESSES}, not {self.processes}"
+                f"serving: processes must be between 1 and {MAX_PROCESSES}, not {self.processes}"
             )
         if self.connections < 1:
             raise LocalError("serving: connections must be at least 1")

@@ -1,14 +1,14 @@
-"""A site: an address with its sockets, its clients' connections, and the processes that answer them.
+"""A site: a listening address, its client connections, and the processes that handle their requests.
 
-Rules that hold here:
+Invariants:
 
-1. A site has `Serve.processes` processes. One that traps, ends or loops is replaced, and its requests get a
-   502 or 504. A process that fails before it has had a request is replaced after a growing pause; where none
-   has ever started, the site ends with the process's exit code.
-2. With `Serve.fresh`, a process answers one request and is ended.
-3. A clock ticks once a second; times are compared with it, and no request has a timer of its own.
-4. `drain` lets the requests under way be answered, for a while. A client that has connected may have sent
-   one that has not come yet: its connection stays for `LINGER` seconds (test_a_request_on_its_way).
+1. A site has `Serve.processes` processes. One that traps, exits or hangs is replaced, and its requests get a
+   502 or 504. If it failed before receiving a request, it is replaced with exponential backoff. If no process
+   has ever started successfully, the site ends with the process's exit code.
+2. With `Serve.fresh`, a process handles one request and is then killed.
+3. Deadlines are checked against a clock that ticks once a second, so requests need no timers.
+4. `drain` gives the requests in progress a grace period. A connected client may have a request in transit, so
+   its connection stays open for `LINGER_SECONDS`.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from wetware.base.backoff import exponential
 from wetware.errors import ClosedError, WetwareError
-from wetware.serving.connection import DROPPING_SECONDS, HEAD_SECONDS, HttpConnection
+from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEAD_SECONDS, HttpConnection
 from wetware.serving.core.dispatcher import Dispatcher
-from wetware.serving.settings import GRACE
+from wetware.serving.settings import DRAIN_GRACE_SECONDS
 from wetware.serving.worker import Worker
 from wetware.wasm.streams.channel import Channel
 
@@ -34,60 +34,60 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.reasons import ExitReason
-    from wetware.serving.request import Asked
+    from wetware.serving.request import PendingRequest
     from wetware.serving.settings import Serve
 
 __all__ = ["Running", "Site", "url_of"]
 
 log: Final = logging.getLogger("wetware.services")
 
-TICK: Final = 1.0
-LINGER: Final = 1.0
-FIRST_WAIT: Final = 0.1
-LONGEST_WAIT: Final = 30.0
+TICK_SECONDS: Final = 1.0
+LINGER_SECONDS: Final = 1.0
+INITIAL_BACKOFF_SECONDS: Final = 0.1
+MAX_BACKOFF_SECONDS: Final = 30.0
 BACKLOG: Final = 1024
 START_SECONDS: Final = 120.0
-"""Seconds within which a process has to start its application."""
+"""How long a process may take to start its application."""
 
 
 class Running(Protocol):
-    """The methods of a process that a site calls."""
+    """The interface that a site needs from a process."""
 
     def kill(self) -> object:
-        """End the process."""
+        """Kill the process."""
 
     async def monitor(self) -> ExitReason:
-        """Wait until the process has ended; returns the exit reason."""
+        """Wait until the process has ended, and return its exit reason."""
 
 
 def url_of(settings: Serve, sockets: list[socket.socket]) -> str:
-    """The URL of a site."""
+    """Return the URL of a site."""
     host, port = sockets[0].getsockname()[:2]
     return f"{settings.scheme}://{f'[{host}]' if ':' in host else host}:{port}"
 
 
-def _over(_channel: Channel) -> Running:
+def _refuse_launch(_channel: Channel) -> Running:
     raise ClosedError("cannot start a process: this site is closed")
 
 
 class Site:
-    """A program that serves at an address.
+    """A running web application and its listening sockets.
 
     Args:
-        settings: the settings with which the program is served.
-        sockets: the sockets that listen at the address.
-        tls: the TLS context for `https`; None for `http`.
-        launch: starts a process that reads its requests from a channel.
+        settings: The application's settings.
+        sockets: The listening sockets.
+        tls: The TLS context for `https`; None for `http`.
+        launch: Starts a process that reads its requests from a channel.
 
     Attributes:
-        now: seconds since the site began, as of the last tick.
-        date: a header line with the time.
-        draining: whether the site refuses new requests.
-        connections: the clients' connections.
-        workers: the workers, with their processes.
-        relayed: the connections that the node has made to the site for others, which may not have read all.
-        over: set to the exit code for the program as a whole, once the site was drained or no process could
-            start.
+        now: The site's clock: seconds since it started, as of the last tick.
+        date: The current `date` header line.
+        draining: Whether the site refuses new requests.
+        connections: The client connections.
+        workers: The request workers, each with its process.
+        relayed: Connections that the node opened to the site on behalf of remote clients, which may still be
+            reading.
+        over: Resolves to the application's exit code once the site is drained, or no process could start.
     """
 
     def __init__(
@@ -107,15 +107,15 @@ class Site:
         self._sockets = sockets
         self._tls = tls
         self._launch = launch
-        self._dispatcher: Dispatcher[Worker, Asked] = Dispatcher(once=settings.fresh)
+        self._dispatcher: Dispatcher[Worker, PendingRequest] = Dispatcher(once=settings.fresh)
         self.workers: dict[Worker, Running] = {}
         self.connections: set[HttpConnection] = set()
         self.relayed: set[Any] = set()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._servers: list[asyncio.Server] = []
-        self._began = time.monotonic()
+        self._started_at = time.monotonic()
         self._timer: asyncio.TimerHandle | None = None
-        self._failures = 0  # processes in a row that did not start, or ended before they had a request
+        self._failures = 0  # consecutive processes that failed before their first request
         self._has_served = False
         self._idle: asyncio.Event | None = None
         self._ready = asyncio.Event()
@@ -134,55 +134,55 @@ class Site:
 
     @property
     def processes(self) -> list[Running]:
-        """The processes that run the program now."""
+        """The processes that currently run the application."""
         return list(self.workers.values())
 
-    # --- life
+    # --- lifecycle
     async def open(self) -> None:
-        """Start the processes, and take connections: they wait until one is ready."""
+        """Start the processes and accept connections. Requests are queued until a process is ready."""
         self._tick()
         for _ in range(self.settings.processes):
             self._start()
         loop = asyncio.get_running_loop()
         for sock in self._sockets:
             server = await loop.create_server(
-                self._connection, sock=sock, backlog=BACKLOG, **self._with_tls()
+                self._connection, sock=sock, backlog=BACKLOG, **self._tls_options()
             )
             self._servers.append(server)
 
     def _connection(self) -> asyncio.Protocol:
         return cast("asyncio.Protocol", HttpConnection(self))
 
-    def _with_tls(self) -> dict[str, Any]:
-        times = {"ssl_handshake_timeout": HEAD_SECONDS, "ssl_shutdown_timeout": DROPPING_SECONDS}
+    def _tls_options(self) -> dict[str, Any]:
+        times = {"ssl_handshake_timeout": HEAD_SECONDS, "ssl_shutdown_timeout": DISCARD_TIMEOUT_SECONDS}
         return {} if self._tls is None else {"ssl": self._tls, **times}
 
     async def ready(self) -> bool:
-        """Wait until a process has started; False if the site ends first."""
+        """Wait until a process has started. Return False if the site ends first."""
         await self._ready.wait()
         return not (self.over.done() or self.draining)
 
     def _tick(self) -> None:
-        self.look(time.monotonic() - self._began)
-        self._timer = asyncio.get_running_loop().call_later(TICK, self._tick)
+        self.look(time.monotonic() - self._started_at)
+        self._timer = asyncio.get_running_loop().call_later(TICK_SECONDS, self._tick)
 
     def look(self, now: float) -> None:
-        """Check all deadlines; `now` is the time in seconds since the site began."""
+        """Check all deadlines. `now` is the number of seconds since the site started."""
         self.now = now
         self.date = f"date: {email.utils.formatdate(usegmt=True)}\r\n".encode()
         for connection in list(self.connections):
             connection.tick(now)
         for worker in list(self.workers):
-            patience = self.settings.answer if worker.ready else START_SECONDS
-            if worker.busy and now - worker.since > patience:
+            timeout = self.settings.answer if worker.ready else START_SECONDS
+            if worker.busy and now - worker.since > timeout:
                 log.warning(
-                    "a process of %s has not read requests for %g s; replacing it", self.address, patience
+                    "a process of %s has not read requests for %g s; replacing it", self.address, timeout
                 )
                 worker.lose(504, "the application timed out")
                 worker.kill()
 
-    async def drain(self, grace: float = GRACE) -> None:
-        """Take no more requests, wait until those under way are answered, and end the processes."""
+    async def drain(self, grace: float = DRAIN_GRACE_SECONDS) -> None:
+        """Stop accepting requests, wait for those in progress, and stop the processes."""
         if self.draining:
             return
         self.draining = True
@@ -198,26 +198,29 @@ class Site:
         self._finish(0)
 
     async def _stop_listening(self) -> None:
-        """Close the sockets, after taking the connections that wait there: the system would reset them."""
+        """Accept the connections in the backlog, which the kernel would reset, and close the sockets."""
         loop, waiting = asyncio.get_running_loop(), []
         for sock in self._sockets:
             if sock.fileno() >= 0:
                 loop.remove_reader(sock)
-        # Turns in which asyncio sets up those that it has taken: a closed server would drop them.
+        # Let asyncio finish setting up the connections that it has accepted: closing the server would drop
+        # them.
         for _ in range(3):
             await asyncio.sleep(0)
         for sock in self._sockets:
-            with contextlib.suppress(OSError):  # there is no further one
+            with contextlib.suppress(OSError):  # the backlog is empty
                 while self._servers:
                     waiting.append(sock.accept()[0])
         for server in self._servers:
             server.close()
-        begun = (loop.connect_accepted_socket(self._connection, sock, **self._with_tls()) for sock in waiting)
-        await asyncio.gather(*begun, return_exceptions=True)  # a handshake that fails is the client's matter
+        begun = (
+            loop.connect_accepted_socket(self._connection, sock, **self._tls_options()) for sock in waiting
+        )
+        await asyncio.gather(*begun, return_exceptions=True)  # ignore clients whose handshake fails
 
     async def _end_connections(self) -> None:
-        """Wait until all connections have had their answers, and are closed (rule 4)."""
-        for linger in (LINGER, None):
+        """Wait until all connections have received their responses and are closed (invariant 4)."""
+        for linger in (LINGER_SECONDS, None):
             for connection in list(self.connections):
                 connection.drain(idle=linger is None)
             if self.connections:
@@ -225,7 +228,7 @@ class Site:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(linger):
                         await self._idle.wait()
-        while self.relayed:  # noqa: ASYNC110 - nobody tells; the node may end next, and cut their answers
+        while self.relayed:  # noqa: ASYNC110 - there is no event; the node may exit next and cut them off
             await asyncio.sleep(0.01)
 
     def _finish(self, code: int) -> None:
@@ -234,7 +237,7 @@ class Site:
         self._ready.set()
 
     async def close(self) -> None:
-        """End all processes and connections at once."""
+        """Kill all processes and abort all connections immediately."""
         self.draining = True
         self._ending.set()
         self._ready.set()
@@ -248,12 +251,12 @@ class Site:
             worker.lose(502, "the application has exited")
             process.kill()
         for connection in list(self.connections):
-            connection.transport.abort()  # the answers of `lose` have left, if the system took them at once
+            connection.transport.abort()  # error responses were sent if the socket had space
         for task in self._tasks:
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks)
-        self._launch = _over  # the old function would keep alive the capabilities that the processes had
+        self._launch = _refuse_launch  # the old closure would keep the processes' capabilities alive
 
     # --- processes
     def _start(self) -> None:
@@ -262,7 +265,7 @@ class Site:
         task.add_done_callback(self._tasks.discard)
 
     async def _run(self) -> None:
-        """Keep one process running, for as long as the site lives."""
+        """Keep one process running for the lifetime of the site."""
         while not self._ending.is_set():
             reason = await self._run_once()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
@@ -270,7 +273,9 @@ class Site:
                 return
             if self._failures:
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(exponential(self._failures - 1, FIRST_WAIT, LONGEST_WAIT)):
+                    async with asyncio.timeout(
+                        exponential(self._failures - 1, INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+                    ):
                         await self._ending.wait()
 
     async def _run_once(self) -> ExitReason | None:
@@ -299,52 +304,52 @@ class Site:
             log.warning("a process of %s has ended: %s", self.address, reason)
         return reason
 
-    # --- what workers tell
+    # --- called by workers
     def started(self, worker: Worker) -> None:
-        """Give a worker its first requests: its application has started."""
+        """Start dispatching requests to a worker whose application has started."""
         self._has_served = True
         self._ready.set()
-        self._give(worker, self._dispatcher.add(worker))
+        self._dispatch(worker, self._dispatcher.add(worker))
 
     def free(self, worker: Worker) -> None:
-        """Give a worker its next requests: it has read all records that it was sent."""
-        self._give(worker, self._dispatcher.free(worker))
+        """Dispatch the next requests to a worker that has read all its records."""
+        self._dispatch(worker, self._dispatcher.free(worker))
 
-    def _give(self, worker: Worker, asked: list[Asked]) -> None:
-        if asked:
-            worker.begin(asked)
+    def _dispatch(self, worker: Worker, requests: list[PendingRequest]) -> None:
+        if requests:
+            worker.begin(requests)
 
     def answered(self, worker: Worker) -> None:
-        """Note the end of a worker's request; with `Serve.fresh`, end the process."""
+        """Record that a worker finished a request. With `Serve.fresh`, kill its process."""
         if self.settings.fresh and not worker.open:
             worker.kill()
 
     def lost(self, worker: Worker) -> None:
-        """Give a worker no more requests, and fail those that it has: its channel has ended."""
+        """Remove a worker whose channel has closed, and fail its requests."""
         self._dispatcher.remove(worker)
         worker.lose(502, "the application has exited")
 
-    # --- what connections ask
-    def ask(self, asked: Asked) -> None:
-        """Give a request to a free worker, or let it wait for one."""
-        worker = self._dispatcher.offer(asked)
+    # --- called by connections
+    def ask(self, request: PendingRequest) -> None:
+        """Dispatch a request to a free worker, or queue it."""
+        worker = self._dispatcher.offer(request)
         if worker is not None:
-            worker.begin([asked])
+            worker.begin([request])
 
-    def withdraw(self, asked: Asked) -> None:
-        """Drop a waiting request whose client has gone."""
-        self._dispatcher.withdraw(asked)
+    def withdraw(self, request: PendingRequest) -> None:
+        """Remove a queued request whose client has disconnected."""
+        self._dispatcher.withdraw(request)
 
     def connected(self, connection: HttpConnection) -> None:
-        """Add a client's connection; refuse it, or cut it, where there are too many."""
+        """Register a client connection, and reject or abort it if there are too many."""
         self.connections.add(connection)
-        if len(self.connections) > 2 * self.settings.connections:  # refused ones stay open for a while, too
+        if len(self.connections) > 2 * self.settings.connections:  # rejected ones also linger briefly
             connection.transport.abort()
         elif len(self.connections) > self.settings.connections:
             connection.refuse(503, "too many connections are open")
 
     def disconnected(self, connection: HttpConnection) -> None:
-        """Remove a connection that has ended."""
+        """Unregister a closed connection."""
         self.connections.discard(connection)
         if self._idle is not None and not self.connections:
             self._idle.set()

@@ -1,12 +1,11 @@
-"""The sites of programs that answer HTTP requests, and the processes that run them.
+"""The web applications of a node, and the processes that run them.
 
-Rules that hold here:
+Invariants:
 
-1. A spawn returns the *leader*, a process that does nothing. The processes that run the program are its
-   children: the end of the leader ends them and closes the address, and its limits on a whole subtree hold
-   for all.
-2. The leader ends with the exit code of the program where that could not start, and with 0 after a drain.
-3. The children write to the leader's outputs. The leader's argument is the address, which `ww ps` shows.
+1. A spawn returns the *leader*, an idle placeholder process. The processes that run the application are its
+   children, so ending the leader ends them and closes the address, and its subtree limits apply to all.
+2. The leader exits with the application's exit code if that failed to start, and with 0 after a drain.
+3. The children write to the leader's output streams. The leader's argument is the URL, which `ww ps` shows.
 """
 
 from __future__ import annotations
@@ -46,17 +45,17 @@ _LEADER: Final = b"""(module
     (i32.store (i32.const 4) (i32.const 4))
     (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8)))
     (call $exit (i32.load (i32.const 16)))))"""
-"""The leader's program: it waits for its exit code on stdin, and ends with it."""
+"""The leader's program: it reads an exit code from stdin, and exits with it."""
 
 
 class ReservedAddress:
-    """An address of this machine that is reserved for one program.
+    """A local address that is reserved for one application.
 
     Args:
-        settings: the settings with which the program is served.
-        sockets: the sockets that listen at the address.
-        tls: the TLS context for `https`; None for `http`.
-        leader: the program of the leader.
+        settings: The application's settings.
+        sockets: The listening sockets.
+        tls: The TLS context for `https`; None for `http`.
+        leader: The leader's program.
     """
 
     def __init__(
@@ -68,20 +67,20 @@ class ReservedAddress:
         self.leader = leader
 
     def close(self) -> None:
-        """Give the address back."""
+        """Release the address."""
         for sock in self.sockets:
             sock.close()
 
 
 async def reserve(settings: Serve, loader: Loader) -> ReservedAddress:
-    """Reserve an address.
+    """Reserve an address by listening on it.
 
     Raises:
-        LocalError: the address is not this machine's, or is in use; or the certificate cannot be used.
+        LocalError: The address is not local or is in use, or the certificate is invalid.
     """
     leader = await loader.load(_LEADER)
     tls = _tls_context(settings) if settings.certificate else None
-    return ReservedAddress(settings, await _listening(settings.place), tls, leader)
+    return ReservedAddress(settings, await _open_sockets(settings.place), tls, leader)
 
 
 class Sites:
@@ -101,21 +100,21 @@ class Sites:
         return len(self._sites)
 
     def open(self, address: ReservedAddress, plan: SpawnPlan) -> Process:
-        """Serve a program; returns the leader.
+        """Start a web application, and return its leader.
 
         Args:
-            address: the reserved address; given back when the site closes, and where this call fails.
-            plan: the plan by which each process of the program is started.
+            address: The reserved address. It is released when the site closes, or if this call fails.
+            plan: The spawn plan for each of the application's processes.
 
         Raises:
-            LocalError: the program cannot serve.
-            LimitError: as `Executor.start`.
+            LocalError: The program cannot be served.
+            LimitError: See `Executor.start`.
         """
         try:
             if not plan["program"].serves:
-                raise LocalError("only Python programs can serve; this one is to be run without an address")
+                raise LocalError("only Python programs can serve HTTP; run this one without an address")
             if plan.get("stdin", "closed") != "closed":
-                raise LocalError("a program that serves has no stdin: several processes may run it")
+                raise LocalError("a web application cannot have stdin: several processes may run it")
             own: SpawnPlan = {**plan, "program": address.leader, "stdin": "pipe", "channel": "none"}
             own |= {"args": [url_of(address.settings, address.sockets)], "numbered": False}
             own |= {"dirs": (), "capabilities": None}
@@ -132,7 +131,7 @@ class Sites:
             "by": leader.entry,
             "link": None,
             "parent": leader,
-            "limits": replace(Limits.of(plan.get("limits")).own, deadline=None),  # the leader's ends all
+            "limits": replace(Limits.of(plan.get("limits")).own, deadline=None),  # the leader's applies
             **streams,
         }
 
@@ -141,18 +140,18 @@ class Sites:
 
         leader.site = site = Site(address.settings, address.sockets, address.tls, launch)
         site.responses = self.responses
-        self._sites[site] = asyncio.get_running_loop().create_task(self._keep(site, leader))
+        self._sites[site] = asyncio.get_running_loop().create_task(self._supervise(site, leader))
         return leader
 
-    async def _keep(self, site: Site, leader: Process) -> None:
-        """Close the site when its leader ends, and end the leader when the site is over."""
+    async def _supervise(self, site: Site, leader: Process) -> None:
+        """Close the site when its leader ends, and end the leader when the site finishes."""
         ending = asyncio.ensure_future(leader.monitor())
         try:
             await site.open()
             either: list[asyncio.Future[Any]] = [ending, site.over]
             await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
             if site.over.done() and leader.stdin is not None:
-                with contextlib.suppress(BrokenError):  # the leader was ended meanwhile
+                with contextlib.suppress(BrokenError):  # the leader has already ended
                     await leader.stdin.write(site.over.result().to_bytes(4, "little"))
                 await ending
         finally:
@@ -161,12 +160,12 @@ class Sites:
             self._sites.pop(site, None)
 
     async def drain(self, seconds: float) -> None:
-        """Let all sites answer the requests that are under way, for so many seconds, and end."""
+        """Drain all sites, giving the requests in progress `seconds` to finish."""
         if self._sites:
             await asyncio.gather(*(site.drain(seconds) for site in list(self._sites)))
 
     async def close(self) -> None:
-        """End all sites."""
+        """Close all sites immediately."""
         tasks = list(self._sites.values())
         for task in tasks:
             task.cancel()
@@ -174,8 +173,8 @@ class Sites:
             await asyncio.wait(tasks)
 
 
-async def _listening(address: Address) -> list[socket.socket]:
-    """Sockets that listen at an address: one for each IP address of its host name."""
+async def _open_sockets(address: Address) -> list[socket.socket]:
+    """Open one listening socket for each IP address that the host name resolves to."""
     try:
         found = await asyncio.get_running_loop().getaddrinfo(
             address.host, address.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
@@ -190,14 +189,14 @@ async def _listening(address: Address) -> list[socket.socket]:
             port = sockets[-1].getsockname()[1]
         except OSError as error:
             problem = error
-            if error.errno not in _ABSENT:
+            if error.errno not in _UNAVAILABLE_ERRNOS:
                 break
     else:
         if sockets:  # `localhost` may name an IPv6 address that this machine lacks
             return sockets
     for sock in sockets:
         sock.close()
-    why = _PROBLEMS.get(problem.errno or 0, problem.strerror or str(problem))
+    why = _ERRNO_MESSAGES.get(problem.errno or 0, problem.strerror or str(problem))
     raise LocalError(f"cannot serve at {address}: {why}")
 
 
@@ -216,8 +215,8 @@ def _listen(family: int, target: tuple[Any, ...]) -> socket.socket:
     return sock
 
 
-_ABSENT: Final = frozenset({errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT})
-_PROBLEMS: Final = {
+_UNAVAILABLE_ERRNOS: Final = frozenset({errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT})
+_ERRNO_MESSAGES: Final = {
     errno.EADDRINUSE: "another program listens there",
     errno.EADDRNOTAVAIL: "this machine has no such address",
     errno.EACCES: "ports below 1024 are for privileged users",
@@ -225,13 +224,13 @@ _PROBLEMS: Final = {
 
 
 def _tls_context(settings: Serve) -> ssl.SSLContext:
-    """The TLS context with the user's certificate."""
+    """Create a TLS context with the user's certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["http/1.1"])
     with tempfile.NamedTemporaryFile(
         prefix="ww-tls-"
-    ) as file:  # OpenSSL reads files alone; this one is private
+    ) as file:  # OpenSSL reads only from files; this one is private
         file.write(settings.certificate + b"\n" + settings.key)
         file.flush()
         try:
@@ -239,6 +238,6 @@ def _tls_context(settings: Serve) -> ssl.SSLContext:
         except (OSError, ValueError) as error:
             reason = getattr(error, "reason", None) or error
             if reason == "KEY_VALUES_MISMATCH":
-                reason = "the key belongs to another one; of several in a file, the server's own comes first"
+                reason = "the key does not match; the server's own certificate must come first in the file"
             raise LocalError(f"the certificate or its key cannot be used: {reason}") from None
     return context

@@ -1,11 +1,11 @@
-"""A client's WebSocket, between its connection and the process that answers it.
+"""The state of one WebSocket, between the client's connection and the process that handles it.
 
-Rules that hold here:
+Invariants:
 
-1. Messages are not compressed: the size of an unpacked message could not be bounded.
-2. A side that has sent Close sends nothing after it, and reads on until the other side has answered: so
+1. Compression is not negotiated, because the decompressed size of a message could not be bounded.
+2. After sending Close, a side sends nothing more, but keeps reading until the other side responds, so that
    earlier messages arrive (RFC 6455, section 7.1).
-3. A message that breaks the protocol, or is too long, ends the WebSocket with a code that says so.
+3. A message that violates the protocol or is too long closes the WebSocket with the matching close code.
 """
 
 from __future__ import annotations
@@ -43,37 +43,37 @@ if TYPE_CHECKING:
 
 __all__ = ["WebSocket", "wants_websocket"]
 
-LONGEST: Final = 16 << 20
-"""The most bytes of a message; for text, the most characters."""
+MAX_MESSAGE_LENGTH: Final = 16 << 20
+"""The maximum length of a message: bytes, or characters for text."""
 PING_SECONDS: Final = 20.0
 CLOSING_SECONDS: Final = 5.0
-"""Seconds that the client has to answer Close."""
+"""How long the client may take to respond to Close."""
 _GOING_AWAY: Final = 1012
 _ABNORMAL: Final = 1006
 _TOO_LONG: Final = 1009
 _FAILED: Final = 1011
-_OURS: Final = re.compile(
+_HANDSHAKE_HEADERS: Final = re.compile(
     rb"^(?:connection|upgrade|content-length|transfer-encoding|sec-websocket-(?:accept|extensions|protocol))"
     rb": [^\r]*\r\n",
     re.IGNORECASE | re.MULTILINE,
 )
-"""The headers of the handshake, which the node sets itself."""
+"""The handshake headers that the node sets itself."""
 _MESSAGES: Final = {
     TEXT: (True, True),
     TEXT_BEGIN: (True, False),
     PART: (False, True),
     PART_BEGIN: (False, False),
 }
-"""The records that carry a message: whether its content is text, and whether it is the message's end."""
+"""The record kinds that carry message data, each with (is text, is the end of the message)."""
 
 
 def wants_websocket(headers: list[tuple[bytes, bytes]]) -> bool:
-    """Whether a request with the header `upgrade` asks for a WebSocket."""
-    return b"websocket" in _words(headers, b"upgrade")
+    """Return whether an upgrade request asks for a WebSocket."""
+    return b"websocket" in _header_tokens(headers, b"upgrade")
 
 
-def _words(headers: list[tuple[bytes, bytes]], name: bytes) -> list[bytes]:
-    """The items of a header that is a list, in small letters."""
+def _header_tokens(headers: list[tuple[bytes, bytes]], name: bytes) -> list[bytes]:
+    """Return the items of a comma-separated header, in lower case."""
     value = b",".join(value for each, value in headers if each == name).lower()
     return [word.strip() for word in value.split(b",") if word.strip()]
 
@@ -87,8 +87,18 @@ class WebSocket:
     """
 
     __slots__ = (
-        *("_connection", "_early", "_fields", "_key", "_length", "_owed", "_pieces", "_pinged", "_protocol"),
-        *("_untold", "deadline", "number", "open", "worker"),
+        *(
+            "_connection",
+            "_early",
+            "_fields",
+            "_key",
+            "_length",
+            "_credit_due",
+            "_fragments",
+            "_pinged",
+            "_protocol",
+        ),
+        *("_unacknowledged", "deadline", "number", "open", "worker"),
     )
 
     def __init__(self, connection: HttpConnection, fields: tuple[Any, ...]) -> None:
@@ -96,11 +106,11 @@ class WebSocket:
         self._fields = fields
         self._key = b""
         self._protocol = Connection(ConnectionType.SERVER)
-        self._early: bytes | None = b""  # bytes from the client before the program has accepted it
-        self._pieces: list[Any] = []
-        self._length = 0  # of all `_pieces`
-        self._untold = 0  # characters or bytes that were sent to the program, and that it has not taken yet
-        self._owed = 0  # bytes for which the program was not given new room (`TAKEN`) yet
+        self._early: bytes | None = b""  # bytes received before the application accepted; None afterwards
+        self._fragments: list[Any] = []
+        self._length = 0  # the total length of `_fragments`
+        self._unacknowledged = 0  # message data sent to the application and not yet acknowledged
+        self._credit_due = 0  # outgoing bytes not yet acknowledged to the application (`TAKEN`)
         self._pinged = False
         self.open = False
         self.worker: Worker | None = None
@@ -108,14 +118,14 @@ class WebSocket:
         self.deadline = FOREVER
 
     def begin(self, rest: bytes) -> None:
-        """Check the client's handshake, and give it to the program.
+        """Validate the client's handshake, and dispatch it to the application.
 
         Args:
-            rest: the bytes that have come behind the head.
+            rest: The bytes received after the request head.
         """
         connection, headers = self._connection, self._fields[4]
         keys = [value for name, value in headers if name == b"sec-websocket-key"]
-        if _words(headers, b"sec-websocket-version") != [b"13"]:
+        if _header_tokens(headers, b"sec-websocket-version") != [b"13"]:
             connection.refuse(426, "unsupported WebSocket version: use version 13")
         elif len(keys) != 1 or not _is_key(keys[0]):
             connection.refuse(400, "a WebSocket request needs one Sec-WebSocket-Key of 16 bytes")
@@ -127,7 +137,7 @@ class WebSocket:
             if rest:
                 self.received(rest)
 
-    # --- for the worker
+    # --- called by the worker
     def record(self) -> tuple[Any, ...]:
         scheme = "wss" if self._connection.site.scheme == "https" else "ws"
         return (OPEN, self.number, *self._fields, scheme, self._subprotocols())
@@ -147,18 +157,18 @@ class WebSocket:
                         else BytesMessage(content, message_finished=whole)
                     )
                     self._connection.write(self._protocol.send(event))
-                    self._owed += len(content)
-                    if self._owed > 2 * WINDOW:
+                    self._credit_due += len(content)
+                    if self._credit_due > 2 * WINDOW:
                         raise InvalidAnswerError("the application exceeded its flow control window")
-                    if self._owed >= WINDOW // 4 and not self._connection.slow:
-                        self.tell()
+                    if self._credit_due >= WINDOW // 4 and not self._connection.slow:
+                        self.acknowledge()
             elif kind == ACCEPT and self._early is not None:
                 self._accept(content)
             elif kind == CLOSE:
                 self._close(LENGTH.unpack_from(content)[0], content[4:].decode())
                 return True
             elif kind == TAKEN:
-                self._untold -= LENGTH.unpack(content)[0]
+                self._unacknowledged -= LENGTH.unpack(content)[0]
                 self.steer()
         except (InvalidAnswerError, ProtocolError, ValueError, struct.error):
             if self.worker is not None:
@@ -168,11 +178,11 @@ class WebSocket:
 
     def _accept(self, content: bytes) -> None:
         chosen, size = STATUS.unpack_from(content)
-        lines = _OURS.sub(b"", checked_lines(content[4 : 4 + size]))
+        lines = _HANDSHAKE_HEADERS.sub(b"", checked_lines(content[4 : 4 + size]))
         subprotocol = content[4 + size : 4 + size + chosen]
         if (
             subprotocol.decode("latin-1") in self._subprotocols()
-        ):  # a client ends the handshake if it did not offer the subprotocol
+        ):  # a client fails the handshake if it did not offer the subprotocol
             lines += b"sec-websocket-protocol: %b\r\n" % subprotocol
         token = generate_accept_token(self._key)
         self._connection.write(
@@ -187,7 +197,7 @@ class WebSocket:
             self.received(early)
 
     def _close(self, code: int, reason: str) -> None:
-        """Close the WebSocket for the program, or refuse it if the program has not accepted it."""
+        """Close the WebSocket at the application's request, or reject it if it was never accepted."""
         if self.open:
             self._send_close(code, reason)
         else:
@@ -210,9 +220,9 @@ class WebSocket:
         else:
             self._connection.refuse(status, why)
 
-    # --- for the connection
+    # --- called by the connection
     def received(self, data: bytes) -> None:
-        """Handle bytes from the client; before the program has accepted it, they wait."""
+        """Handle bytes from the client. They are buffered until the application accepts the WebSocket."""
         self._pinged = False
         if self._early is not None:
             self._early += data
@@ -222,7 +232,7 @@ class WebSocket:
                 for event in self._protocol.events():
                     if not self._handle(event):
                         return
-            except ProtocolError:  # the client has sent more behind its own Close
+            except ProtocolError:  # the client sent data after its own Close
                 self._connection.part()
                 return
             if not self.open:
@@ -230,76 +240,76 @@ class WebSocket:
         self.steer()
 
     def _handle(self, event: Any) -> bool:
-        """Handle an event; returns whether more events may follow."""
+        """Handle a protocol event. Return False if no more events may follow."""
         if isinstance(event, TextMessage | BytesMessage):
-            self._pieces.append(event.data)
+            self._fragments.append(event.data)
             self._length += len(event.data)
-            if self._length > LONGEST:
-                self._leave(_TOO_LONG)
+            if self._length > MAX_MESSAGE_LENGTH:
+                self._close_with(_TOO_LONG)
                 self._connection.part()
                 return False
             if event.message_finished:
                 joined = "".join if isinstance(event, TextMessage) else b"".join
-                message = joined(self._pieces)
-                self._pieces, self._length = [], 0
+                message = joined(self._fragments)
+                self._fragments, self._length = [], 0
                 if self.worker is not None and self.open:
-                    self._untold += len(message) + MESSAGE
+                    self._unacknowledged += len(message) + MESSAGE
                     self.worker.say(MORE, self.number, message)
         elif isinstance(event, Ping):
             if self.open:
                 self._connection.write(self._protocol.send(event.response()))
         elif isinstance(event, CloseConnection):
-            if self.open:  # else this Close answers ours
-                self._gone(int(event.code), event.reason or "")
+            if self.open:  # otherwise this Close is the response to ours
+                self._notify_closed(int(event.code), event.reason or "")
                 self.open = False
                 self._connection.write(self._protocol.send(event.response()))
             if self._protocol.state is ConnectionState.CLOSED:
                 self._connection.transport.close()
-            else:  # the client has broken the protocol
+            else:  # the client violated the protocol
                 self._connection.part()
             return False
         return True
 
-    def _leave(self, code: int) -> None:
-        """Close the WebSocket from the node's side, and tell the program the code."""
+    def _close_with(self, code: int) -> None:
+        """Close the WebSocket on the node's initiative, and report the code to the application."""
         if self.open:
-            self._gone(code)
+            self._notify_closed(code)
             self._send_close(code)
 
-    def _gone(self, code: int, reason: str = "") -> None:
+    def _notify_closed(self, code: int, reason: str = "") -> None:
         if self.worker is not None:
             self.worker.forget(self, code, reason)
             self.worker = None
 
     @property
     def _is_full(self) -> bool:
-        """Whether the node should read nothing more from the client for now."""
+        """Whether the node should pause reading from the client."""
         crowded = self.worker is not None and self.worker.crowded
-        waiting = self._untold + len(self._early or b"")
+        waiting = self._unacknowledged + len(self._early or b"")
         return crowded or waiting >= WINDOW or self._connection.slow
 
     def steer(self) -> None:
-        """Pause reading while too much waits for the program or the client, and resume it afterwards."""
+        """Apply backpressure: pause reading while too much data is queued in either direction."""
         self._connection.pause(pause=self._is_full)
 
-    def tell(self) -> None:
-        """Let the program send more: the client has read enough."""
+    def acknowledge(self) -> None:
+        """Let the application send more, now that the client has read enough."""
         self.steer()
-        if self._owed and self.worker is not None:
-            self.worker.say(TAKEN, self.number, self._owed)
-            self._owed = 0
+        if self._credit_due and self.worker is not None:
+            self.worker.say(TAKEN, self.number, self._credit_due)
+            self._credit_due = 0
 
     def disconnected(self) -> None:
-        """Tell the program that the connection is lost."""
+        """Notify the application that the connection is lost."""
         self.open = False
-        self._gone(_ABNORMAL)
+        self._notify_closed(_ABNORMAL)
 
     def leave(self) -> None:
-        """Close the WebSocket, or refuse it: the site ends."""
+        """Close or reject the WebSocket, because the site is shutting down."""
         if self._early is None:
-            self._leave(_GOING_AWAY)
+            self._close_with(_GOING_AWAY)
         else:
-            self._gone(_GOING_AWAY)
+            self._notify_closed(_GOING_AWAY)
             self._connection.refuse(503, "the application is shutting down")
 
     def expect(self) -> None:
@@ -311,19 +321,19 @@ class WebSocket:
             self._connection.deadline = FOREVER
 
     def expire(self) -> None:
-        """Handle the deadline: ping a silent client, and cut the connection if the last ping was in vain."""
+        """Handle an expired deadline: ping a silent client, or abort if it ignored the last ping."""
         if not self.open:
             self._connection.part()
         elif self._pinged:
             self._connection.transport.abort()
         else:
-            self._pinged = not self._is_full  # while reading is paused, no answer to a ping would be seen
+            self._pinged = not self._is_full  # a pong cannot be seen while reading is paused
             self._connection.write(self._protocol.send(Ping()))
             self.expect()
 
 
 def _is_key(text: bytes) -> bool:
-    """Whether a text is the base64 form of 16 bytes."""
+    """Return whether `text` is the base64 encoding of 16 bytes."""
     try:
         return len(text) == 24 and len(binascii.a2b_base64(text)) == 16
     except binascii.Error:

@@ -1,4 +1,4 @@
-"""The node's side of a process that serves: its stream of records, and its requests."""
+"""The node's side of one application process: its record stream and its open requests."""
 
 from __future__ import annotations
 
@@ -11,39 +11,39 @@ from wetware.serving.wire.records import GONE, HEADER, READY, STOP, to_program
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.serving.request import Asked
+    from wetware.serving.request import PendingRequest
     from wetware.wasm.streams.channel import Channel
 
 __all__ = ["Worker"]
 
-LONGEST: Final = 512 * 1024
-"""The most bytes of one record; the records of wetware's own guest code are much shorter."""
+MAX_RECORD_BYTES: Final = 512 * 1024
+"""The maximum size of one record. wetware's own guest code sends much smaller ones."""
 
 
-CROWDED: Final = 8 << 20
-"""Unread bytes from which on a process counts as crowded."""
+MAX_BACKLOG_BYTES: Final = 8 << 20
+"""The number of unread bytes above which a process's clients are paused."""
 
 
 class Worker(Place):
-    """A process that serves.
+    """A process that handles requests.
 
     Args:
-        channel: the channel that carries the records both ways.
-        kill: ends the process.
-        site: the site, which is told of starts, answers and the end.
+        channel: The channel that carries records in both directions.
+        kill: Kills the process.
+        site: The site, which is notified when the process starts, responds and ends.
 
     Attributes:
-        asked: the requests that the process has, by number.
-        ready: whether the process's application has started.
-        since: the time since which the process is busy, in the site's seconds.
+        asked: The process's open requests, by number.
+        ready: Whether the process's application has started.
+        since: The time on the site's clock at which the process became busy.
     """
 
     __slots__ = (
+        "_batch_sent_at",
+        "_batch_size",
         "_buffer",
         "_channel",
         "_count",
-        "_given",
-        "_given_at",
         "_site",
         "asked",
         "kill",
@@ -56,22 +56,22 @@ class Worker(Place):
         self._channel = channel
         self._buffer = b""
         self._count = 0
-        self._given = 0  # requests of the last batch, until the process answers for the first time after it
-        self._given_at = 0.0
+        self._batch_size = 0  # size of the last batch, until the process next responds
+        self._batch_sent_at = 0.0
         self._site = site
         self.kill = kill
-        self.asked: dict[int, Asked] = {}
+        self.asked: dict[int, PendingRequest] = {}
         self.ready = False
         self.since = site.now
-        channel.receive(self._arrived, self.ended)
+        channel.receive(self._on_data, self.ended)
 
     # --- to the process
     @property
     def crowded(self) -> bool:
-        """Whether so many bytes wait for the process that its clients should send no more for now."""
-        return self._channel.unread > CROWDED
+        """Whether the process has such a large backlog that its clients should be paused."""
+        return self._channel.unread > MAX_BACKLOG_BYTES
 
-    def begin(self, asked: list[Asked]) -> None:
+    def begin(self, asked: list[PendingRequest]) -> None:
         """Send requests to the process."""
         records = []
         for each in asked:
@@ -80,35 +80,35 @@ class Worker(Place):
             self.asked[number] = each
             records.append(to_program(each.record()))
         self.since = self._site.now
-        self._given, self._given_at = len(records), perf_counter()
+        self._batch_size, self._batch_sent_at = len(records), perf_counter()
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
 
     def say(self, kind: int, *rest: Any) -> None:
-        """Send a record of a kind, with its further fields; the request's number comes first."""
+        """Send a record of the given kind. The first of the other fields is the request's number."""
         if not self.busy:  # until the process has read the record
             self.busy = True
             self.since = self._site.now
         self._channel.feed(to_program((kind, *rest)))
 
-    def forget(self, asked: Asked, *why: int | str) -> None:
-        """Cancel a request whose client has gone; of a WebSocket, `why` is the code and reason of its end."""
+    def forget(self, asked: PendingRequest, *why: int | str) -> None:
+        """Cancel a request whose client is gone. For a WebSocket, `why` is the close code and reason."""
         if self.asked.pop(asked.number, None) is not None:
             self.open -= 1
             self.say(GONE, asked.number, *why)
             self._site.answered(self)
 
     def stop(self) -> None:
-        """Tell the process to end once all its requests are answered."""
+        """Ask the process to exit once it has finished all its requests."""
         self.say(STOP)
 
     # --- from the process
-    def _arrived(self, content: bytes) -> None:
+    def _on_data(self, content: bytes) -> None:
         if self._buffer:
             content = self._buffer + content
         at, end, unpack = 0, len(content), HEADER.unpack_from
         while end - at >= 9:
             size, kind, number = unpack(content, at)
-            if size > LONGEST:  # without a bound, one record could fill the node's memory
+            if size > MAX_RECORD_BYTES:  # without a bound, one record could fill the node's memory
                 self.kill()
                 return
             begin, stop = at + 9, at + 9 + size
@@ -125,14 +125,14 @@ class Worker(Place):
                 self.ready = True
                 self._site.started(self)
         self._buffer = content[at:]
-        if self._given:
-            self.took(self._given, perf_counter() - self._given_at)
-            self._given = 0
+        if self._batch_size:
+            self.took(self._batch_size, perf_counter() - self._batch_sent_at)
+            self._batch_size = 0
         if self.ready:
             self._site.free(self)
 
     def ended(self) -> None:
-        """Tell the site that the process has ended, or closed its channel."""
+        """Notify the site that the process has ended or closed its channel."""
         self._site.lost(self)
 
     def lose(self, status: int, why: str) -> None:

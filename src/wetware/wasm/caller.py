@@ -1,7 +1,7 @@
-"""The protocols of a process that `Fiber` meets, for the code that serves processes.
+"""The views of a `Fiber` that host code depends on, as protocols.
 
-Streams need the least (`streams/waker.py`), host functions more (`Caller`); programs set up the store of a
-process, too (`Guest`).
+Streams need the least (`streams/waker.py`), host functions need more (`Caller`), and programs also set up the
+process's wasmtime store (`Guest`).
 """
 
 from __future__ import annotations
@@ -27,41 +27,41 @@ __all__ = ["Caller", "Guest"]
 
 
 class OnRest(Protocol):
-    """Takes the state of a process once, when it rests after it was `prepared` for that."""
+    """A one-shot callback that snapshots a process when it becomes idle, if it was `prepared` for that."""
 
     prepared: bool
 
     def __call__(self, fiber: Any, /) -> object:
-        """Take it."""
+        """Take the snapshot."""
 
 
 class Caller(Waker, Protocol):
-    """The process that has called a host function.
+    """The process that called a host function.
 
     Attributes:
-        block, continuation: addresses of the native block, and of the continuation in there (`hostcall.py`).
-        attempt, arguments, results: the pending host call, its arguments, and the address of its result.
-        base, size: the address of the guest's memory during a host call, and its size in bytes.
-        program: the program that the process runs.
-        cpu_ns: nanoseconds of processor time that the process is charged with.
-        inputs, outputs: the streams of the process, by descriptor.
-        streams: the number of lowest descriptors that are streams at first.
-        deferred_channel: the channel that `open_channel` connects, and whether it is a listener.
-        nonblocking: the descriptors that answer EAGAIN in place of waiting.
-        output_used: the number of bytes that the process has printed.
-        ending: the exit reason of a process that was told to end; None for others.
-        yield_now: whether the slice ends with this host call.
-        waiting_for: the events that the pending host call waits for, with relative times made absolute.
-        clock_base: the start of the guest's monotonic clock, in nanoseconds of `time.monotonic_ns`.
-        gathered: the gathered output; None where the guest's module gathers none, or not yet.
-        limits: the limits of the process.
-        wasi: arguments, environment and directories; None where the program imports no function for these.
-        network: the network that the guest's sockets reach.
-        interrupt: interrupts the guest's computation; None where the guest has not asked for that.
-        handles: the resources of a component.
-        keep: the program's own state for this process: linkers, or a call's arguments.
-        for_host: whether memory that the engine asks for now is the host's own, and not counted.
-        memory_bytes, most_memory: the size of all its memories, and the limit on that, in bytes.
+        block, continuation: The addresses of the native block, and of the continuation in it (`hostcall.py`).
+        attempt, arguments, results: The pending host call, its arguments, and the address of its result.
+        base, size: The address and byte size of the guest's memory, valid during a host call.
+        program: The program that the process runs.
+        cpu_ns: The CPU time charged to the process, in nanoseconds.
+        inputs, outputs: The process's streams, by descriptor.
+        streams: How many of the lowest descriptors are initially streams.
+        deferred_channel: The channel that `open_channel` connects, and whether it is behind a listener.
+        nonblocking: The descriptors that return EAGAIN instead of waiting.
+        output_used: The number of bytes that the process has printed.
+        ending: The exit reason if the process has been asked to end, otherwise None.
+        yield_now: Whether the time slice ends with this host call.
+        waiting_for: The events that the pending host call waits for, with relative times made absolute.
+        clock_base: The origin of the guest's monotonic clock, as a `time.monotonic_ns` value.
+        gathered: The guest-side output buffer; None if the guest does not use one, or not yet.
+        limits: The process's limits.
+        wasi: The arguments, environment and directories; None if the program imports no function for them.
+        network: The network that the guest's sockets reach.
+        interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
+        handles: A component's resource table.
+        keep: The program's per-process state: linkers, or a call's arguments.
+        for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
+        memory_bytes, max_memory: The total size of its memories, and the limit on that, in bytes.
     """
 
     block: int
@@ -93,54 +93,54 @@ class Caller(Waker, Protocol):
     on_rest: OnRest | None
     for_host: bool
     memory_bytes: int
-    most_memory: int
+    max_memory: int
 
     @property
     def has_files(self) -> bool:
         """Whether the process was granted a directory."""
 
     def take_memory(self, more: int) -> bool:
-        """Count `more` bytes of memory, or below 0, their return; False if a limit refuses them."""
+        """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
 
     def is_stream(self, descriptor: int) -> bool:
-        """Whether a descriptor is a stream, not a file or directory."""
+        """Return whether a descriptor is a stream, rather than a file or directory."""
 
     def open_channel(self, descriptor: int) -> bool:
-        """Connect the deferred channel, if `descriptor` is the channel's; returns whether it was."""
+        """Connect the deferred channel if `descriptor` refers to it. Return True if it did."""
 
     def pend(self) -> None:
         """Mark the host call that was just recorded as pending."""
 
     def answer(self, errno: int) -> None:
-        """Answer the pending host call with an errno."""
+        """Complete the pending host call with an errno."""
 
-    def wrote_shortly(self) -> None:
-        """Count a short write that the host has taken; after some, the guest's module gathers its output."""
+    def count_short_write(self) -> None:
+        """Count a short write. After a few, the guest's module starts buffering its output."""
 
     def interrupted(self) -> bool:
-        """Interrupt the guest if its stdin has bytes or has ended; returns whether it was interrupted."""
+        """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted."""
 
     def wake_at(self, deadline: int) -> None:
-        """Have the process woken at a time of `time.monotonic_ns`."""
+        """Schedule a wake-up at a `time.monotonic_ns` time."""
 
     def run_loop_callbacks(self) -> bool:
-        """On the event loop's thread, run the callbacks of `call_on_loop`; returns whether any was run.
+        """Run the `call_on_loop` callbacks if on the event loop's thread. Return True if any ran.
 
-        For a host call that would wait for the effect of these callbacks.
+        This is for a host call that would otherwise block until those callbacks have run.
         """
 
     def moves_to_loop(self) -> bool:
-        """Whether the process is to wait now, and to continue on the event loop's thread."""
+        """Return whether the process should block now, and continue on the event loop's thread."""
 
 
 class Guest(Caller, Protocol):
-    """A process whose store a program sets up.
+    """A process whose wasmtime store a program sets up.
 
     Attributes:
-        context: the store's context, for the engine.
-        future: the call that is polled; 0 where the process rests between two calls.
-        refused_memory: whether the process was refused more memory.
-        application: the application to serve (`guest/runner/guest.wit`); empty where the program is run.
+        context: The store's context, for wasmtime calls.
+        future: The call that is being polled; 0 while the process is idle between calls.
+        refused_memory: Whether a request for more memory was refused.
+        application: The application to serve (`guest/runner/guest.wit`); empty for an ordinary run.
     """
 
     context: int
@@ -149,4 +149,4 @@ class Guest(Caller, Protocol):
     application: str
 
     def call(self, name: bytes) -> int:
-        """The future of a call of an exported function without parameters or results."""
+        """Start calling an export that has no parameters or results, and return the call's future."""

@@ -1,16 +1,15 @@
-"""The few functions of wasmtime's C API that the engine stands on, typed, in one place.
+"""Typed ctypes bindings for the parts of wasmtime's C API that the engine uses.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing outside `wasm/` imports this file, and nothing but this file touches the shared library.
+1. Only `wasm/` imports this module, and only this module touches the shared library.
 2. Every pointer is a plain integer address (0 is null). An out-pointer is the address of a buffer that the
-   caller keeps alive; the code that registers a callback keeps it alive for as long as the engine lives.
-3. `_quick` functions keep the GIL: they run for well under a microsecond and call nothing back, and giving
-   the GIL away around each of them would cost more than they do. `_long` functions release it: they run guest
-   code, compile, or free.
-4. The library is loaded from the `wasmtime` wheel without importing that package: its wrappers take 20 ms to
-   import and do not wrap the asynchronous API. The version is pinned, and checked when the library is loaded,
-   since the layouts below are those of one major version.
+   caller keeps alive. Code that registers a callback keeps it alive for the engine's lifetime.
+3. `_quick` functions hold the GIL: they take well under a microsecond and make no callbacks, so releasing it
+   would cost more than the call. `_long` functions release it: they run guest code, compile, or free.
+4. The library is loaded from the `wasmtime` wheel without importing that package, whose wrappers take 20 ms
+   to import and do not cover the async API. The struct layouts below are those of one major version, so the
+   version is pinned, and checked at load time.
 
 Source: the headers of wasmtime 51 (`wasmtime.h`, `wasmtime/async.h`, `wasmtime/val.h`, `wasmtime/extern.h`).
 """
@@ -45,7 +44,7 @@ def _locate() -> tuple[Path, str]:
     library = package / f"{system}-{machine}" / name
     if not library.exists():
         raise LocalError(f"wasmtime ships no library for {system} on {machine}")
-    # the wheel's metadata names the version; importlib.metadata would take longer than all else here
+    # Read the version from the wheel's metadata directory: importlib.metadata would dominate the import time.
     for entry in os.listdir(package.parent):  # noqa: PTH208 - a list of names is quicker than a list of paths
         if match := re.fullmatch(r"wasmtime-([0-9]+(?:\.[0-9]+)*)\.dist-info", entry):
             return library, match[1]
@@ -58,23 +57,23 @@ if int(VERSION.split(".")[0]) != SUPPORTED_MAJOR:
         f"wasmtime {VERSION} is installed, this wetware needs {SUPPORTED_MAJOR}.x; reinstall wetware"
     )
 
-_released = ctypes.CDLL(str(_path))
-_held = ctypes.PyDLL(str(_path))
+_library_releasing_gil = ctypes.CDLL(str(_path))
+_library_holding_gil = ctypes.PyDLL(str(_path))
 
 _ptr = ctypes.c_size_t
 _int = ctypes.c_int64
 
 
 def _quick(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
-    function = getattr(_held, name)
+    function = getattr(_library_holding_gil, name)
     function.restype, function.argtypes = result, arguments
-    return function  # type: ignore[no-any-return]  # ctypes does not type what it loads
+    return function  # type: ignore[no-any-return]  # ctypes functions are untyped
 
 
 def _long(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
-    function = getattr(_released, name)
+    function = getattr(_library_releasing_gil, name)
     function.restype, function.argtypes = result, arguments
-    return function  # type: ignore[no-any-return]  # as above
+    return function  # type: ignore[no-any-return]  # ctypes functions are untyped
 
 
 # --- configuration and engine ---
@@ -147,18 +146,19 @@ store_delete = _long("wasmtime_store_delete", None, _ptr)
 store_context = _quick("wasmtime_store_context", _ptr, _ptr)
 store_limiter = _quick("wasmtime_store_limiter", None, _ptr, _int, _int, _int, _int, _int)
 context_set_epoch_deadline = _quick("wasmtime_context_set_epoch_deadline", None, _ptr, ctypes.c_uint64)
-# declared as returning an error, but returns nothing: the register's content would be taken for an error
+# The header declares an error result, but the function returns nothing. Reading a result would mistake the
+# register's leftover content for an error.
 context_epoch_yield_and_update = _quick(
     "wasmtime_context_epoch_deadline_async_yield_and_update", None, _ptr, ctypes.c_uint64
 )
 context_set_wasi = _quick("wasmtime_context_set_wasi", _ptr, _ptr, _ptr)
 
-# --- WASI, wasmtime's part ---
+# --- wasmtime's own WASI ---
 wasi_config_new = _quick("wasi_config_new", _ptr)
 wasi_config_delete = _quick("wasi_config_delete", None, _ptr)
 wasi_config_set_argv = _quick("wasi_config_set_argv", ctypes.c_bool, _ptr, _ptr, _ptr)
 wasi_config_set_env = _quick("wasi_config_set_env", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr)
-wasi_config_preopen_dir = _long(  # may wait for a dead mount
+wasi_config_preopen_dir = _long(  # may block on an unresponsive mount
     "wasi_config_preopen_dir", ctypes.c_bool, _ptr, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_bool
 )
 
@@ -282,7 +282,7 @@ RESOURCE_DESTRUCTOR = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_uint32)
 NEW_MEMORY = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr)
 # uint8_t *get_memory(void *env, size_t *byte_size, size_t *byte_capacity), its address
 GET_MEMORY = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, _ptr)
-# wasmtime_error_t *grow_memory(void *env, size_t new_size), 0 where it was done
+# wasmtime_error_t *grow_memory(void *env, size_t new_size), 0 on success
 GROW_MEMORY = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
 # wasmtime_error_t *new_stack(void *env, size_t size, bool zeroed, wasmtime_stack_memory_t *stack)
 NEW_STACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr, ctypes.c_bool, _ptr)
@@ -291,7 +291,7 @@ GET_STACK = ctypes.CFUNCTYPE(_ptr, _ptr, _ptr)
 FINALIZER = ctypes.CFUNCTYPE(None, _ptr)
 COMPONENT_FUNC_SIZE: Final = 32
 COMPONENT_VAL_SIZE: Final = 32  # wasmtime_component_val_t: kind (u8) at 0, the union at 8
-COMPONENT_ENTRY_SIZE: Final = 48  # of a record: a name (16 bytes), a value
+COMPONENT_ENTRY_SIZE: Final = 48  # a record field: a name (16 bytes) and a value
 COMPONENT_ITEM_SIZE: Final = 24  # wasmtime_component_item_t: kind (u8) at 0, a pointer at 8
 COMPONENT_ITEM_INSTANCE: Final = 1
 COMPONENT_ITEM_FUNC: Final = 3
@@ -301,7 +301,7 @@ EXTERN_FUNC: Final = 0
 EXTERN_GLOBAL: Final = 1
 EXTERN_MEMORY: Final = 3
 INSTANCE_SIZE: Final = 16  # wasmtime_instance_t: store id, index
-VAL_PAYLOAD: Final = 8  # of wasmtime_val_t: its kind (u8) is at 0
+VAL_PAYLOAD: Final = 8  # the payload's offset in wasmtime_val_t; the kind (u8) is at 0
 KIND_I32: Final = 0
 KIND_I64: Final = 1
 
@@ -314,14 +314,14 @@ class ByteVec(ctypes.Structure):
     data: int
 
     def take(self) -> bytes:
-        """The bytes, after freeing the vector."""
+        """Return the bytes, and free the vector."""
         content = ctypes.string_at(self.data, self.size) if self.size else b""
         byte_vec_delete(ctypes.addressof(self))
         return content
 
 
 def take_error(error: int) -> str:
-    """The text of a `wasmtime_error_t`, after freeing it."""
+    """Return the message of a `wasmtime_error_t`, and free the error."""
     text = ByteVec()
     error_message(error, ctypes.addressof(text))
     error_delete(error)
@@ -329,7 +329,7 @@ def take_error(error: int) -> str:
 
 
 def take_trap(trap: int) -> tuple[int | None, str]:
-    """A trap's code (None where it is no standard one) and text, after freeing it."""
+    """Return a trap's code (None if it has no standard one) and message, and free the trap."""
     code = ctypes.c_uint8()
     known = trap_code(trap, ctypes.addressof(code))
     text = ByteVec()
@@ -339,6 +339,6 @@ def take_trap(trap: int) -> tuple[int | None, str]:
 
 
 def check(error: int) -> None:
-    """Raise if a call that cannot fail on a guest's account failed."""
+    """Raise `InternalError` if a call failed that no guest should be able to make fail."""
     if error:
         raise InternalError(f"wasmtime: {take_error(error)}")

@@ -1,21 +1,21 @@
-"""A wasmtime engine, in the configuration of nodes, of commands or of workers.
+"""A wasmtime engine, configured for an embedded node, a `ww` command or an isolated worker.
 
-Rules that hold here:
+Invariants:
 
-1. There are three configurations: `NODE`, for a node inside somebody's program, and for most interpreters of
-   Python programs; `COMMAND`, for a node of our own commands (`ww run`, `ww start`); and `WORKER`, for a
-   guest that has an OS process to itself (`isolation/`). Their texts are part of the key of every compiled
-   module, so that native code never runs under another one. Rules 2 and 4 are those of `NODE`: in the others'
-   OS processes nobody installs other signal handlers. So they take wasmtime's own defaults, for which modules
-   compile in half the time. A worker can be killed, and needs no epochs either.
-2. No memory reservation and no guard pages: a process costs 4 to 5 memory maps, and `vm.max_map_count` is the
-   wall that live processes meet. The price is a bounds check for each access; `RATIONALE.md` has both
-   figures. In the other two, the guard pages behind a memory keep a program within it (`memories.py`).
-3. A fiber's stack holds the guest's (`MAX_WASM_STACK`) and, above it, the frames of a Python callback: at
-   least 1 MiB.
-4. Traps are found by checks in the compiled code, not by signals: signal handlers belong to the whole
-   program, and whoever installs another one later (`faulthandler`, a crash reporter) would have a guest's
-   division by zero end the node.
+1. There are three configurations. `NODE` is for a node embedded in a user's program, and for most Python
+   interpreters. `COMMAND` is for the node of `ww run` or `ww start`. `WORKER` is for a guest in its own OS
+   process (`isolation/`). The configuration is part of every compiled module's cache key, so native code
+   never runs under a different one. Invariants 2 and 4 apply to `NODE`. The other two own their OS process's
+   signal handlers, so they use wasmtime's defaults, which halve the compile time. A worker can be killed, so
+   it needs no epochs either.
+2. There is no memory reservation and there are no guard pages, so a process needs only 4 to 5 memory maps:
+   `vm.max_map_count` is the first limit on the number of live processes. The cost is a bounds check per
+   access; `RATIONALE.md` has both figures. In the other configurations, guard pages confine a program to its
+   memory (`memories.py`).
+3. A fiber's stack holds the guest's stack (`MAX_WASM_STACK`) plus at least 1 MiB for a Python callback.
+4. Traps are detected by explicit checks in the compiled code, not by signals. Signal handlers are
+   process-wide, so if the host later installed its own (`faulthandler`, a crash reporter), a guest's division
+   by zero would crash the node.
 5. An engine outlives its stores, and callbacks outlive the engine.
 """
 
@@ -54,14 +54,14 @@ MIB: Final = 1024 * KIB
 MAX_WASM_STACK: Final = 512 * KIB
 FIBER_STACK: Final = 2 * MIB
 PYTHON_STACK: Final = 32 * MIB
-"""The stack of an interpreter of Python programs, with room for the interpreter's own limits on recursion.
+"""The native stack size of a Python interpreter, large enough to reach CPython's own recursion limit first.
 
-The interpreter counts recursion by its other stack, in linear memory, of which a call may take as little as
-16 bytes, and 465 bytes of this one. The OS process holds the used part of this stack, which is bounded with
-the process's memory (`node_memory.py`).
+CPython measures recursion on its shadow stack in linear memory. A call may take as little as 16 bytes there,
+but 465 bytes of the native stack. The used part of the native stack is resident in the OS process, and is
+bounded along with the guest's memory (`node_memory.py`).
 """
 INTERPRETER: Final = "pulley64"
-"""The target whose code every machine of 64 bits can run."""
+"""The portable bytecode target, which runs on any 64-bit machine."""
 PROCESSOR_FEATURES: Final = {
     # x86-64-v3: nearly every processor of the last ten years
     "x86_64": (
@@ -71,16 +71,16 @@ PROCESSOR_FEATURES: Final = {
     "aarch64": (),
 }
 """Processor features that portable native code may use, by architecture."""
-LATER: Final = 4
-"""Stores that may wait for `tidy`."""
+MAX_DEFERRED_STORES: Final = 4
+"""The maximum number of stores whose deletion is deferred to `tidy`."""
 
 
 class InvalidModuleError(LocalError):
-    """The bytes are no module that the engine accepts; the text is the first line of the engine's own."""
+    """The engine rejected a module. The message is a one-line summary of the engine's own."""
 
 
 def configuration(*, worker: bool = False, command: bool = False) -> str:
-    """The settings that native code depends on, as text for the cache's keys."""
+    """Return the settings that native code depends on, as text for cache keys."""
     if worker or command:
         epochs = int(not worker)
         return f"epochs={epochs} signals=1 gc=0 threads=0 concurrency=0 stack={MAX_WASM_STACK} memory=default"
@@ -88,18 +88,18 @@ def configuration(*, worker: bool = False, command: bool = False) -> str:
 
 
 def target() -> str:
-    """This machine's system and processor features; the engine checks these again when it loads code."""
+    """Describe this machine's OS and CPU features. The engine checks them again when it loads code."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/cpuinfo").read_text(encoding="ascii", errors="replace").splitlines():
             if line.startswith(("flags", "Features")):
                 return f"{sys.platform} {os.uname().machine} {line.partition(':')[2].strip()}"
-    import platform  # it may start a process to ask
+    import platform  # a last resort: it may start a subprocess
 
     return f"{sys.platform} {platform.machine()} {platform.processor()}"
 
 
 class Module:
-    """A compiled core module. Freed with `close`, or with the engine's user that owns it."""
+    """A compiled core module. Its owner frees it with `close`."""
 
     __slots__ = ("address",)
 
@@ -112,14 +112,14 @@ class Module:
             self.address = 0
 
     def serialize(self) -> bytes:
-        """The native code, for the cache on disk."""
+        """Return the native code, for the disk cache."""
         vector = capi.ByteVec()
         capi.check(capi.module_serialize(self.address, ctypes.addressof(vector)))
         return vector.take()
 
 
 class Component:
-    """A compiled component. Freed with `close`, or with the engine's user that owns it."""
+    """A compiled component. Its owner frees it with `close`."""
 
     __slots__ = ("address",)
 
@@ -132,32 +132,32 @@ class Component:
             self.address = 0
 
     def serialize(self) -> bytes:
-        """The native code, for the cache on disk."""
+        """Return the native code, for the disk cache."""
         vector = capi.ByteVec()
         capi.check(capi.component_serialize(self.address, ctypes.addressof(vector)))
         return vector.take()
 
 
 class Engine:
-    """A wasmtime engine, in one of the three configurations (rule 1).
+    """A wasmtime engine, in one of the three configurations (invariant 1).
 
     Args:
-        interpreted: have programs interpreted (wasmtime's Pulley), as on a machine without a compiler: they
-            take ten times as long, and are the same in all else.
-        portable: compile for Linux on nearly every processor of this architecture (`PROCESSOR_FEATURES`).
-        worker: take the configuration of workers.
-        command: take the configuration of commands.
-        memories: the maker of memories with images, for interpreters of Python programs
-            (`image_memory.py`), which get a larger stack, too; None for memories of zeros.
-        threads: whether the engine may start threads to compile with.
+        interpreted: Whether to interpret programs (wasmtime's Pulley), as on a platform without a compiler
+            backend. They run ten times slower, but otherwise behave the same.
+        portable: Whether to compile for Linux on nearly any CPU of this architecture (`PROCESSOR_FEATURES`).
+        worker: Whether to use the `WORKER` configuration.
+        command: Whether to use the `COMMAND` configuration.
+        memories: The allocator of image-backed memories for Python interpreters (`image_memory.py`), which
+            also get a larger stack. None for zero-initialized memories.
+        threads: Whether the engine may start threads for compilation.
 
     Attributes:
-        address: the engine's handle in wasmtime's C API.
-        target: the machine that the engine compiles for.
+        address: The engine's handle in wasmtime's C API.
+        target: The machine that the engine compiles for.
     """
 
     __slots__ = (
-        *("_left", "_others", "_stacks", "address", "command", "interpreted"),
+        *("_deferred_stores", "_companions", "_stacks", "address", "command", "interpreted"),
         *("memories", "target", "threads", "worker"),
     )
 
@@ -177,8 +177,8 @@ class Engine:
         self.worker = worker
         self.threads = threads
         self.memories: Any = memories or Memories()
-        self._others: tuple[Engine, ...] = ()
-        self._left: deque[tuple[int, object]] = deque()
+        self._companions: tuple[Engine, ...] = ()
+        self._deferred_stores: deque[tuple[int, object]] = deque()
         self.target = INTERPRETER if interpreted else target()
         if interpreted:
             capi.check(capi.config_target(config, INTERPRETER.encode()))
@@ -193,27 +193,27 @@ class Engine:
             capi.config_signals_based_traps(config, False)
             capi.config_memory_reservation(config, 0)
             capi.config_memory_guard_size(config, 0)
-        # an odd number of MiB: else a huge page would fit the end at which the stack begins, and each process
-        # would hold all of that page
+        # Python's stack is an odd number of MiB. Otherwise a huge page would fit at the end where the stack
+        # starts, and every process would keep that whole page resident.
         python = memories is not None
         capi.config_max_wasm_stack(config, PYTHON_STACK if python else MAX_WASM_STACK)
         capi.config_async_stack_size(config, PYTHON_STACK + MIB if python else FIBER_STACK)
         self._stacks = Stacks(FIBER_STACK)
-        if not python:  # whose stacks are left to wasmtime
+        if not python:  # wasmtime allocates the stacks of Python interpreters
             capi.config_stack_creator(config, self._stacks.address)
         if not threads:
             capi.config_parallel_compilation(config, False)
         capi.config_wasm_threads(config, False)
-        capi.config_wasm_gc(config, False)  # its heap would stand outside every memory limit
-        # processes run concurrently, each on a fiber of its own; nothing inside a process does
+        capi.config_wasm_gc(config, False)  # the GC heap would escape every memory limit
+        # Processes run concurrently on separate fibers; there is no concurrency inside a process.
         capi.config_concurrency_support(config, False)
         capi.config_memory_creator(config, self.memories.address)
         self.address = capi.engine_new(config)
 
     def with_memories(self, memories: Memories, *, command: bool = False) -> Engine:
-        """Another engine with memories of its own, which ticks and closes with this one.
+        """Create a companion engine with its own memory allocator, which ticks and closes with this one.
 
-        It is a worker's where this one is; else of the configuration of nodes, or of that of commands.
+        It is a worker engine if this one is. Otherwise `command` selects its configuration.
         """
         other = Engine(
             interpreted=self.interpreted,
@@ -222,24 +222,24 @@ class Engine:
             memories=memories,
             threads=self.threads,
         )
-        self._others += (other,)
+        self._companions += (other,)
         return other
 
     def includes(self, engine: Engine) -> bool:
-        """Whether `engine` is this engine, or was made by its `with_memories`."""
-        return engine is self or engine in self._others
+        """Return whether `engine` is this engine or one of its companions from `with_memories`."""
+        return engine is self or engine in self._companions
 
     def close(self) -> None:
-        for other in self._others:
+        for other in self._companions:
             other.close()
-        self._delete_left()
+        self._delete_deferred()
         if self.address:
             capi.engine_delete(self.address)
             self.address = 0
-            self._rest()
+            self._free_pools()
 
     def compile(self, wasm: bytes) -> Module:
-        """Compile a core module in this process and thread; minutes and gigabytes for the biggest."""
+        """Compile a core module on this thread. The largest modules take minutes and gigabytes."""
         out = ctypes.c_size_t()
         error = capi.module_new(self.address, wasm, len(wasm), ctypes.addressof(out))
         if error:
@@ -247,14 +247,14 @@ class Engine:
         return Module(out.value)
 
     def load(self, path: str | os.PathLike[str]) -> Module:
-        """Map native code that `Module.serialize` made.
+        """Map native code produced by `Module.serialize`.
 
-        The caller vouches for the file: its code runs with all rights of this process.
+        The file must be trusted: its code runs with the full privileges of this process.
         """
-        return Module(self._mapped(path, capi.module_deserialize_file, capi.module_deserialize))
+        return Module(self._map_or_copy(path, capi.module_deserialize_file, capi.module_deserialize))
 
     def compile_component(self, wasm: bytes) -> Component:
-        """As `compile`, for a component."""
+        """Like `compile`, for a component."""
         out = ctypes.c_size_t()
         error = capi.component_new(self.address, wasm, len(wasm), ctypes.addressof(out))
         if error:
@@ -262,13 +262,13 @@ class Engine:
         return Component(out.value)
 
     def load_component(self, path: str | os.PathLike[str]) -> Component:
-        """Map native code that `Component.serialize` made, as `load` does."""
-        return Component(self._mapped(path, capi.component_deserialize_file, capi.component_deserialize))
+        """Like `load`, for native code produced by `Component.serialize`."""
+        return Component(self._map_or_copy(path, capi.component_deserialize_file, capi.component_deserialize))
 
-    def _mapped(
+    def _map_or_copy(
         self, path: str | os.PathLike[str], map_: Callable[..., int], copy: Callable[..., int]
     ) -> int:
-        """The address of native code from a file; copied where no code of its file system may be run."""
+        """Map native code from a file, or copy it if that fails, for example on a `noexec` file system."""
         out = ctypes.c_size_t()
         error = map_(self.address, os.fsencode(path), ctypes.addressof(out))
         if error:
@@ -280,45 +280,45 @@ class Engine:
         return out.value
 
     def leave(self, store: int, held: object) -> None:
-        """Have `tidy` delete a store, and keep `held`, which the store refers to, until then."""
-        self._left.append((store, held))
-        if len(self._left) > LATER:
-            self._delete_left()
+        """Defer a store's deletion to `tidy`. Until then, keep `held`, which it refers to, alive."""
+        self._deferred_stores.append((store, held))
+        if len(self._deferred_stores) > MAX_DEFERRED_STORES:
+            self._delete_deferred()
 
-    def _delete_left(self) -> None:
-        while self._left:
+    def _delete_deferred(self) -> None:
+        while self._deferred_stores:
             try:
-                store, _held = self._left.popleft()
+                store, _held = self._deferred_stores.popleft()
             except IndexError:  # another thread was faster
                 return
             capi.store_delete(store)
 
     def tidy(self) -> None:
-        """Delete the stores that ended interpreters have left, and reset their memories for the next ones."""
-        for other in self._others:
-            other._delete_left()  # noqa: SLF001 - of this class
+        """Delete the stores of ended interpreters, and reset their memories for reuse."""
+        for other in self._companions:
+            other._delete_deferred()  # noqa: SLF001 - of this class
             other.memories.tidy()
 
     def rest(self) -> None:
-        """Free the memories and stacks that are kept for the next processes."""
-        self._rest()
-        for other in self._others:
-            other._delete_left()  # noqa: SLF001 - of this class
-            other._rest()  # noqa: SLF001 - as above
+        """Free the memories and stacks that are pooled for reuse."""
+        self._free_pools()
+        for other in self._companions:
+            other._delete_deferred()  # noqa: SLF001 - of this class
+            other._free_pools()  # noqa: SLF001 - as above
 
-    def _rest(self) -> None:
+    def _free_pools(self) -> None:
         self.memories.rest()
         self._stacks.rest()
 
     def tick(self) -> None:
-        """End the slice of every fiber that runs now, at its next loop or call."""
+        """Advance the epoch, which ends every running fiber's time slice at its next loop or call."""
         capi.engine_increment_epoch(self.address)
-        for other in self._others:
+        for other in self._companions:
             capi.engine_increment_epoch(other.address)
 
 
 def wat_to_wasm(text: bytes) -> bytes:
-    """Binary form of a module in text form (`.wat`)."""
+    """Convert a module from the text format (`.wat`) to the binary format."""
     vector = capi.ByteVec()
     error = capi.wat2wasm(text, len(text), ctypes.addressof(vector))
     if error:
@@ -327,29 +327,29 @@ def wat_to_wasm(text: bytes) -> bytes:
 
 
 def compile_for_interpreter(wasm: bytes) -> bytes:
-    """As `compile_for_cache`, for an interpreting engine."""
+    """Like `compile_for_cache`, for an interpreting engine."""
     return compile_for_cache(wasm, interpreted=True)
 
 
 def compile_for_worker(wasm: bytes) -> bytes:
-    """As `compile_for_cache`, for the engine of a worker."""
+    """Like `compile_for_cache`, for a worker's engine."""
     return compile_for_cache(wasm, worker=True)
 
 
 def compile_for_interpreting_worker(wasm: bytes) -> bytes:
-    """As `compile_for_cache`, for the engine of a worker that interprets."""
+    """Like `compile_for_cache`, for a worker's interpreting engine."""
     return compile_for_cache(wasm, interpreted=True, worker=True)
 
 
 def compile_for_command(wasm: bytes) -> bytes:
-    """As `compile_for_cache`, for the engine of a command."""
+    """Like `compile_for_cache`, for a command's engine."""
     return compile_for_cache(wasm, command=True)
 
 
 def compile_for_cache(
     wasm: bytes, *, interpreted: bool = False, worker: bool = False, command: bool = False
 ) -> bytes:
-    """Compile a program on an engine of its own, and return the native code; for a child process."""
+    """Compile a program on a temporary engine, and return the native code. Runs in a child process."""
     from wetware.wasm.loading.module import ModuleKind, kind_of
     from wetware.wasm.loading.preparation import prepare
 
@@ -369,27 +369,27 @@ def compile_for_cache(
 
 
 def compiler_message(text: str) -> str:
-    """The first line of the engine's message about a module, with the innermost cause, in one line."""
+    """Summarize an engine error in one line: its first line and its innermost cause."""
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     if not lines:
         return "the compiler gave no reason"
     first, last = lines[0], lines[-1].split(": ", 1)
     cause = last[1] if len(last) == 2 and last[0].isdigit() else lines[-1]
-    for sign, advice in _FEATURES:
-        if sign in cause:
+    for marker, advice in _FEATURES:
+        if marker in cause:
             return f"{advice} ({cause})"
     return first if len(lines) == 1 else f"{first}: {cause}"
 
 
-_THREADS: Final = "the program uses threads, of which a guest has one: build it without"
-_GC: Final = (
-    "the program keeps its objects in WebAssembly's garbage collector, which guests do not have: build it "
+_THREADS_ADVICE: Final = "the program uses threads, but a guest has only one: build it without"
+_GC_ADVICE: Final = (
+    "the program needs WebAssembly's garbage collector, which guests do not have: build it "
     "for WASI, without WasmGC"
 )
-# the engine's messages about features that guests do not have (`Engine`), with advice for their authors
+# The engine's messages about features that are disabled for guests (see `Engine`), with advice for each.
 _FEATURES: Final = (
-    ("threads must be enabled", _THREADS),
-    ("threads support is not enabled", _THREADS),
-    ("without the gc feature", _GC),
-    ("gc support is not enabled", _GC),
+    ("threads must be enabled", _THREADS_ADVICE),
+    ("threads support is not enabled", _THREADS_ADVICE),
+    ("without the gc feature", _GC_ADVICE),
+    ("gc support is not enabled", _GC_ADVICE),
 )

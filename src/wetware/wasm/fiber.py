@@ -1,14 +1,15 @@
-"""One process as wasmtime sees it: a store, and the future of its `_start`, polled until it is done.
+"""The wasmtime side of a process: a store, and the future of its `_start`, which is polled to completion.
 
-Rules that hold here:
+Invariants:
 
-1. The thread that polls a fiber owns it: `advance` and `close` are called by one at a time (the scheduler's
-   rule 1).
-2. A pending poll means one of two things: the slice ran out (an epoch), or a host call waits (`attempt` is
-   set). A host call is attempted at once, off the fiber's stack; only one that would block frees the thread.
-3. After a note to end (`ending`) no further attempt is made: no host call takes effect.
-4. Nothing is set up that the program does not import: WASI's own state only for its native functions.
-5. The native block holds every out-pointer for as long as the store lives.
+1. The thread that polls a fiber owns it: only one thread at a time calls `advance` or `close` (the
+   scheduler's invariant 1).
+2. A poll that does not finish means either that the time slice ran out (an epoch), or that a host call is
+   pending (`attempt` is set). A host call is attempted immediately, off the fiber's stack; the thread is
+   released only if the call would block.
+3. Once `ending` is set, no further attempt is made, so no more host calls take effect.
+4. Only what the program imports is set up: wasmtime's WASI state exists only for its native functions.
+5. The native block holds every out-pointer for the lifetime of the store.
 """
 
 from __future__ import annotations
@@ -50,21 +51,21 @@ ENDED: Final = 0
 SPENT: Final = 1
 BLOCKED: Final = 2
 
-FEW: Final = 4
-"""Short writes after which a process gathers its output; programs with little output hardly write more."""
+SHORT_WRITES_BEFORE_BUFFERING: Final = 4
+"""The number of short writes after which a process buffers its output. Quiet programs rarely write more."""
 RECOUNT_NS: Final = 50_000_000
-"""Nanoseconds of processor time between two counts of the pages that a process has changed of its image."""
+"""The CPU time between two counts of the image pages that a process has dirtied."""
 SLICE_NS: Final = 5_000_000
-"""Nanoseconds that a fiber which keeps making host calls runs before another fiber gets its turn."""
+"""How long a fiber that keeps making host calls may run before another fiber gets a turn."""
 
-# the native block: out-pointers and the continuation of a host call
+# Offsets in the native block, which holds out-pointers and the continuation of a host call.
 _TRAP: Final = 0
 _ERROR: Final = 8
 _INSTANCE: Final = 16
 _EXTERN: Final = 32
 _FLAG: Final = 64
 _CONTINUATION: Final = 72
-_MEMORY: Final = 96  # where host calls look the memory up
+_MEMORY: Final = 96  # where host calls cache the memory export
 _VALUE: Final = 128
 _BLOCK: Final = 160
 _Block = ctypes.c_uint8 * _BLOCK
@@ -77,7 +78,7 @@ State = Literal["new", "ready", "running", "waiting", "parked", "ended"]
 
 
 class LoopCallbacks(Protocol):
-    """The event loop's thread, as fibers run callbacks there; `LoopThread` describes the methods."""
+    """Runs a fiber's callbacks on the event loop's thread. `LoopThread` documents the methods."""
 
     def call(self, fiber: Fiber, callback: Callable[[], object]) -> None: ...
     def run_callbacks(self, fiber: Fiber) -> bool: ...
@@ -85,7 +86,7 @@ class LoopCallbacks(Protocol):
 
 
 class FiberScheduler(Protocol):
-    """The scheduler, as a fiber uses it."""
+    """The interface that a fiber needs from the scheduler."""
 
     @property
     def clock(self) -> Clock[Fiber]:
@@ -96,24 +97,24 @@ class FiberScheduler(Protocol):
         """The event loop's thread."""
 
     def wake(self, fiber: Fiber) -> None:
-        """Make a waiting fiber runnable; from any thread."""
+        """Make a waiting fiber runnable. Thread-safe."""
 
     def cover(self, fiber: Fiber) -> Limit | None:
-        """Count the growth of a fiber's memory for its node; returns the limit that it would pass, if any."""
+        """Charge a fiber's memory growth to its node. Return the limit that it would exceed, if any."""
 
 
 class Fiber:
     """The engine's half of a process.
 
     Args:
-        scheduler: the scheduler that polls the fiber.
-        program: the program to run.
-        limits: the limits of the process.
-        stdin: the input behind descriptor 0.
-        stdout: the output behind descriptor 1.
-        stderr: the output behind descriptor 2.
-        wasi: arguments, environment and directories; None where the program imports no function for these.
-        owner: the process that the fiber belongs to, opaque here; None for a fiber that begins ahead.
+        scheduler: The scheduler that polls the fiber.
+        program: The program to run.
+        limits: The process's limits.
+        stdin: The input for descriptor 0.
+        stdout: The output for descriptor 1.
+        stderr: The output for descriptor 2.
+        wasi: The arguments, environment and directories; None if the program imports no function for them.
+        owner: The process that the fiber belongs to, opaque here; None for a prestarted fiber.
     """
 
     __slots__ = (
@@ -138,7 +139,7 @@ class Fiber:
             "keep",
             "limits",
             "memory_bytes",
-            "most_memory",
+            "max_memory",
         ),
         *("moving_to_loop", "network", "nonblocking", "ns_per_answer", "output_used", "outputs", "over"),
         *("owner", "program", "reason", "recount_at", "refused_memory"),
@@ -164,10 +165,10 @@ class Fiber:
         self.limits = limits
         self.inputs: dict[int, Input] = {0: stdin}
         self.outputs: dict[int, Output] = {1: stdout, 2: stderr}
-        self.streams = abi.CHANNEL  # the number of lowest descriptors that are streams at first
+        self.streams = abi.CHANNEL  # how many of the lowest descriptors are initially streams
         self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
-        self._reader: Reader | None = None  # the guest's end of the stream on which its host sends
-        self._emptied = 0  # the reader's count of `emptied` at the last `take_answers`
+        self._reader: Reader | None = None  # the guest's end of the stream from its host
+        self._emptied = 0  # the reader's `emptied` count at the last `take_answers`
         self.wasi = wasi
         self.owner = owner
         self.nonblocking = _NO_STREAMS
@@ -176,30 +177,30 @@ class Fiber:
         self.reason: ExitReason | None = None
         self.suspended = False
         self.woken = False
-        self.short_slices = 0  # in a row
-        self.ns_per_answer = 0  # processor time for each answer of the host, in the last slice
-        self.host_ns = 0  # processor time of this slice that callbacks of the host took
-        self.called_from_runner = False  # the last callback for the event loop came from a runner
-        self.moving_to_loop = False  # the fiber waits until the event loop's thread takes it over
+        self.short_slices = 0  # consecutive short slices
+        self.ns_per_answer = 0  # CPU time per host response, in the last slice
+        self.host_ns = 0  # CPU time in this slice that was spent in host callbacks
+        self.called_from_runner = False  # the last event loop callback came from a runner
+        self.moving_to_loop = False  # waiting for the event loop's thread to take it over
         self.yield_now = False
         self.armed: tuple[int, int] | None = None  # its entries in the clock's heap
         self.expires: tuple[int, int] | None = None
-        self.deadline: Deadline | None = None  # of a process that may wait for people
+        self.deadline: Deadline | None = None  # set if approval waits can extend the time limit
         self.wanted = 0
         self.waiting_for: list[tuple[int, int, int]] | None = None
-        self.attempt: Any = None  # the pending host call, whose arguments follow
+        self.attempt: Any = None  # the pending host call
         self.arguments: tuple[Any, ...] = ()
         self.results = 0
         self.base = 0
         self.output_used = 0
         self.cpu_ns = program.spent_ns
         self.memory_bytes = 0
-        self.most_memory = 0  # the cap of all memories together, in bytes
-        self.unchanged = 0  # bytes of the image that no write has changed: all processes share these pages
-        self.recount_at = self.cpu_ns + RECOUNT_NS  # when `unchanged` is counted again
+        self.max_memory = 0  # the limit on all memories together, in bytes
+        self.unchanged = 0  # bytes of the image that are still shared with other processes
+        self.recount_at = self.cpu_ns + RECOUNT_NS  # when to recompute `unchanged`
         self.refused_memory = False
-        self.for_host = False  # memory that the engine asks for now is the host's own, and not counted
-        self.over: Limit | None = None  # the limit of the node or a subtree that growth would have passed
+        self.for_host = False  # memory allocated now belongs to the host, and is not counted
+        self.over: Limit | None = None  # the node or subtree limit that growth would have exceeded
         self.counted = 0
         self.committed = 0
         self.budgets: Budgets = ()
@@ -209,11 +210,11 @@ class Fiber:
         self.future = 0
         self._phase = 0
         self.size = 0
-        self.keep: Any = None  # the program's own state for this process: linkers, or a call's arguments
-        self.handles: Any = None  # the resources of a component
+        self.keep: Any = None  # the program's per-process state: linkers, or a call's arguments
+        self.handles: Any = None  # a component's resource table
         self.network: Network | None = None  # the network that the guest's sockets reach
         self.gathered: GatheredOutput | None = None
-        self.gather_watch: Watch | None = None  # shows gathered output where a process has no slices
+        self.gather_watch: Watch | None = None  # flushes buffered output if there are no time slices
         self.short_writes = 0
         self.interrupt: Callable[[], None] | None = None
         self.on_rest: OnRest | None = None
@@ -222,7 +223,7 @@ class Fiber:
     def adopt(
         self, limits: Limits, stdin: Input, stdout: Output, stderr: Output, wasi: WasiSetup, owner: Any
     ) -> None:
-        """Give a fiber that was begun ahead to a process: it waits, and goes on as if it began now."""
+        """Assign a prestarted, waiting fiber to a process, resetting its clocks as if it had just started."""
         self.limits = limits
         self.inputs = {0: stdin}
         self.outputs = {1: stdout, 2: stderr}
@@ -232,20 +233,20 @@ class Fiber:
         self.clock_base = time.monotonic_ns()
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
-        """Give the guest a channel to its host as descriptor 3: a listener of that connection, or the stream.
+        """Attach the channel to the host as descriptor 3, either directly or behind a listener.
 
-        If `late`, descriptor 3 has the meaning that it has on any other host, until the process reads, writes
-        or accepts there (`open_channel`).
+        With `late`, descriptor 3 keeps the meaning that it has on any other WASI host until the process
+        reads, writes or accepts on it (`open_channel`).
         """
         self.deferred_channel = (channel, listening)
         self._reader = channel.reader
         if not late:
             self.streams = abi.CHANNEL + 1
-        if not late or self.store:  # a fiber begun ahead has a store already, prepared without a late channel
+        if not late or self.store:  # a prestarted fiber's store was set up without a late channel
             self.open_channel(abi.CHANNEL)
 
     def open_channel(self, descriptor: int) -> bool:
-        """Connect the deferred channel, if `descriptor` is the channel's; returns whether it was."""
+        """Connect the deferred channel if `descriptor` refers to it. Return True if it did."""
         if descriptor != abi.CHANNEL or self.deferred_channel is None:
             return False
         (channel, listening), self.deferred_channel = self.deferred_channel, None
@@ -257,7 +258,7 @@ class Fiber:
         return True
 
     def serve(self, requests: Channel, application: str) -> None:
-        """Have the guest serve an application of its program, with a stream of requests beside its channel.
+        """Make the guest serve a web application, with a request stream in addition to its channel.
 
         `application` is `MODULE:NAME` or `NAME`.
         """
@@ -267,7 +268,7 @@ class Fiber:
 
     # --- methods for host functions, as in `Caller` ---
     def is_stream(self, descriptor: int) -> bool:
-        """Whether a descriptor is a stream, not a file or directory."""
+        """Return whether a descriptor is a stream, rather than a file or directory."""
         return descriptor in self.inputs or descriptor in self.outputs or descriptor >= abi.ACCEPTED
 
     @property
@@ -276,29 +277,29 @@ class Fiber:
 
     @property
     def maps(self) -> int:
-        """The number of memory maps that the process counts with."""
+        """The number of memory maps charged to the process."""
         return self.program.maps_of(self)
 
     def wake(self) -> None:
-        """Make the fiber runnable, if it waits; from any thread."""
+        """Make the fiber runnable if it is waiting. Thread-safe."""
         self._scheduler.wake(self)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
-        """Have `callback` called on the event loop: after this slice, or by `run_loop_callbacks`."""
+        """Schedule `callback` on the event loop: after this slice, or in `run_loop_callbacks`."""
         self._loop_thread.call(self, callback)
 
     def run_loop_callbacks(self) -> bool:
-        """On the event loop's thread, run the callbacks of `call_on_loop`; returns whether any was run."""
+        """Run the `call_on_loop` callbacks if on the event loop's thread. Return True if any ran."""
         return self._loop_thread.run_callbacks(self)
 
     def moves_to_loop(self) -> bool:
-        """Whether the fiber is to wait now, and to continue on the event loop's thread."""
+        """Return whether the fiber should block now, and continue on the event loop's thread."""
         return self._loop_thread.takes_over(self)
 
     def interrupted(self) -> bool:
-        """Interrupt the guest if its stdin has bytes or has ended; returns whether it was interrupted.
+        """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted.
 
-        Without effect where the guest has not asked for interrupts.
+        Does nothing unless the guest has enabled interrupts.
         """
         if self.interrupt is None or self.inputs[0].available(self) is None:
             return False
@@ -306,7 +307,7 @@ class Fiber:
         return True
 
     def wake_at(self, deadline: int) -> None:
-        """Have the fiber woken at a time of `time.monotonic_ns`."""
+        """Schedule a wake-up at a `time.monotonic_ns` time."""
         self._scheduler.clock.wake_at(self, deadline)
 
     def pend(self) -> None:
@@ -314,17 +315,17 @@ class Fiber:
         self._native[_FLAG] = 0
 
     def answer(self, errno: int) -> None:
-        """Answer the pending host call with an errno: the next poll resumes the guest."""
+        """Complete the pending host call with an errno. The next poll resumes the guest."""
         self.attempt = self.waiting_for = None
         if self.results:
             ctypes.memmove(self.results, _ERRNO_RESULT[errno], 12)
         self._native[_FLAG] = 1
 
-    def wrote_shortly(self) -> None:
-        """Count a short write that the host has taken; after `FEW`, the guest's module gathers its output."""
+    def count_short_write(self) -> None:
+        """Count a short write. After a few, the guest's module starts buffering its output."""
         self.short_writes += 1
-        if self.short_writes == FEW and self.program.gathers:
-            self.for_host = True  # else the memory for gathered output would count against the guest's limit
+        if self.short_writes == SHORT_WRITES_BEFORE_BUFFERING and self.program.gathers:
+            self.for_host = True  # or the output buffer would count against the guest's limit
             address = self.program.begin_gathering(self, self.block + _INSTANCE, self.block + _VALUE)
             self.for_host = False
             if address:
@@ -332,18 +333,18 @@ class Fiber:
 
     # --- methods for the scheduler ---
     def flush_output(self) -> None:
-        """Show the output written so far: the guest begins to wait."""
+        """Flush the output written so far, because the guest is about to wait."""
         for output in self.outputs.values():
             output.suspend()
 
     def take_answers(self) -> int:
-        """The number of times that the guest has read all its host had sent, since the last call."""
+        """Return how often the guest has drained its input from the host since the last call."""
         if self._reader is None:
             return 0
         emptied, self._emptied = self._emptied, self._reader.emptied
         return self._emptied - emptied
 
-    # --- life ---
+    # --- lifecycle ---
     def _create(self) -> None:
         program, limits = self.program, self.limits
         self._native = native = _Block()
@@ -353,26 +354,26 @@ class Fiber:
         _ADDRESS.pack_into(native, _CONTINUATION + 8, block + _FLAG)
         self.store = store = capi.store_new(program.engine.address, 0, 0)
         self.context = context = capi.store_context(store)
-        # by default, the engine traps a guest whose deadline has passed, in place of ending its slice
+        # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
         capi.context_set_epoch_deadline(context, 1)
         capi.context_epoch_yield_and_update(context, 1)
         budget = program.budget(limits.memory)
-        self.most_memory = budget.memory_bytes
+        self.max_memory = budget.memory_bytes
         table_cap = budget.table_elements
         if program.routed(self):
             table_cap = max(table_cap, len(ROUTED))  # its trampolines have a table of their own
-        capi.store_limiter(store, -1, table_cap, *program.counts)  # memories: `take_memory`
+        capi.store_limiter(store, -1, table_cap, *program.counts)  # `take_memory` limits memories
         if self.wasi is not None:
             self.clock_base = time.monotonic_ns()
         program.prepare(self)
         self.future = program.begin_instance(self, block + _INSTANCE, block + _TRAP, block + _ERROR)
 
     def advance(self) -> int:
-        """Poll until the process ends, its slice runs out, or a host call waits: ENDED, SPENT or BLOCKED."""
+        """Run until the process ends (`ENDED`), its slice is over (`SPENT`) or it must wait (`BLOCKED`)."""
         begun = time.thread_time_ns()
-        until = time.monotonic_ns() + SLICE_NS  # this clock costs a tenth of the thread's to read
+        until = time.monotonic_ns() + SLICE_NS  # ten times cheaper to read than the thread's CPU clock
         thread = get_ident()
-        CURRENT[thread] = self  # the engine's callbacks find their process by this entry alone
+        CURRENT[thread] = self  # the engine's callbacks have no other way to find their process
         try:
             if not self.store:
                 self._create()
@@ -381,7 +382,7 @@ class Fiber:
             while True:
                 attempt = self.attempt
                 if attempt is not None:
-                    # without this, a host call would take effect after the end was decided (rule 3)
+                    # Without this check, a host call could take effect after a kill (invariant 3).
                     if self.ending is not None:
                         return SPENT
                     try:
@@ -392,7 +393,8 @@ class Fiber:
                         self.reason = end.reason
                         return ENDED
                     if errno is None:
-                        # the host may answer at once: without this, each answer would cost a turn of the loop
+                        # The host may be able to respond immediately. Otherwise each response would cost an
+                        # iteration of the event loop.
                         if self.run_loop_callbacks() and self.woken:
                             self.woken = False
                             continue
@@ -416,7 +418,7 @@ class Fiber:
             self.host_ns = 0
 
     def _next_phase(self) -> bool:
-        """Take the result of the finished future, and begin the next phase; True after the last one."""
+        """Collect the finished future's result, and start the next phase. Return True after the last."""
         capi.call_future_delete(self.future)
         self.future = 0
         trap, error = struct.unpack_from("<QQ", self._native, _TRAP)
@@ -433,7 +435,7 @@ class Fiber:
         return False
 
     def call(self, name: bytes) -> int:
-        """The future of a call of an exported function without parameters or results."""
+        """Start calling an export that has no parameters or results, and return the call's future."""
         block = self.block
         if self._export(None, name) != capi.EXTERN_FUNC:
             raise RuntimeError(f"export {name.decode()} vanished")
@@ -441,16 +443,16 @@ class Fiber:
         return capi.func_call_async(self.context, function, 0, 0, 0, 0, block + _TRAP, block + _ERROR)
 
     def _export(self, instance: int | None, name: bytes) -> int:
-        """Look an export up, and put its handle into the native block; returns the export's kind, or -1."""
+        """Look up an export, and store its handle in the native block. Return its kind, or -1."""
         block = self.block
         at = instance or block + _INSTANCE
         found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN)
         return self._native[_EXTERN] if found else -1
 
     def close(self, reason: ExitReason, *, later: bool = False) -> ExitReason:
-        """Release the store and the streams; the store may be deleted `later`, after the end was told.
+        """Release the store and the streams. With `later`, the store is deleted after the exit is reported.
 
-        Returns the final exit reason, which may name a limit that was reached on the way.
+        Returns the final exit reason, which may name a limit that caused the exit.
         """
         if self.future:  # before the store, which the future borrows from
             capi.call_future_delete(self.future)
@@ -458,14 +460,14 @@ class Fiber:
         if self.gathered is not None:
             if self.gathered.lost is not None and isinstance(reason, Exited):
                 reason = Trapped(f"its output cannot be written: {self.gathered.lost.strerror}")
-            self.gathered.close()  # before the store: the watch's thread would read memory that is gone
+            self.gathered.close()  # before the store, or the watch thread would read freed memory
         if self.store:
             abnormal = isinstance(reason, Trapped) or (isinstance(reason, Exited) and reason.code)
             if abnormal:
                 reason = self.program.final(self, reason)
             ready = self.program.guest_instance_ready(self, self._phase)
             if ready and abnormal and isinstance(reason, Trapped | Exited):
-                reason = self._refusals(reason)
+                reason = self._blame_limit(reason)
             if later:
                 self.program.engine.leave(self.store, self._native)
             else:
@@ -477,10 +479,10 @@ class Fiber:
         self.program.release_instance(self)
         self.network = None
         self.attempt = self.waiting_for = None
-        self.open_channel(abi.CHANNEL)  # so that its host learns of the end
+        self.open_channel(abi.CHANNEL)  # so that the host sees the channel close
         for streams in (self.inputs, self.outputs):
             for stream in streams.values():
-                # bytes that cannot be written are lost with their reader; the other streams are closed anyway
+                # Unwritable data is lost, as its reader is gone. The other streams must still be closed.
                 try:  # noqa: SIM105 - `suppress` takes longer than most closings
                     stream.close()
                 except Exception:  # noqa: BLE001, S110 - as above
@@ -488,14 +490,14 @@ class Fiber:
             streams.clear()
         return reason
 
-    # --- its memory ---
+    # --- memory accounting ---
     def take_memory(self, more: int) -> bool:
-        """Count `more` bytes of memory, or below 0, their return; False if a limit refuses them."""
-        if self.memory_bytes + more > self.most_memory:
+        """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
+        if self.memory_bytes + more > self.max_memory:
             self.refused_memory = True
             return False
         self.memory_bytes += more
-        # the memory of a fiber begun ahead (`host/ahead.py`) counts for the node once a process takes it
+        # A prestarted fiber's memory (`host/ahead.py`) is charged to the node only once a process adopts it.
         over = None if self.owner is None else self._scheduler.cover(self)
         if over is not None:
             self.memory_bytes -= more
@@ -503,17 +505,17 @@ class Fiber:
         return over is None
 
     def held(self) -> int:
-        """Bytes of memory that the process does not share: all but the unchanged part of its image."""
+        """Return the bytes of private memory: everything except the unmodified part of the image."""
         return self.memory_bytes - self.unchanged
 
     def recount(self) -> Limit | None:
-        """Count the changed part of the image again; returns the limit that this passes, if any."""
+        """Recount the dirtied part of the image. Return the limit that this exceeds, if any."""
         self.recount_at = self.cpu_ns + RECOUNT_NS
         self.unchanged = self.program.engine.memories.unchanged(self)
         return None if self.owner is None else self._scheduler.cover(self)
 
-    def _refusals(self, reason: Trapped | Exited) -> ExitReason:
-        """The reason of an abnormal end: the limit for which the guest was refused something, if it was."""
+    def _blame_limit(self, reason: Trapped | Exited) -> ExitReason:
+        """Return the reason for an abnormal exit: a limit that refused a request, or else `reason`."""
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:
                 capi.global_get(self.context, self.block + _EXTERN + 8, self.block + _VALUE)

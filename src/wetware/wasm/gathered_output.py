@@ -1,16 +1,16 @@
-"""The host's end of writes that a guest gathers by itself (`loading/gathering.py`, `guest/runner/output.py`).
+"""Drains the output that a guest buffers in its memory (`loading/gathering.py`, `guest/runner/output.py`).
 
-Rules that hold here:
+Invariants:
 
-1. The guest gathers writes to a stream from the first one that the host has taken until the next host call
-   of another kind: so a prompt is there before the answer is read, and a closed descriptor is a closed one.
-2. A guest that computes delays its gathered output by a slice at most.
-3. Only outputs that take everything at once (`add`) are gathered, and only while a full buffer would stay
-   within the limit on output. An output with a slow reader is not gathered until it has room: the guest waits
-   at its write, as always.
-4. The next write reports a failure to write gathered output; if there is none, the exit reason does.
-5. A malicious module can write to the memory by itself. So the stream and the size that are found there are
-   checked; the bytes are output that the process could have printed anyhow.
+1. The guest buffers writes to a stream from the first one that the host accepts until its next host call of
+   another kind. So a prompt appears before the input is read, and writing to a closed descriptor fails.
+2. A guest that keeps computing delays its buffered output by at most one time slice.
+3. Buffering is allowed only for outputs that accept any amount at once (`add`), and only while a full buffer
+   would stay within the output limit. It is disabled while a slow reader has no capacity, so the guest blocks
+   in its write as usual.
+4. A failure to write buffered output is reported by the next write or, if there is none, in the exit reason.
+5. A malicious module can write to the buffer directly, so the stream number and size found there are
+   validated. The bytes themselves are output that the process could have printed anyway.
 """
 
 from __future__ import annotations
@@ -31,107 +31,117 @@ __all__ = ["GatheredOutput", "Watch"]
 
 
 class Watch(Protocol):
-    """Shows the gathered output of a process without slices (`isolation/guest_watch.py`)."""
+    """Flushes the buffered output of a process that has no time slices (`isolation/guest_watch.py`)."""
 
     lock: threading.Lock
 
     def rouse(self, output: GatheredOutput) -> None:
-        """Begin to watch: the process may gather output from now on."""
+        """Start watching, because the process may buffer output from now on."""
 
 
 class GatheredOutput:
-    """The gathered output of one process, read from a memory that the guest writes to.
+    """The output buffer of one process, which is in a memory that the guest writes to.
 
     Args:
-        caller: the process.
-        address: the address of that memory, which never moves.
-        watch: shows gathered output while the process runs on; None for a process with slices.
+        caller: The process.
+        address: The address of that memory, which never moves.
+        watch: Flushes the buffer while the process runs; None for a process with time slices.
 
     Attributes:
-        lost: the error of a failed write that the guest has not been told of; None without one.
+        lost: The error of a failed write that has not been reported to the guest, or None.
     """
 
-    __slots__ = ("_address", "_caller", "_closed", "_lock", "_seen", "_shown", "_watch", "_words", "lost")
+    __slots__ = (
+        "_address",
+        "_caller",
+        "_closed",
+        "_flushed_bytes",
+        "_header",
+        "_last_seen_bytes",
+        "_lock",
+        "_watch",
+        "lost",
+    )
 
     def __init__(self, caller: Caller, address: int, watch: Watch | None = None) -> None:
         self._caller = caller
         self._address = address
-        self._words = (ctypes.c_uint32 * (CONTENT // 4)).from_address(address)
+        self._header = (ctypes.c_uint32 * (CONTENT // 4)).from_address(address)
         self._watch = watch
         self._lock: contextlib.AbstractContextManager[Any] = contextlib.nullcontext()
         if watch is not None:
             self._lock = watch.lock
-        self._shown = 0  # bytes of the buffer that were written already
-        self._seen = 0  # bytes of the buffer at the watch's last look
+        self._flushed_bytes = 0  # bytes of the buffer that are already written
+        self._last_seen_bytes = 0  # the buffer's size at the watch's last check
         self._closed = False
         self.lost: OSError | None = None
 
-    # --- called for the process, which does not run meanwhile ---
+    # --- called while the process is not running ---
     def allow(self, descriptor: int, output: Output) -> None:
-        """A write to this stream was taken: the next ones may be gathered."""
+        """Allow the guest to buffer further writes to a stream, after the host has accepted one."""
         if hasattr(output, "add") and self.lost is None and self._is_below_limit():
-            self._words[ALLOWED // 4] = 1 << descriptor
+            self._header[ALLOWED // 4] = 1 << descriptor
             if self._watch is not None:
                 self._watch.rouse(self)
 
     def stop(self) -> None:
-        """Write the gathered output, and stop gathering: the guest makes another host call."""
+        """Flush and stop buffering, because the guest is making another host call."""
         self.flush()
         self.forbid()
 
     def forbid(self) -> None:
-        """Stop gathering until the host has taken a write again."""
-        self._words[ALLOWED // 4] = 0
+        """Stop buffering until the host accepts another write."""
+        self._header[ALLOWED // 4] = 0
 
     def flush(self) -> None:
-        """Write the gathered output, and empty the buffer. The process is in a host call."""
-        if self._words[0]:
+        """Write the buffered output, and empty the buffer. The process must be in a host call."""
+        if self._header[0]:
             with self._lock:
-                self._write(min(self._words[0], ROOM))
-                self._words[0] = self._shown = 0
+                self._write(min(self._header[0], ROOM))
+                self._header[0] = self._flushed_bytes = 0
 
     def take(self) -> None:
-        """Write the gathered output, and leave the buffer as it is.
+        """Write the buffered output, but leave the buffer unchanged.
 
-        The guest may have stopped in the middle of a write, and then adds the bytes at the old end.
+        The guest may have been preempted in the middle of a write, and would then append at the old end.
         """
-        if self._words[0] > self._shown:
+        if self._header[0] > self._flushed_bytes:
             with self._lock:
-                size = min(self._words[0], ROOM)
+                size = min(self._header[0], ROOM)
                 self._write(size)
-                self._shown = size
+                self._flushed_bytes = size
 
     def _is_below_limit(self) -> bool:
         limit = self._caller.limits.output
         return limit is None or self._caller.output_used + ROOM <= limit
 
     def close(self) -> None:
-        """Read the memory no more: it is about to be freed."""
+        """Stop reading the memory, which is about to be freed."""
         with self._lock:
             self._closed = True
 
     # --- called by the watch ---
     def show(self, *, last: bool = False) -> bool:
-        """Write output that has not changed since the last call; returns whether there was anything new.
+        """Write output that is unchanged since the last call. Return True if there was any activity.
 
-        After the `last` call, the guest gathers nothing until the host has taken a write again.
+        After a call with `last`, the guest buffers nothing until the host accepts another write.
         """
         with self._lock:
             if self._closed:
                 return False
             if last:
                 self.forbid()
-            size, seen = min(self._words[0], ROOM), self._seen
-            self._seen = size
-            if size == seen and size > self._shown:
+            size, seen = min(self._header[0], ROOM), self._last_seen_bytes
+            self._last_seen_bytes = size
+            if size == seen and size > self._flushed_bytes:
                 self._write(size)
-                self._shown = size
+                self._flushed_bytes = size
                 return True
             return size != seen
 
     def _write(self, size: int) -> None:
-        words, begin = self._words, self._shown
-        output: Any = self._caller.outputs.get(words[STREAM // 4])
+        header, begin = self._header, self._flushed_bytes
+        output: Any = self._caller.outputs.get(header[STREAM // 4])
         if size <= begin or not hasattr(output, "add"):
             return
         self._caller.output_used += size - begin

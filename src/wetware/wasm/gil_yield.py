@@ -1,15 +1,14 @@
-"""Rests of a busy event loop, in which runner threads take Python's lock.
+"""Makes a busy event loop sleep briefly, so that runner threads can acquire the GIL.
 
-Python takes its lock from a thread that keeps it for 5 ms on end. An event loop with many short turns gives
-it up and takes it back within microseconds, again and again, and a thread that waits for the lock is woken
-too late each time: on CPython 3.11 a runner waits for as long as the loop is busy.
+CPython forces a thread to release the GIL only after it has held it for 5 ms without interruption. An event
+loop with many short iterations releases and reacquires it within microseconds, so a waiting thread always
+wakes too late. On CPython 3.11, a runner would starve for as long as the loop is busy.
 
-Rules that hold here:
+Invariants:
 
-1. While a runner has something to do, and the loop has worked without a rest since the last look, the loop
-   rests for as long as a thread takes to wake up and take the lock: a twentieth of its time at most (test:
-   `test_gil_yield.py`).
-2. An idle loop is looked at a hundred times a second, and only while runners have something to do.
+1. If a runner has work and the loop has been busy since the last check, the loop sleeps for as long as a
+   thread needs to wake up and take the GIL. This costs at most a twentieth of its time.
+2. An idle loop is checked a hundred times a second, and only while runners have work.
 """
 
 from __future__ import annotations
@@ -23,33 +22,33 @@ if TYPE_CHECKING:
 
 __all__ = ["GilYield"]
 
-REST: Final = 0.000_05
-"""Seconds: as long as a thread takes to wake up and take the lock, at least."""
-BETWEEN: Final = 20
-"""The time that a busy loop works between two rests, as a multiple of a rest."""
-IDLE_LOOK: Final = 0.01
-_BUSY: Final = 0.8
-"""The share of working time from which on a loop counts as busy."""
+PAUSE_SECONDS: Final = 0.000_05
+"""The minimum time that a thread needs to wake up and acquire the GIL."""
+WORK_TO_PAUSE_RATIO: Final = 20
+"""How long a busy loop works between two pauses, as a multiple of the pause."""
+IDLE_CHECK_SECONDS: Final = 0.01
+_BUSY_FRACTION: Final = 0.8
+"""The fraction of CPU time from which a loop counts as busy."""
 
 
 class GilYield:
-    """Watches one event loop, on the loop's own thread.
+    """Monitors one event loop, on the loop's own thread.
 
     Args:
-        loop: the event loop.
-        wanted: whether some other thread has something to do.
-        seconds: the length of a rest.
-        now: wall-clock nanoseconds, monotonic.
-        worked: nanoseconds that this thread has worked.
-        rest: lets other threads run for some seconds.
+        loop: The event loop.
+        wanted: Returns whether another thread has work.
+        seconds: The length of a pause.
+        now: Returns the monotonic time in nanoseconds.
+        worked: Returns this thread's CPU time in nanoseconds.
+        rest: Sleeps for a number of seconds, letting other threads run.
 
     Attributes:
-        handle: the loop's timer for the next look.
+        handle: The timer for the next check.
     """
 
     __slots__ = (
-        *("_busy_look", "_looked", "_loop", "_now", "_rest", "_seconds", "_wanted", "_watching"),
-        *("_worked", "_worked_then"),
+        *("_busy_check_seconds", "_checked_at", "_loop", "_now", "_rest", "_seconds", "_wanted", "_watching"),
+        *("_worked", "_cpu_at_check"),
         "handle",
     )
 
@@ -58,7 +57,7 @@ class GilYield:
         loop: AbstractEventLoop,
         wanted: Callable[[], bool],
         *,
-        seconds: float = REST,
+        seconds: float = PAUSE_SECONDS,
         now: Callable[[], int] = time.monotonic_ns,
         worked: Callable[[], int] = time.thread_time_ns,
         rest: Callable[[float], None] = time.sleep,
@@ -66,30 +65,32 @@ class GilYield:
         self._loop = loop
         self._wanted = wanted
         self._seconds = seconds
-        self._busy_look = BETWEEN * seconds
+        self._busy_check_seconds = WORK_TO_PAUSE_RATIO * seconds
         self._now = now
         self._worked = worked
         self._rest = rest
         self._watching = False
-        self._looked = self._worked_then = 0
+        self._checked_at = self._cpu_at_check = 0
         self.handle: TimerHandle | None = None
 
     def begin(self) -> None:
-        """A runner has something to do: watch until none has."""
+        """Start monitoring, because a runner has work. Monitoring stops when none has."""
         if not self._watching:
             self._watching = True
-            self._look_again(self._busy_look)
+            self._schedule_check(self._busy_check_seconds)
 
-    def _look_again(self, seconds: float) -> None:
-        self._looked, self._worked_then = self._now(), self._worked()
+    def _schedule_check(self, seconds: float) -> None:
+        self._checked_at, self._cpu_at_check = self._now(), self._worked()
         self.handle = self._loop.call_later(seconds, self.look)
 
     def look(self) -> None:
-        """See whether the loop has had a rest, and give it one if not."""
+        """Pause the loop if it has been busy since the last check."""
         if not self._wanted():
             self._watching = False
             return
-        busy = self._worked() - self._worked_then >= _BUSY * (self._now() - self._looked)
+        busy = self._worked() - self._cpu_at_check >= _BUSY_FRACTION * (self._now() - self._checked_at)
         if busy:
             self._rest(self._seconds)
-        self._look_again(self._busy_look if busy else max(IDLE_LOOK, self._busy_look))
+        self._schedule_check(
+            self._busy_check_seconds if busy else max(IDLE_CHECK_SECONDS, self._busy_check_seconds)
+        )

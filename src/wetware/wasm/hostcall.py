@@ -1,18 +1,18 @@
-"""Host functions: a callback that records the request and suspends the fiber until it is answered.
+"""Host functions: each is a callback that records the request and suspends the fiber until it is handled.
 
-Rules that hold here:
+Invariants:
 
-1. The callback runs on the fiber's own stack. It writes the continuation first, then records the request and
-   returns: it never blocks, asks the engine only for the memory's address and size, and never raises.
-2. The request is carried out off the fiber's stack, by the thread that polls the fiber: `attempt` gives an
-   errno, or None for "would block". The event that unblocks the request wakes the fiber, and the attempt is
-   made again: no other thread touches the guest.
-3. The guest's memory is at `base` for `size` bytes while the fiber is suspended in that call: only the guest
-   itself can grow or move it. Every access is checked against `size`; one beyond gives EFAULT, not a crash.
-4. The continuation that wasmtime polls is libc's `strlen` over a two-byte flag: "" (0, pending) or one byte
-   (1, done). It is native, so that no Python can fail where only a bool may be returned.
-5. Where a guest has its thread to itself, in a worker, the first attempt is made in the callback: a call that
-   need not wait costs no change of stacks.
+1. The callback runs on the fiber's own stack. It first writes the continuation, then records the request and
+   returns. It never blocks or raises, and asks the engine only for the memory's address and size.
+2. The thread that polls the fiber performs the request, off the fiber's stack: `attempt` returns an errno, or
+   None for "would block". The event that unblocks the request wakes the fiber, and the attempt is retried. No
+   other thread touches the guest.
+3. While the fiber is suspended in the call, its memory is `size` bytes at `base`: only the guest can grow or
+   move it. Every access is checked against `size`, so a bad pointer gives EFAULT instead of a crash.
+4. The continuation that wasmtime polls is libc's `strlen` on a two-byte flag, which returns 0 (pending) or 1
+   (done). It is native because a Python callback could raise where only a bool may be returned.
+5. In an isolated worker, where the guest has the thread to itself, the first attempt is made inside the
+   callback. A call that does not block then needs no stack switch.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ if TYPE_CHECKING:
 __all__ = ["CURRENT", "Fault", "HostFunction", "raising", "read_memory", "write_memory"]
 
 CURRENT: Final[dict[int, Caller]] = {}
-"""The fiber that each thread is polling, by the thread's identifier.
+"""The fiber that each thread is polling, by thread id.
 
-Callbacks of one linker serve every process: a callback finds its process by the thread that it runs on.
+One linker's callbacks serve every process, so a callback finds its process by the thread that it runs on.
 """
 
-# the native function that says whether a continuation is done (rule 4)
+# The native function that reports whether a continuation is done (invariant 4).
 PENDING: Final = ctypes.cast(ctypes.CDLL(None).strlen, ctypes.c_void_p).value or 0
 
 Attempt = Callable[..., int | None]
@@ -46,12 +46,12 @@ EAGAIN: Final = 6
 _KINDS: Final = {"i": ("I", "20x"), "l": ("Q", "16x")}
 
 
-class Fault(Exception):  # noqa: N818 - a control signal of this room, never seen outside it
-    """The guest named an address outside its memory."""
+class Fault(Exception):  # noqa: N818 - control flow, internal to this package
+    """The guest passed an address outside its memory."""
 
 
 def raising(fault: BaseException) -> Callable[..., int | None]:
-    """An attempt that raises a callback's exception, which must not pass through the engine."""
+    """Return an attempt that re-raises a callback's exception, which must not unwind through the engine."""
 
     def report(_caller: Caller, *_arguments: Any) -> int | None:
         raise fault
@@ -60,7 +60,7 @@ def raising(fault: BaseException) -> Callable[..., int | None]:
 
 
 def read_memory(caller: Caller, pointer: int, length: int) -> bytes:
-    """Bytes of the guest's memory, copied."""
+    """Copy bytes out of the guest's memory."""
     if pointer + length > caller.size:
         raise Fault
     return ctypes.string_at(caller.base + pointer, length)
@@ -74,15 +74,15 @@ def write_memory(caller: Caller, pointer: int, content: bytes) -> None:
 
 
 class HostFunction:
-    """A function that guests import, answered by `attempt(fiber, *arguments)`.
+    """A function that guests import, implemented by `attempt(fiber, *arguments)`.
 
     Args:
-        module: the name of the module that guests import the function from.
-        name: the function's name.
-        parameters: "i" for each i32 and "l" for each i64; both reach `attempt` as unsigned integers.
-        returns: whether the function returns an i32.
-        attempt: does the work; returns an errno, or None for "would block; the fiber will be woken".
-        inline: whether the first attempt is made in the callback (rule 5).
+        module: The module from which guests import the function.
+        name: The function's name.
+        parameters: "i" for each i32 and "l" for each i64. Both reach `attempt` as unsigned integers.
+        returns: Whether the function returns an i32.
+        attempt: Performs the call. Returns an errno, or None for "would block; the fiber will be woken".
+        inline: Whether the first attempt is made inside the callback (invariant 5).
     """
 
     __slots__ = ("_callback", "_layout", "_size", "attempt", "module", "name", "parameters", "returns")
@@ -127,7 +127,8 @@ class HostFunction:
         ) -> None:
             try:
                 caller = current[ident()]
-                # first of all: if this callback failed without a continuation, the engine would end the node
+                # This must come first: if the callback failed without a continuation, wasmtime would abort
+                # the node.
                 memmove(continuation, caller.continuation, 24)
                 caller.pend()
                 if caller.gathered is not None:
@@ -136,8 +137,8 @@ class HostFunction:
                 caller.results = results if returns else 0
                 context = caller_context(calling)
                 extern = caller.block + 96  # `_MEMORY` in `fiber.py`
-                # the export is looked up once for each store; the address, at each call: a memory that has
-                # grown may have moved, and the old address would lead into other memory of the host
+                # The export is looked up once per store, but its address on every call: a grown memory may
+                # have moved, and the old address could point into other host memory.
                 if caller.size or (
                     export_get(calling, b"memory", 6, extern) and string_at(extern, 1)[0] == memory_kind
                 ):
@@ -148,7 +149,7 @@ class HostFunction:
                 caller.attempt = attempt
                 if inline:
                     errno = attempt(caller, *caller.arguments)
-                    # EAGAIN: a guest that asks in a loop gives others a turn
+                    # Leave EAGAIN to the scheduler, so that a guest that polls in a loop lets others run.
                     if errno is not None and errno != EAGAIN:
                         caller.answer(errno)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it again, off this stack
@@ -175,7 +176,7 @@ class HostFunction:
 
 
 def _valtypes(kinds: list[int]) -> ctypes.Structure:
-    """An owned vector of value types; `functype_new` takes its content over."""
+    """Create an owned vector of value types. `functype_new` takes ownership of its content."""
     vector = capi.ByteVec()
     types = (ctypes.c_size_t * max(1, len(kinds)))(*[capi.valtype_new(kind) for kind in kinds])
     capi.valtype_vec_new(ctypes.addressof(vector), len(kinds), ctypes.addressof(types))

@@ -1,20 +1,19 @@
-"""Memories that begin with one and the same content, the image of an interpreter, and are used again.
+"""A pool of linear memories that start from an interpreter's memory image.
 
-An image is mapped, and copied page by page as a process writes to it. Mapping it anew for each process costs
-a fault for each page that it touches: half the time of a short process. So a memory whose process has ended
-is kept for the next one, and the image is copied over its changed pages.
+An image is mapped copy-on-write. Mapping it again for each process would cost a page fault for every page
+touched, which is half the run time of a short process. So the memory of an ended process is reused, after the
+image has been copied over its dirty pages.
 
-Rules that hold here:
+Invariants:
 
-1. A process finds the image and zeros behind it, and nothing of the memory's last process
-   (test: `test_image_memory.py`).
-2. A memory is brought back to its image when the end of its process has been told (`tidy`), or before it is
-   used. Where `KEPT` memories or more are in use, none waits. A waiting memory has at most `RESIDENT` bytes
-   of its own.
-3. A memory of at most `SMALL` bytes is no interpreter's, but one that `component/quick_calls.py` has added:
-   it begins with zeros.
-4. A process counts with `CHANGED` bytes of its image at first, and later with the bytes that it has changed
-   (`Fiber.recount`): all processes share the others.
+1. A process sees the image followed by zeros, and nothing from the memory's previous process.
+2. A memory is reset after its process's exit has been reported (`tidy`), or at the latest before reuse. If
+   `MAX_POOLED_MEMORIES` or more are in use, none is pooled. A pooled memory has at most `MAX_RESIDENT_BYTES`
+   of private pages.
+3. A memory of at most `MAX_AUXILIARY_BYTES` is not an interpreter's, but was added by
+   `component/quick_calls.py`. It starts as zeros.
+4. A process is initially charged `ESTIMATED_DIRTY_BYTES` of its image, and later the bytes that it has
+   actually dirtied (`Fiber.recount`). The rest is shared by all processes.
 """
 
 from __future__ import annotations
@@ -37,19 +36,19 @@ if TYPE_CHECKING:
 
     from wetware.wasm.memory_budget import MemoryBudget
 
-__all__ = ["CHANGED", "ImageMemories", "MemoryCopy", "MemoryImage"]
+__all__ = ["ESTIMATED_DIRTY_BYTES", "ImageMemories", "MemoryCopy", "MemoryImage"]
 
-CHANGED: Final = 4 << 20
-"""Bytes of its image that a process changes; measured at 3 MB with an event loop that runs."""
-KEPT: Final = 12
-FEW: Final = 8
-SMALL: Final = 1 << 20
-MOST: Final = 1 << 32
-"""Bytes that an interpreter can address."""
-LATER: Final = 4
-"""Memories that may wait for `tidy`."""
-STEP: Final = 16 << 20
-"""Bytes by which a memory is made accessible as it grows."""
+ESTIMATED_DIRTY_BYTES: Final = 4 << 20
+"""The part of its image that a process typically dirties; measured at 3 MB with a running event loop."""
+MAX_POOLED_MEMORIES: Final = 12
+EVICTION_THRESHOLD: Final = 8
+MAX_AUXILIARY_BYTES: Final = 1 << 20
+ADDRESS_SPACE_BYTES: Final = 1 << 32
+"""The size of an interpreter's 32-bit address space."""
+MAX_DEFERRED_RESETS: Final = 4
+"""The maximum number of memories whose reset is deferred to `tidy`."""
+GROWTH_STEP_BYTES: Final = 16 << 20
+"""The granularity with which a growing memory is made accessible."""
 
 _size = ctypes.c_size_t
 _libc: Final = ctypes.PyDLL(None, use_errno=True)
@@ -71,7 +70,7 @@ _writev.argtypes = (ctypes.c_int, _size, ctypes.c_ulong, _size, ctypes.c_ulong, 
 
 
 class _Latest:
-    """The image that was made last of the memory of one process; at first, the one that it began with."""
+    """The most recent snapshot of one process's memory; initially the image that it started from."""
 
     __slots__ = ("image",)
 
@@ -80,7 +79,7 @@ class _Latest:
 
 
 def _changed(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
-    """The pages among these that differ from an image, or from the zeros behind it."""
+    """Yield the pages among `parts` that differ from an image, or from the zeros after it."""
     for begin, size, address in parts:
         inside = max(0, min(size, image.size - begin))
         for at, count in differences(address, image.address + begin, inside):
@@ -91,18 +90,18 @@ def _changed(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
 
 
 class MemoryCopy:
-    """The pages that a process has written in its memory, copied between two of its calls.
+    """A copy of a process's dirty pages, taken between two of its calls.
 
-    The process goes on at once, and `image` is made beside it: finding what has changed, and keeping that,
+    The process can continue immediately while `image` runs in parallel. Finding and storing the real changes
     takes several times as long as the copy.
     """
 
     def __init__(self, memory: _Memory) -> None:
         self._latest, self._size = memory.latest, memory.size
-        # asked now: the image of a later copy, which may be made before this one, has what was written since
+        # Read this now: a later copy may finish its image first, and that would include later writes.
         self._before = memory.latest.image
         written = list(joined(memory.written(WRITTEN)))
-        # in huge pages, where the system has some: a fault for each small one would take longer than copying
+        # Use huge pages if available: a fault per small page would take longer than the copy itself.
         self._content = mmap.mmap(
             -1, max(sum(part.size for part in written), PAGE), mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS
         )
@@ -114,30 +113,40 @@ class MemoryCopy:
             self._parts.append(part._replace(address=at))
             copies.append((at, part.address, part.size))
             at += part.size
-        for first in range(0, len(copies), _Copies.MOST):
-            _copy_all(_Copies(copies[first : first + _Copies.MOST]))
+        for first in range(0, len(copies), _Copies.MAX_COUNT):
+            _copy_all(_Copies(copies[first : first + _Copies.MAX_COUNT]))
 
     def image(self) -> MemoryImage:
-        """The image of the memory as it was; of any thread. Raises `OSError`."""
+        """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
         made = self._before.after(self._size, _changed(self._parts, self._before))
         self._latest.image = made
         return made
 
 
 class _Memory:
-    """One memory: a copy of an image, the part that has grown behind that, and room to grow."""
+    """One linear memory: a private mapping of an image, the part grown after it, and space to grow."""
 
-    __slots__ = ("_behind", "_copying", "accessible", "address", "image", "latest", "owner", "room", "size")
+    __slots__ = (
+        "_guard_bytes",
+        "_reset_plan",
+        "accessible",
+        "address",
+        "image",
+        "latest",
+        "owner",
+        "room",
+        "size",
+    )
 
-    def __init__(self, image: MemoryImage, room: int, behind: int = 0) -> None:
-        self.owner: object = None  # the fiber whose memory this is
-        self._behind = behind  # bytes of inaccessible pages behind the room
-        self._copying = b"", _Copies([]), list[tuple[int, int]]()  # the plan of the last `reset`
+    def __init__(self, image: MemoryImage, room: int, guard_bytes: int = 0) -> None:
+        self.owner: object = None  # the fiber that uses this memory
+        self._guard_bytes = guard_bytes  # the size of the inaccessible region after `room`
+        self._reset_plan = b"", _Copies([]), list[tuple[int, int]]()  # the last `reset`'s plan
         self.image = image
         self.latest = _Latest(image)
         self.room = room
         self.size = image.size
-        self.address = reserve(room + behind)
+        self.address = reserve(room + guard_bytes)
         self.accessible = image.size
         try:
             image.map_at(self.address)
@@ -150,44 +159,44 @@ class _Memory:
         if size > self.room:
             raise OutOfAddressesError(errno.ENOMEM, os.strerror(errno.ENOMEM))
         if size > self.accessible:
-            wanted = min(self.room, -(-size // STEP) * STEP)
+            wanted = min(self.room, -(-size // GROWTH_STEP_BYTES) * GROWTH_STEP_BYTES)
             protect(self.address + self.accessible, wanted - self.accessible, READ_WRITE)
             self.accessible = wanted
         self.size = size
 
     def unmap(self) -> None:
-        unmap(self.address, self.room + self._behind)
+        unmap(self.address, self.room + self._guard_bytes)
 
     def reset(self, pages: WrittenPages) -> bool:
-        """Bring the memory back to its image; False where that is not possible."""
+        """Restore the memory to its image. Return False if that is not possible."""
         start, image = self.address, self.image
         end = start + self.accessible
         found = pages.find(start, end)
         if found is None:
             return False
         written, reached = found
-        if written != self._copying[0]:  # processes of one program write to the same pages
-            self._copying = written, *self._copies(written)
-        _, copies, grown = self._copying
+        if written != self._reset_plan[0]:  # usually cached: runs of one program dirty the same pages
+            self._reset_plan = written, *self._copies(written)
+        _, copies, grown = self._reset_plan
         _copy_all(copies)
         for begin, size in grown:
             _memset(begin, 0, size)
         self.size, self.latest = image.size, _Latest(image)
-        if reached < end:  # more was written to than a waiting memory may hold: the rest is mapped anew
+        if reached < end:  # too many dirty pages for a pooled memory: drop the rest
             if _madvise(reached, end - reached, mmap.MADV_DONTNEED):
                 return False
-            # those pages come from the file now, without the image's changes
+            # The dropped pages are read from the file again, which lacks the image's copied runs.
             image.put_changes(start, reached - start)
         return True
 
     def written(self, pages: WrittenPages) -> Iterator[Part]:
-        """The pages that the process has written."""
+        """Yield the pages that the process has dirtied."""
         start = self.address
         for begin, end in pages.all(start, start + self.size):
             yield Part(begin - start, end - begin, begin)
 
     def _copies(self, written: bytes) -> tuple[_Copies, list[tuple[int, int]]]:
-        """The copies that bring the image back, and begin and size of the written parts behind the image."""
+        """Return the copies that restore the image, and the (start, size) of dirty ranges after it."""
         to_image, image_end = self.image.address - self.address, self.address + self.image.size
         copies, grown = [], []
         for begin, end in regions(written):
@@ -200,12 +209,12 @@ class _Memory:
 
 
 class _Copies:
-    """Copies from place to place, as `process_vm_writev` takes them: up to `MOST` at once."""
+    """A batch of memory copies for `process_vm_writev`, which takes at most `MAX_COUNT` at a time."""
 
-    MOST = 1024
+    MAX_COUNT = 1024
 
     def __init__(self, copies: list[tuple[int, int, int]]) -> None:
-        """`copies` are target, source and size of each."""
+        """Take the (target, source, size) of each copy."""
         self.copies = copies
         self.size = sum(size for _, _, size in copies)
         count = 2 * len(copies)
@@ -215,9 +224,9 @@ class _Copies:
 
 
 def _copy_all(copies: _Copies) -> None:
-    """Copy in one system call, while other threads run; or one by one, where the system refuses that."""
+    """Copy in one system call without the GIL, or one by one if the kernel refuses that."""
     count = len(copies.copies)
-    if count <= _Copies.MOST:
+    if count <= _Copies.MAX_COUNT:
         sources, targets = ctypes.addressof(copies.sources), ctypes.addressof(copies.targets)
         if _writev(os.getpid(), sources, count, targets, count, 0) == copies.size:
             return
@@ -226,61 +235,61 @@ def _copy_all(copies: _Copies) -> None:
 
 
 def _stop_gathering(fiber: Any) -> None:
-    """Stop the guest from gathering output, before its memory is copied.
+    """Stop the guest's output buffering before its memory is copied.
 
-    Else a process that begins with the copy would gather output that no host reads.
+    Otherwise a process that starts from the copy would buffer output that no host reads.
     """
     if fiber.gathered is not None:
         fiber.gathered.stop()
 
 
 class _Program(Protocol):
-    """A program whose memory begins with an image."""
+    """A program whose memory starts from an image."""
 
     def image_of(self, fiber: Any) -> MemoryImage:
-        """The image that the memory of a process begins with."""
+        """Return the image that a process's memory starts from."""
 
     def budget(self, memory: int) -> MemoryBudget:
-        """As `Program.budget`."""
+        """See `Program.budget`."""
 
 
 class ImageMemories(Memories):
-    """Gives an engine memories that begin with images."""
+    """An engine's allocator of memories that start from images."""
 
     def __init__(self) -> None:
         super().__init__()
         self._used: set[_Memory] = set()
-        self._free: list[_Memory] = []  # the latest one last
-        self._written: deque[_Memory] = deque()  # by processes that have ended
+        self._free: list[_Memory] = []  # reset and ready for reuse, newest last
+        self._dirty: deque[_Memory] = deque()  # from ended processes, not yet reset
 
     def __del__(self) -> None:
-        for memory in (*getattr(self, "_free", ()), *getattr(self, "_written", ())):
+        for memory in (*getattr(self, "_free", ()), *getattr(self, "_dirty", ())):
             memory.unmap()
         super().__del__()
 
-    def _of(self, fiber: object) -> _Memory | None:
-        """The memory of a fiber, if that began with an image."""
+    def _memory_of(self, fiber: object) -> _Memory | None:
+        """Return a fiber's memory, if it started from an image."""
         return next((each for each in list(self._used) if each.owner is fiber), None)
 
     def address_of(self, fiber: object) -> int:
-        """The address of a fiber's memory, which never moves; 0 where that memory began with no image."""
-        memory = self._of(fiber)
+        """Return the fixed address of a fiber's memory, or 0 if it did not start from an image."""
+        memory = self._memory_of(fiber)
         return 0 if memory is None else memory.address
 
     def copy(self, fiber: object) -> MemoryCopy:
-        """A copy of a fiber's memory as it is now, between two calls. Raises `OSError`."""
+        """Copy a fiber's memory while it is between two calls. Raises `OSError`."""
         _stop_gathering(fiber)
-        memory = self._of(fiber)
+        memory = self._memory_of(fiber)
         assert memory is not None
         return MemoryCopy(memory)
 
     def write_changes(self, fiber: object, file: int) -> tuple[int, list[tuple[int, int]]]:
-        """Write the pages that a fiber has changed of its image to a file, one behind the other.
+        """Write the pages in which a fiber's memory differs from its image to a file, back to back.
 
-        Returns the size of its memory, and begin and size of each run of pages. Raises `OSError`.
+        Returns the memory's size, and the (start, size) of each run of pages. Raises `OSError`.
         """
         _stop_gathering(fiber)
-        memory = self._of(fiber)
+        memory = self._memory_of(fiber)
         assert memory is not None
         runs, at = [], 0
         for begin, size, address in joined(_changed(memory.written(WRITTEN), memory.latest.image)):
@@ -292,23 +301,23 @@ class ImageMemories(Memories):
         return memory.size, runs
 
     def tidy(self) -> None:
-        """Bring the memories of ended processes back to their images, for the next ones."""
-        while self._written:
+        """Reset the memories of ended processes for reuse."""
+        while self._dirty:
             try:
-                memory = self._written.popleft()
+                memory = self._dirty.popleft()
             except IndexError:  # another thread was faster
                 return
             dropped: _Memory | None = memory
-            if len(self._used) < KEPT and memory.reset(WRITTEN):
+            if len(self._used) < MAX_POOLED_MEMORIES and memory.reset(WRITTEN):
                 with self._lock:
                     self._free.append(memory)
-                    full = len(self._free) + len(self._used) > KEPT
+                    full = len(self._free) + len(self._used) > MAX_POOLED_MEMORIES
                     dropped = self._free.pop(0) if full else None
             if dropped is not None:
                 dropped.unmap()
 
     def rest(self) -> None:
-        """Free the memories that wait for the next processes."""
+        """Free the pooled memories."""
         super().rest()
         with self._lock:
             free, self._free = self._free, []
@@ -316,12 +325,12 @@ class ImageMemories(Memories):
             memory.unmap()
 
     def write(self, fiber: object, path: Path) -> None:
-        """Write the memory of a fiber as it is now, between two calls, to a file that is whole or not there.
+        """Atomically write a fiber's whole memory to a file, while it is between two calls.
 
         Raises `OSError`.
         """
         _stop_gathering(fiber)
-        memory = self._of(fiber)
+        memory = self._memory_of(fiber)
         assert memory is not None
         content = (ctypes.c_char * memory.size).from_address(memory.address)
         scratch = path.with_suffix(f".{os.getpid()}")
@@ -333,29 +342,32 @@ class ImageMemories(Memories):
             scratch.unlink(missing_ok=True)
 
     def unchanged(self, fiber: object) -> int:
-        """Bytes of a fiber's image that its process has not changed."""
-        memory = self._of(fiber)
+        """Return the number of bytes of a fiber's image that are still unmodified."""
+        memory = self._memory_of(fiber)
         if memory is None:
             return 0
-        return memory.image.size - max(CHANGED, WRITTEN.changed(memory.address, memory.image.size))
+        return memory.image.size - max(
+            ESTIMATED_DIRTY_BYTES, WRITTEN.changed(memory.address, memory.image.size)
+        )
 
     def make(self, fiber: Any, size: int, reserved: int, guard: int) -> Any:
-        """As `Memories.make`; the memory begins with the image of the fiber's program."""
-        if size <= SMALL:
+        """Like `Memories.make`, but the memory starts from the image of the fiber's program."""
+        if size <= MAX_AUXILIARY_BYTES:
             return super().make(fiber, size, reserved, guard)
         program = cast("_Program", fiber.program)
         image = program.image_of(fiber)
-        room = max(image.size, min(program.budget(fiber.limits.memory).memory_bytes, MOST))
+        room = max(image.size, min(program.budget(fiber.limits.memory).memory_bytes, ADDRESS_SPACE_BYTES))
         memory = self._take(image, room)
-        if memory is None and self._written:
+        if memory is None and self._dirty:
             self.tidy()
             memory = self._take(image, room)
         if memory is None:
             self._drop_oldest()
-            # rule 1 of `memories.py`: code without bounds checks relies on all that the engine asks for
+            # Code without bounds checks relies on the full reservation and guard (invariant 1 of
+            # `memories.py`).
             memory = _Memory(image, room, max(reserved - room, 0) + guard)
         self._used.add(memory)
-        fiber.unchanged = image.size - CHANGED
+        fiber.unchanged = image.size - ESTIMATED_DIRTY_BYTES
         return memory
 
     def _take(self, image: MemoryImage, room: int) -> _Memory | None:
@@ -366,19 +378,19 @@ class ImageMemories(Memories):
         return None
 
     def _drop_oldest(self) -> None:
-        """Free the memory that has waited longest, if there are many: the latest programs need the room."""
+        """Free the oldest pooled memory if there are many, to make space for recently used programs."""
         with self._lock:
-            many = self._free and len(self._free) + len(self._used) >= FEW
+            many = self._free and len(self._free) + len(self._used) >= EVICTION_THRESHOLD
             oldest = self._free.pop(0) if many else None
         if oldest is not None:
             oldest.unmap()
 
     def give_back(self, memory: Any) -> None:
-        """Keep the memory of an ended process for another one."""
+        """Return an ended process's memory to the pool."""
         if isinstance(memory, Memory):
             super().give_back(memory)
             return
         self._used.discard(memory)
-        self._written.append(memory)
-        if len(self._written) > LATER:
+        self._dirty.append(memory)
+        if len(self._dirty) > MAX_DEFERRED_RESETS:
             self.tidy()

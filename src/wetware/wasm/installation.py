@@ -1,8 +1,8 @@
-"""A check that the installation which this process was started from is still there.
+"""Detects that the installation from which this process was started has been replaced.
 
-`pip install -U` and the like replace its files below a node that runs. Imported modules go on working;
-modules and programs that the node would load from then on are gone, or belong to another version. So loading
-them is refused, with an error that reaches the log and the caller.
+`pip install -U` replaces the files under a running node. Modules that are already imported keep working, but
+anything loaded afterwards would be missing or from another version. So loading is refused, with an error that
+is both logged and raised.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _FILE: Final = Path(wetware.__file__)
 
 
 class ReplacedError(BrokenError):
-    """The installation of wetware was replaced or removed below this process."""
+    """The wetware installation was replaced or removed while this process was running."""
 
 
 def _identity() -> tuple[int, int] | None:
@@ -38,22 +38,22 @@ def _identity() -> tuple[int, int] | None:
 
 
 _AT_START: Final = _identity()
-_told: Final[list[bool]] = []
+_logged: Final[list[bool]] = []
 
 
 def check_installation() -> None:
-    """Raise `ReplacedError` where the files are others than at the start."""
+    """Raise `ReplacedError` if the installed files have changed since startup."""
     if _identity() == _AT_START:
         return
-    said = f"wetware was upgraded or removed in {_FILE.parent} while it ran; start this node again"
-    if not _told:
-        _told.append(True)
-        logging.getLogger("wetware").error("%s", said)
-    raise ReplacedError(said)
+    message = f"wetware was upgraded or removed in {_FILE.parent} while it ran; start this node again"
+    if not _logged:
+        _logged.append(True)
+        logging.getLogger("wetware").error("%s", message)
+    raise ReplacedError(message)
 
 
 class _Guard(MetaPathFinder):
-    """The first finder of imports: it keeps modules of another version from joining the imported ones."""
+    """An import hook that prevents modules from different versions from being mixed."""
 
     def find_spec(
         self, fullname: str, _path: Sequence[str] | None, _target: ModuleType | None = None
@@ -63,5 +63,5 @@ class _Guard(MetaPathFinder):
 
 
 def guard_imports() -> None:
-    """Have imports of wetware's own modules checked from now on; for processes that are nodes alone."""
+    """Check the installation on every later wetware import. Only for processes that are just a node."""
     sys.meta_path.insert(0, _Guard())

@@ -1,15 +1,16 @@
-"""The limits of a process, with their defaults.
+"""The resource limits of a process, with their defaults.
 
-Memory, children, descriptors and buffers have finite defaults; deadline, CPU and total output are off unless
-asked for. A limit that is reached is the exit reason (`Limit(which)`) in one of two ways:
+Memory, children, descriptors and buffers have finite defaults. Deadline, CPU time and total output are
+unlimited by default. A limit becomes the exit reason (`Limit(which)`) in one of two ways:
 
-- *ended*: deadline, cpu and output end the process at its next yield;
-- *refused*: a request beyond the memory, descriptor or child limit is refused to the guest in the way its
-  language knows (`memory.grow` gives -1, opening gives EMFILE, spawning fails), and if the process then ends
-  abnormally (a trap, or a code other than 0) its reason is `Limit(which)`, with how it ended in the text.
+- *Ended*: the deadline, CPU and output limits end the process at its next yield.
+- *Refused*: a request beyond the memory, descriptor or child limit fails in the usual way (`memory.grow`
+  returns -1, opening gives EMFILE, spawning fails). If the process then ends abnormally (a trap, or a
+  non-zero exit code), its reason is `Limit(which)`, with the actual ending in the text.
 
-The totals are limits of a process and all below it together (`process/budget.py`): a spawn beyond them is
-refused, growth beyond them ends the process that grows, and when the processor time is used up, all end.
+The `total_` limits apply to a process together with its descendants (`process/budget.py`). A spawn beyond
+them is refused, memory growth beyond them ends the growing process, and running out of CPU time ends them
+all.
 """
 
 from __future__ import annotations
@@ -30,35 +31,36 @@ KIB: Final = 1024
 MIB: Final = 1024 * KIB
 
 CAPTURE_BUFFER: Final = 1 * MIB
-"""The number of last bytes that a captured stream keeps; older ones are dropped and counted."""
+"""The number of most recent bytes that a captured stream retains. Older ones are dropped and counted."""
 CHANNEL_BUFFER: Final = 256 * KIB
-"""The number of bytes that wait in each direction of a channel before the writer waits."""
+"""The number of bytes buffered in each direction of a channel before the writer blocks."""
 INPUT_BUFFER: Final = 256 * KIB
-"""The number of bytes of a piped stdin that wait for the guest before the writer waits."""
+"""The number of bytes buffered in a piped stdin before the writer blocks."""
 LINE_BUFFER: Final = 64 * KIB
-"""The length in bytes over which a line is written in pieces."""
+"""The length in bytes above which a line is written in chunks."""
 OUTPUT_QUEUE: Final = 256 * KIB
-"""The number of bytes that wait for a slow terminal or pipe before guests that write there are suspended."""
+"""The number of bytes queued for a slow terminal or pipe before the guests that write to it block."""
 
 
 @record(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """The limits of one process. Raises `LocalError` for a value that is no limit at all.
+    """The resource limits of one process. Raises `LocalError` for an invalid value.
 
-    Sizes and times may be text, too: `Limits(memory="64MiB", cpu="250ms")` (`base/units.py`).
+    Sizes and durations may also be text: `Limits(memory="64MiB", cpu="250ms")` (`base/units.py`).
 
     Attributes:
-        memory: bytes, over all memories and tables of the process together.
-        deadline: seconds of wall-clock time from the spawn, paused or not; None is no deadline.
-        cpu: seconds of processor time, host calls included, paused time not; None is no budget.
-        output: bytes written to stdout and stderr together; None is no limit.
-        children: live children at one time.
-        descriptors: open descriptors at one time: stdio, channel and granted directories included.
-        total_processes: live processes of its whole subtree, itself included; None is no limit, for this and
-            the next two.
-        total_memory: bytes, of its whole subtree.
-        total_cpu: seconds of processor time, of its whole subtree; when they are used up, the process ends,
-            and all below it.
+        memory: The maximum bytes in all memories and tables of the process.
+        deadline: The maximum wall-clock seconds from the spawn, including paused time; None for no limit.
+        cpu: The maximum seconds of CPU time, including host calls; None for no limit.
+        output: The maximum bytes written to stdout and stderr together; None for no limit.
+        children: The maximum number of live children.
+        descriptors: The maximum number of open descriptors, including stdio, the channel and granted
+            directories.
+        total_processes: The maximum number of live processes in its subtree, including itself; None for no
+            limit.
+        total_memory: The maximum bytes of memory in its subtree; None for no limit.
+        total_cpu: The maximum seconds of CPU time for its subtree; None for no limit. When they are used up,
+            the process and all its descendants end.
     """
 
     memory: int = 256 * MIB
@@ -89,7 +91,7 @@ class Limits:
 
     @classmethod
     def of(cls, limits: Limits | Mapping[str, Any] | None) -> Limits:
-        """Limits from a spawn's argument: `Limits`, a mapping of their names, or None for the defaults."""
+        """Convert a spawn's `limits` argument: `Limits`, a mapping, or None for the defaults."""
         if limits is None:
             return DEFAULT
         if isinstance(limits, Limits):
@@ -120,14 +122,14 @@ class Limits:
 
     @property
     def budget(self) -> Budget | None:
-        """A budget for a new process and its subtree; None where these limits name none."""
+        """A new budget for a process and its subtree, or None if no `total_` limit is set."""
         if self.total_processes is None and self.total_memory is None and self.total_cpu is None:
             return None
         return Budget(self.total_processes, self.total_memory, self.total_cpu)
 
     @property
     def own(self) -> Limits:
-        """These limits without the totals of the subtree, for a child: it belongs to that subtree already."""
+        """These limits without the `total_` ones, for a child, which already shares the subtree's budget."""
         from dataclasses import replace  # slow to import, and not needed by `ww run`
 
         return replace(self, total_processes=None, total_memory=None, total_cpu=None)

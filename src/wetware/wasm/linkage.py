@@ -1,13 +1,12 @@
-"""The linkers that resolve programs' imports: shared ones, and own ones for each process with directories.
+"""The linkers that resolve a program's imports: a shared one, and private ones for access to directories.
 
-Rules that hold here:
+Invariants:
 
-1. Imports are resolved from two sources only: wasmtime's native WASI functions, and the host functions of
-   this engine. Only a process with directories gets wasmtime's functions on paths.
-2. A process without directories shares everything with its siblings but its store: its imports are resolved
-   once, for the program.
-3. A process with directories has linkers of its own, since its trampolines and its router are instances of
-   its store.
+1. Imports come from only two sources: wasmtime's native WASI functions, and this engine's host functions.
+   Only a process with granted directories gets wasmtime's path functions.
+2. Processes without directories share everything but their store: imports are resolved once per program.
+3. A process with directories has its own linkers, because its trampolines and router are instances in its
+   store.
 """
 
 from __future__ import annotations
@@ -32,17 +31,18 @@ if TYPE_CHECKING:
 __all__ = ["Linkage", "Routing"]
 
 _MAX_IDLE_ROUTERS: Final = 32
-MOST_DESCRIPTORS: Final = (1 << 31) - 1
-"""The highest limit on descriptors that the router can be compiled with: WASI numbers them in 31 bits."""
+MAX_DESCRIPTORS: Final = (1 << 31) - 1
+"""The highest descriptor limit that the router supports: WASI descriptors have 31 bits."""
 
 
 class Linkage:
-    """The linkers of an engine, and the host functions they know; closed before the engine is.
+    """An engine's linkers and their host functions. Must be closed before the engine.
 
     Args:
-        engine: the engine whose modules are linked.
-        inline: whether host functions make their first attempt in the callback (rule 5 of `hostcall.py`).
-        instead: host functions that replace those of the same name.
+        engine: The engine whose modules are linked.
+        inline: Whether host functions make their first attempt in the callback (invariant 5 of
+            `hostcall.py`).
+        instead: Host functions that replace the standard ones of the same name.
     """
 
     def __init__(
@@ -76,13 +76,13 @@ class Linkage:
         self.shared = self._router_base = self._files_base = 0
 
     def pre_instantiate(self, module: Module) -> int:
-        """Resolve a module's imports once; the result makes instances without looking anything up."""
+        """Resolve a module's imports once, so that instantiating it needs no lookups."""
         out = ctypes.c_size_t()
         capi.check(capi.linker_instantiate_pre(self.shared, module.address, ctypes.addressof(out)))
         return out.value
 
     def files_base(self) -> int:
-        """A linker with wasmtime's functions on paths, and ours for all other names."""
+        """Return a linker with wasmtime's path functions, and our functions for all other names."""
         with self._lock:
             if not self._files_base:
                 linker = self._linker()
@@ -93,7 +93,7 @@ class Linkage:
             return self._files_base
 
     def router_base(self) -> int:
-        """A linker with wasmtime's functions under WASI's name and ours under `ww`."""
+        """Return a linker with wasmtime's functions under the WASI module name, and ours under `ww`."""
         with self._lock:
             if not self._router_base:
                 linker = self._linker()
@@ -115,9 +115,9 @@ class Linkage:
     def router_modules(
         self, imported: frozenset[str], streams: int, directories: int, limit: int, *, late: bool
     ) -> _RouterModules:
-        """Trampolines and router, compiled once for each combination.
+        """Return the trampolines and router, which are compiled once per combination of arguments.
 
-        The caller gives them back with `leave`.
+        The caller must release them with `leave`.
         """
         key = (imported, streams, directories, limit, late)
         with self._lock:
@@ -132,7 +132,7 @@ class Linkage:
             return found
 
     def leave(self, router: _RouterModules) -> None:
-        """Give back the modules of `router_modules`: their instances are gone, or were never made."""
+        """Release the modules from `router_modules`, once no instance of them remains."""
         with self._lock:
             router.users -= 1
 
@@ -153,9 +153,9 @@ class _RouterModules:
 
 
 class Routing:
-    """The extra instances of one process with directories, made in turn, with the guest between them.
+    """The extra instances of a process with directories, which are created around the guest's own.
 
-    Phases: 0 the trampolines, 1 the guest, 2 the router; then the guest's `_start`.
+    The phases are 0 for the trampolines, 1 for the guest and 2 for the router. The guest's `_start` follows.
     """
 
     __slots__ = (
@@ -180,7 +180,7 @@ class Routing:
             self._names,
             fiber.streams,
             len(fiber.wasi.directories),
-            min(fiber.limits.descriptors, MOST_DESCRIPTORS),
+            min(fiber.limits.descriptors, MAX_DESCRIPTORS),
             late=fiber.deferred_channel is not None,
         )
         self._guest_linker = capi.linker_clone(linkage.files_base())
@@ -191,7 +191,10 @@ class Routing:
         self.listings = Listings()
 
     def begin(self, fiber: Guest, phase: int, guest: int, trap: int, error: int) -> int:
-        """The future of this phase's instance. The handle of the guest's own instance goes to `guest`."""
+        """Start instantiating this phase's module, and return the future.
+
+        The guest's handle goes to `guest`.
+        """
         context = fiber.context
         router = self.router_address
         fiber.for_host = phase == 0  # the trampolines' memory, into which directories are read
@@ -221,21 +224,21 @@ class Routing:
         capi.check(capi.linker_define(linker, context, into, len(into), called, len(called), at))
 
     def listed(self, context: int, cookie: int) -> Listing:
-        """The directory's entries that the trampolines' function `list` has just read."""
+        """Return the directory entries that the trampolines' `list` function has just read."""
         memory = ctypes.addressof(self._listing_memory) + 8
         base, room = capi.memory_data(context, memory), capi.memory_data_size(context, memory) - LISTING_DATA
         used = int.from_bytes(ctypes.string_at(base, 4), "little")
         return Listing(cookie, ctypes.string_at(base + LISTING_DATA, used), complete=used < room)
 
     def close(self) -> None:
-        """Free the process's linkers and give its modules back; only after the store is gone."""
+        """Free the process's linkers and release its modules. The store must already be deleted."""
         capi.linker_delete(self._guest_linker)
         capi.linker_delete(self._router_linker)
         self._linkage.leave(self._modules)
 
 
 def _listed(fiber: Guest, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """`fd_readdir` of a directory that the router has just read."""
+    """Complete `fd_readdir` for a directory that the router has just read."""
     routing: Routing = fiber.keep
     routing.listings.keep(fd, routing.listed(fiber.context, cookie))
     return give_entries(fiber, fd, pointer, length, cookie, used)

@@ -1,27 +1,24 @@
-"""Fibers on the event loop's own thread: the choice of those that run there, and callbacks between slices.
+"""Runs fibers with short time slices on the event loop's own thread.
 
-A runner thread computes in parallel with the loop, but handing a fiber over and back costs two hops between
-threads. A guest that computes little between its calls spends more on the hops than on its work, so it runs
-on the loop's thread.
+A runner thread computes in parallel with the loop, but handing a fiber over and back costs two thread
+switches ("hops"). A guest that computes little between calls would spend more time on hops than on its work.
 
-Rules that hold here:
+Invariants:
 
-1. A first slice runs on the loop's thread if the program's earlier first slices were short
-   (`Program.brief`), and on a runner otherwise. While the loop has other work, only a tiny first slice runs
-   there: a runner can do a longer one meanwhile. A process that was granted directories always runs on a
-   runner: files may take long. Of an interpreter that begins ahead (`host/ahead.py`), the slice after that
-   beginning counts as the first.
-2. A fiber that is woken on the loop's thread goes on there, once `AFFINITY_AFTER` of its slices in a row were
-   short. Slices that are not tiny run there only while nothing else has work: no other guest, and nothing on
-   the loop. A fiber that finds every answer before it has to wait is never woken: it moves to the loop's
-   thread when it looks for an answer (`takes_over`).
-3. For a slice that held the loop for long, the processes of its program first run `DEBT` times as long in
-   short slices on runners, so no guest has more than a tenth of the loop's time by that (test:
-   `test_loop_thread.py`).
-4. On the loop's thread, a guest's writes are processed before the fiber blocks, within its slice, if no other
-   fiber is queued; else right after the slice. So a call and its answer take no turn of the loop. The host's
-   work for that is not charged to the process. After `Thresholds.quantum` all other tasks of the loop have a
-   turn (tests: `test_loop_thread.py`, `test_answers_in_a_slice.py`).
+1. A first slice runs on the loop's thread if the program's earlier first slices were short (`Program.brief`),
+   and otherwise on a runner. While the loop has other work, only a tiny first slice runs there. A process
+   with granted directories always uses a runner, because file I/O can block. For a prestarted interpreter
+   (`host/ahead.py`), the slice after its startup counts as the first.
+2. A fiber that is woken on the loop's thread continues there once `AFFINITY_AFTER` consecutive slices were
+   short. Slices that are not tiny run there only while no other guest and no loop callback has work. A fiber
+   whose responses always arrive before it has to wait is never woken, so it migrates when it polls for a
+   response (`takes_over`).
+3. After a slice has blocked the loop for long, that program's processes must run short slices on runners for
+   `DEBT_FACTOR` times as long. So no guest can take more than a tenth of the loop's time that way.
+4. On the loop's thread, a guest's writes are processed within its slice, before it blocks, unless another
+   fiber is queued; then they are processed right after the slice. So a call and its response need no loop
+   iteration. That host work is not charged to the process. After `Thresholds.quantum`, the loop's other tasks
+   get a turn.
 """
 
 from __future__ import annotations
@@ -49,22 +46,22 @@ if TYPE_CHECKING:
 __all__ = ["AFFINITY_AFTER", "LoopThread"]
 
 AFFINITY_AFTER: Final = 8
-DEBT: Final = 10
-"""The time in short slices on runners that a program owes for holding the loop, as a multiple of that."""
+DEBT_FACTOR: Final = 10
+"""The penalty for blocking the loop: the runner time that a program owes, as a multiple of the blockage."""
 
 
 class LoopThread:
-    """The event loop's thread, as a runner of short slices. Made on that thread.
+    """The event loop's thread as a runner of short slices. Must be created on that thread.
 
     Args:
-        loop: the event loop.
-        thresholds: the limits on the length of slices here.
-        lock: the scheduler's, which guards the states of fibers.
-        polling: for each thread, whether it polls a fiber; the last entry is this thread's.
-        clock: the engine's clock.
-        signal_mask: held while a fiber runs here.
-        run: gives a fiber, whose state is `running`, one turn on this thread.
-        runners_have_work: whether some runner has something to do.
+        loop: The event loop.
+        thresholds: The limits on the length of slices on this thread.
+        lock: The scheduler's lock, which guards the states of fibers.
+        polling: Whether each thread is polling a fiber. The last entry is this thread's.
+        clock: The engine's clock.
+        signal_mask: Held while a fiber runs here.
+        run: Runs one turn of a fiber, whose state is `running`, on this thread.
+        runners_have_work: Returns whether any runner has work.
     """
 
     def __init__(
@@ -86,17 +83,17 @@ class LoopThread:
         self._signal_mask = signal_mask
         self._run_fiber = run
         self._gil_yield = GilYield(loop, runners_have_work, seconds=thresholds.gil_yield / 1e9)
-        self._callbacks = TurnCallbacks(loop, "a callback of a guest has failed")
+        self._callbacks = TurnCallbacks(loop, "a guest's callback failed")
         self._pending = self._callbacks.pending
         self._ident = get_ident()
         self._ready: deque[Fiber] = deque()
         self._running = False  # this thread is in `_run`
-        self._processing = False  # … and in `run_callbacks`
-        self._begun = 0
+        self._processing = False  # this thread is in `run_callbacks`
+        self._quantum_start = 0
 
     # --- which fibers run here ---
     def take(self, fiber: Fiber) -> bool:
-        """Queue a woken fiber here, if this thread calls and rule 2 allows that; with the lock held."""
+        """Queue a woken fiber here if called on this thread and invariant 2 allows it. Requires the lock."""
         if get_ident() != self._ident or not self._permits(fiber, polling=0):
             return False
         fiber.state = "ready"
@@ -106,7 +103,7 @@ class LoopThread:
         return True
 
     def takes_over(self, fiber: Fiber) -> bool:
-        """Whether a fiber that looks for an answer is to wait until its callbacks have run, and goes on here.
+        """Return whether a fiber polling for a response should wait for its callbacks, and continue here.
 
         Called by the thread that polls the fiber.
         """
@@ -117,45 +114,45 @@ class LoopThread:
         return fiber.moving_to_loop
 
     def _permits(self, fiber: Fiber, polling: int) -> bool:
-        """Whether a fiber may run here (rule 2), where so many threads are polling anyway."""
+        """Return whether a fiber may run here (invariant 2), not counting `polling` busy threads."""
         if fiber.short_slices < AFFINITY_AFTER or fiber.program.debt > 0 or fiber.has_files:
             return False
         if fiber.ns_per_answer <= self.thresholds.tiny:
             return True
         others = self._ready or self._polling.count(True) > polling
-        # a callback that this fiber sent from a runner has woken the loop, and is no work of others
+        # A callback that this fiber itself sent from a runner does not count as other work.
         return not (others or self._other_callbacks() > fiber.called_from_runner)
 
     def begins(self, fiber: Fiber) -> bool:
-        """Whether a new process is to run here at once (rule 1). Called on this thread."""
+        """Return whether a new process should run here immediately (invariant 1). Call on this thread."""
         program = fiber.program
         if not program.brief or fiber.suspended or fiber.has_files:
             return False
-        # such a program's `brief` was measured after its beginning, which would hold the loop here
+        # For such a program, `brief` excludes the startup, which would block the loop here.
         if program.reads_first and not fiber.store:
             return False
         return program.first_ns <= self.thresholds.tiny or not self._other_callbacks()
 
     def _other_callbacks(self) -> int:
-        """The number of callbacks that wait on the loop for others, as far as the loop shows them."""
+        """Return the number of unrelated callbacks queued on the loop, as far as the loop exposes them."""
         return self._callbacks.others(besides=self._gil_yield.handle)
 
     def account(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
-        """Learn from a slice whether the next ones may run here.
+        """Record a slice's duration, which decides whether later slices may run here.
 
         Args:
-            fiber: the fiber that had the slice.
-            spent: nanoseconds of processor time that the fiber used.
-            here: whether the slice ran on this thread.
-            first: whether the slice was the fiber's first.
-            preempted: whether the slice ended because its time was up.
+            fiber: The fiber that ran.
+            spent: The CPU time that it used, in nanoseconds.
+            here: Whether the slice ran on this thread.
+            first: Whether the slice was the fiber's first.
+            preempted: Whether the slice ended because its time was up.
 
         Returns:
-            The number of the host's answers that the fiber took in the slice.
+            The number of host responses that the fiber consumed in the slice.
         """
         thresholds, program = self.thresholds, fiber.program
         answers = fiber.take_answers()
-        # a fiber that finds its answers without waiting has long slices: the time for each answer counts
+        # A fiber that never has to wait for responses has long slices, so measure the time per response.
         fiber.ns_per_answer = spent // max(1, answers)
         if fiber.ns_per_answer <= thresholds.short:
             fiber.short_slices += 1
@@ -166,19 +163,19 @@ class LoopThread:
         if first:
             program.first_ns = fiber.cpu_ns
             program.observe_first_slice(brief=fiber.cpu_ns <= thresholds.first, spent=preempted)
-        elif here and spent > thresholds.long:  # without a debt, its next slices could hold the loop as well
-            program.debt += spent * DEBT
+        elif here and spent > thresholds.long:  # without a penalty, it could keep blocking the loop
+            program.debt += spent * DEBT_FACTOR
         return answers
 
     def runner_has_work(self) -> None:
-        """A fiber was queued for the runners; if by this thread, let them take Python's lock."""
+        """Note that a fiber was queued for the runners. If this thread queued it, let them get the GIL."""
         if get_ident() == self._ident:
             self._gil_yield.begin()
 
     # --- running them ---
     def _run(self) -> None:
-        """Run queued fibers, for a quantum at most; the rest wait for the loop's next turn."""
-        self._begun = begun = now = time.monotonic_ns()
+        """Run queued fibers for at most one quantum. The rest wait for the next loop iteration."""
+        self._quantum_start = begun = now = time.monotonic_ns()
         self._running = True
         quantum = self.thresholds.quantum
         try:
@@ -188,33 +185,33 @@ class LoopThread:
                 while self._pending and now - begun < quantum:
                     self._callbacks.call(self._pending.popleft())
                     now = time.monotonic_ns()
-        finally:  # a signal's handler may have raised: without this, the queued fibers would wait for ever
+        finally:  # if a signal handler raises, the queued fibers must still be rescheduled
             self._running = False
             self._callbacks.hand_back()
             if self._ready:
                 self._loop.call_soon(self._run)
 
     def _run_one(self) -> None:
-        # a signal handler that raised in a slice would end the program, or leave the fiber running for ever
+        # A signal handler that raised during a slice would crash the program, or leave the fiber `running`.
         with self._signal_mask:
             self._signal_mask.renew()
             with self._lock:
                 fiber = self._ready.popleft()
-                if fiber.state != "ready":  # taken by a runner, to be ended
+                if fiber.state != "ready":  # a runner has taken it in order to end it
                     return
                 fiber.state = "running"
             self._run_fiber(fiber)
 
     # --- callbacks ---
     def call(self, fiber: Fiber, callback: Callable[[], object]) -> None:
-        """Have `callback` called on the loop for a fiber, by the thread that polls the fiber (rule 4)."""
+        """Schedule a fiber's `callback` on the loop. Called by the thread that polls it (invariant 4)."""
         fiber.called_from_runner = get_ident() != self._ident
         self.call_soon(callback)
 
     def call_soon(self, callback: Callable[[], object]) -> None:
-        """Have `callback` called on the loop, from any thread; during a slice here, right after the slice."""
+        """Schedule `callback` on the loop from any thread. During a slice here, it runs right afterwards."""
         if get_ident() != self._ident:
-            with contextlib.suppress(RuntimeError):  # the loop is closed, and nothing runs there any more
+            with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(callback)
         elif self._running:
             self._pending.append(callback)
@@ -222,9 +219,9 @@ class LoopThread:
             self._loop.call_soon(callback)
 
     def run_callbacks(self, fiber: Fiber) -> bool:
-        """Run the queued callbacks of a fiber on this thread before the fiber blocks; whether any was run.
+        """Run a fiber's queued callbacks on this thread before it blocks. Return True if any ran.
 
-        Not if another fiber is ready to run (rule 4): then the callbacks run after the slice.
+        If another fiber is ready, they run after the slice instead (invariant 4).
         """
         if (
             not self._pending
@@ -233,7 +230,7 @@ class LoopThread:
             or self._ready
             or self._processing
             or self._other_callbacks()
-            or time.monotonic_ns() - self._begun > self.thresholds.quantum
+            or time.monotonic_ns() - self._quantum_start > self.thresholds.quantum
         ):
             return False
         self._processing = True
@@ -241,12 +238,12 @@ class LoopThread:
         try:
             for _ in range(len(self._pending)):
                 self._callbacks.call(self._pending.popleft())
-        except BaseException as error:  # noqa: BLE001 - it is for the loop, and no fault of the fiber's
+        except BaseException as error:  # noqa: BLE001 - raise it on the loop: it is not the fiber's fault
             self._loop.call_soon(_raise, error)
         finally:
             self._processing = False
-        # a callback may have spawned a process, whose first slice ran here and took these notes away: without
-        # them, the next host call of this fiber finds no process, and no tick ends this slice
+        # A callback may have spawned a process whose first slice ran here and cleared this state. Without
+        # restoring it, this fiber's next host call would find no process, and no tick would end this slice.
         CURRENT[self._ident] = fiber
         self._polling[-1] = True
         if self._clock.resting:

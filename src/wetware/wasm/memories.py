@@ -1,19 +1,19 @@
-"""The linear memories of guests: the host makes them, and answers each `memory.grow`.
+"""Allocates the linear memories of guests, and handles each `memory.grow`.
 
-The engine asks for a memory through its memory creator, and again whenever one is to grow. A growth that is
-refused gives the program -1, as the specification has it, and is noted, so that an end which follows from it
-is told as the limit that it was (`Program.final`).
+The engine calls its memory creator for each new memory and each growth. A refused growth returns -1 to the
+program, as the specification requires. The refusal is recorded, so that a resulting exit is reported as the
+memory limit (`Program.final`).
 
-Rules that hold here:
+Invariants:
 
-1. Code without bounds checks (`engine.py`, `COMMAND` and `WORKER`) relies on pages that nobody may access:
-   behind each memory lies all that the engine asks for, the reservation and the guard. With a page less, a
-   program would read its host's memory (test: `test_memories.py`).
-2. The engine asks on whichever thread polls a fiber; the memory is that fiber's (`CURRENT`), which counts it
-   (`Fiber.take_memory`). Memories of the host's own, in the same store, are not counted.
-3. No exception may leave a callback of the engine: a failure becomes a refusal.
-4. A memory is used again by a later process, which finds zeros (test: as above). Mapping it anew, with a
-   fault for each page that is touched, takes a tenth to the half of a short process's time.
+1. Code without bounds checks (`COMMAND` and `WORKER` in `engine.py`) relies on inaccessible pages: each
+   memory is followed by the full reservation and guard that the engine requests. With one page less, a
+   program could read its host's memory.
+2. The engine calls on whichever thread polls a fiber. The memory is charged to that fiber (`CURRENT`,
+   `Fiber.take_memory`). The host's own memories in the same store are not counted.
+3. No exception may escape an engine callback: a failure becomes a refusal.
+4. Memories are zeroed and reused by later processes. A new mapping, with a fault for every page touched,
+   would take 10 to 50 % of a short process's run time.
 """
 
 from __future__ import annotations
@@ -46,15 +46,15 @@ __all__ = [
     "unmap",
 ]
 
-KEPT: Final = 16
-"""Memories that wait for the next processes."""
-SMALL: Final = 64 << 10
-"""Bytes up to which clearing all of a memory is faster than finding its written pages."""
-ROOM: Final = 16 << 20
-"""Bytes of addresses behind a memory for growth in place; once it has moved, at least half its size."""
+MAX_POOLED_MEMORIES: Final = 16
+"""The maximum number of memories pooled for reuse."""
+FULL_CLEAR_BYTES: Final = 64 << 10
+"""The size up to which zeroing a whole memory is faster than finding its dirty pages."""
+HEADROOM_BYTES: Final = 16 << 20
+"""The address space reserved after a memory for growth in place; after a move, at least half its size."""
 
-_RESERVATIONS: Final = 1 << 46
-"""Bytes of 16,000 such memories."""
+_PROBE_BYTES: Final = 1 << 46
+"""The address space for 16,000 memories with full reservations."""
 
 _MINIMUM, _RESERVED, _GUARD = 8, 24, 32
 """Offsets of the sizes in a request of the engine (`wasmtime_memory_request_t`)."""
@@ -74,13 +74,13 @@ _mprotect.argtypes = (_size, _size, ctypes.c_int)
 
 READ_WRITE: Final = mmap.PROT_READ | mmap.PROT_WRITE
 ANONYMOUS: Final = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | getattr(mmap, "MAP_NORESERVE", 0x4000)
-NOBODY: Final = 0  # PROT_NONE
-_MOVE: Final = 3
+PROT_NONE: Final = 0  # PROT_NONE
+_MREMAP_FLAGS: Final = 3
 """MREMAP_MAYMOVE and MREMAP_FIXED."""
 
 
 class OutOfAddressesError(OSError):
-    """The system refuses to map more pages."""
+    """The kernel refused to map more pages."""
 
 
 def _failed() -> OutOfAddressesError:
@@ -88,7 +88,7 @@ def _failed() -> OutOfAddressesError:
 
 
 def map_pages(at: int, size: int, protection: int, flags: int, file: int = -1, offset: int = 0) -> int:
-    """The address of new pages. Raises `OutOfAddressesError`, as `protect` does."""
+    """Map pages and return their address. Raises `OutOfAddressesError`."""
     found: int = _mmap(at, size, protection, flags, file, offset)
     if found == _size(-1).value:
         raise _failed()
@@ -96,46 +96,46 @@ def map_pages(at: int, size: int, protection: int, flags: int, file: int = -1, o
 
 
 def protect(address: int, size: int, protection: int) -> None:
-    """Change the access rights of pages."""
+    """Change the protection of pages. Raises `OutOfAddressesError`."""
     if _mprotect(address, size, protection):
         raise _failed()
 
 
 def refusal(why: str) -> int:
-    """An error for the engine."""
+    """Create a wasmtime error to return from a callback."""
     text = ctypes.create_string_buffer(why.encode(errors="replace"))
     return capi.error_new(ctypes.addressof(text))
 
 
 def has_addresses() -> bool:
-    """Whether there are addresses for thousands of memories with the reservations that the engine asks for.
+    """Return whether the address space fits thousands of memories with wasmtime's default reservation.
 
-    `ulimit -v` takes them away, and some kernels for aarch64 have none beyond 512 GiB.
+    It may not under `ulimit -v`, or on aarch64 kernels that are limited to 512 GiB.
     """
     try:
-        unmap(map_pages(0, _RESERVATIONS, NOBODY, ANONYMOUS), _RESERVATIONS)
+        unmap(map_pages(0, _PROBE_BYTES, PROT_NONE, ANONYMOUS), _PROBE_BYTES)
     except OSError:
         return False
     return True
 
 
-def _whole(size: int) -> int:
+def _round_to_pages(size: int) -> int:
     return -(-size // PAGE) * PAGE
 
 
 class Memory:
-    """One linear memory, which begins with zeros.
+    """One zero-initialized linear memory.
 
     Args:
-        size: the first size, in bytes.
-        reserved: bytes of addresses that the engine asks for.
-        guard: bytes of inaccessible pages that the engine asks for behind the reserved ones.
+        size: The initial size in bytes.
+        reserved: The address space that the engine requests, in bytes.
+        guard: The size of the inaccessible region that the engine requests after the reservation.
 
     Attributes:
-        address: the address of the first byte; a memory that outgrows its room moves.
-        room: bytes that the memory can grow to without moving.
-        first_size: the size at the start.
-        owner: the fiber that counts the memory; None for the host's own.
+        address: The address of the first byte. It changes if the memory outgrows `room`.
+        room: The size to which the memory can grow without moving.
+        first_size: The initial size.
+        owner: The fiber that the memory is charged to; None for the host's own.
     """
 
     __slots__ = ("_accessible", "_guard", "_reserved", "address", "first_size", "owner", "room", "size")
@@ -143,12 +143,13 @@ class Memory:
     def __init__(self, size: int, reserved: int, guard: int) -> None:
         self.owner: Guest | None = None
         self._reserved = reserved
-        self._guard = max(_whole(guard), PAGE)
+        self._guard = max(_round_to_pages(guard), PAGE)
         self.size = self.first_size = size
-        self._accessible = _whole(size)
-        self.room = max(reserved, _whole(size) + ROOM)
-        # all of it inaccessible at first: a program without bounds checks would read the host's memory there
-        self.address = map_pages(0, self.room + self._guard, NOBODY, ANONYMOUS)
+        self._accessible = _round_to_pages(size)
+        self.room = max(reserved, _round_to_pages(size) + HEADROOM_BYTES)
+        # Reserve the whole range as inaccessible, or code without bounds checks could reach host memory
+        # there.
+        self.address = map_pages(0, self.room + self._guard, PROT_NONE, ANONYMOUS)
         if size:
             try:
                 protect(self.address, self._accessible, READ_WRITE)
@@ -157,23 +158,23 @@ class Memory:
                 raise
 
     def grow(self, size: int) -> None:
-        """Make the memory larger. Where this raises `OSError`, the memory stays as it was."""
+        """Grow the memory. If this raises `OSError`, the memory is unchanged."""
         if size > self.room:
             self._move(size)
-        begin, end = self._accessible, _whole(size)
+        begin, end = self._accessible, _round_to_pages(size)
         if end > begin:
             protect(self.address + begin, end - begin, READ_WRITE)
             self._accessible = end
         self.size = size
 
     def _move(self, size: int) -> None:
-        """Move the memory to addresses with more room; the system moves its pages, and copies none."""
-        if size > 1 << 46:  # more addresses than there are
+        """Move the memory to a larger address range. The kernel remaps its pages without copying."""
+        if size > 1 << 46:  # larger than the address space
             raise OutOfAddressesError(errno.ENOMEM, os.strerror(errno.ENOMEM))
-        room = max(self._reserved, _whole(size) + max(ROOM, size // 2))
-        address = map_pages(0, room + self._guard, NOBODY, ANONYMOUS)
+        room = max(self._reserved, _round_to_pages(size) + max(HEADROOM_BYTES, size // 2))
+        address = map_pages(0, room + self._guard, PROT_NONE, ANONYMOUS)
         used = self._accessible
-        if used and _mremap(self.address, used, used, _MOVE, address) != address:
+        if used and _mremap(self.address, used, used, _MREMAP_FLAGS, address) != address:
             error = _failed()
             unmap(address, room + self._guard)
             raise error
@@ -181,21 +182,22 @@ class Memory:
         self.address, self.room = address, room
 
     def reset(self, pages: WrittenPages) -> bool:
-        """Make the memory all zeros, as at first; False where a new one is better. Raises `OSError`."""
-        first, end = _whole(self.first_size), self._accessible
+        """Zero the memory and restore its size. Return False if it should be discarded. Raises `OSError`."""
+        first, end = _round_to_pages(self.first_size), self._accessible
         if end > first and self._reserved:
-            # code without bounds checks could access these pages beyond its size; other code stays within it
+            # Code without bounds checks could access these pages beyond the memory's size, so protect them
+            # again.
             grown = self.address + first, end - first
             if _madvise(*grown, mmap.MADV_DONTNEED):
                 return False
-            protect(*grown, NOBODY)
+            protect(*grown, PROT_NONE)
             self._accessible = end = first
         self.size = self.first_size
-        if end <= SMALL:
+        if end <= FULL_CLEAR_BYTES:
             ctypes.memset(self.address, 0, end)
             return True
         found = pages.find(self.address, self.address + end)
-        # a search that ended early has not seen all written pages: the next process would read the others
+        # An incomplete scan has missed dirty pages, which the next process could read.
         if found is None or found[1] < self.address + end:
             return False
         for begin, after in regions(found[0]):
@@ -203,19 +205,19 @@ class Memory:
         return True
 
     def unmap(self) -> None:
-        """Give the memory's addresses back to the system."""
+        """Release the memory's address range."""
         unmap(self.address, self.room + self._guard)
 
 
 class Memories:
-    """The maker of an engine's memories, which outlives the engine."""
+    """An engine's memory allocator, which must outlive the engine."""
 
     def __init__(self) -> None:
         self._made: dict[int, Any] = {}
         self._lock = threading.Lock()
-        self._zeros: dict[int, list[Memory]] = {}  # by their size
+        self._pool: dict[int, list[Memory]] = {}  # zeroed memories, by size
         self._numbers = itertools.count(1)
-        # kept for as long as this object lives: the engine would call freed code
+        # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
             capi.NEW_MEMORY(self._new),
             capi.GET_MEMORY(self._get),
@@ -228,42 +230,42 @@ class Memories:
         self.address = ctypes.addressof(self._creator)
 
     def make(self, _fiber: Any, size: int, reserved: int, guard: int) -> Any:
-        """A memory, for a fiber or for the host itself. Raises `OSError`."""
+        """Allocate a memory for a fiber, or for the host itself. Raises `OSError`."""
         with self._lock:
-            if waiting := self._zeros.get(size):
+            if waiting := self._pool.get(size):
                 memory = waiting.pop()
-                if not waiting:  # `give_back` takes a memory from the oldest list, which must not be empty
-                    del self._zeros[size]
+                if not waiting:  # `give_back` evicts from the oldest list, which must not be empty
+                    del self._pool[size]
                 return memory
         return Memory(size, reserved, guard)
 
     def give_back(self, memory: Any) -> None:
-        """Take a memory back whose store is gone: for another process, or to be unmapped."""
+        """Take back a memory whose store is deleted, and pool or unmap it."""
         try:
             kept = memory.reset(WRITTEN)
         except OSError:
             kept = False
         dropped = [] if kept else [memory]
         if kept:
-            # a memory that two threads take would be two processes' memory: hence the lock
+            # Without the lock, two threads could take the same memory for different processes.
             with self._lock:
-                waiting = self._zeros.setdefault(memory.first_size, [])
+                waiting = self._pool.setdefault(memory.first_size, [])
                 waiting.append(memory)
-                if sum(map(len, self._zeros.values())) > KEPT:  # one of the oldest size goes
-                    size = next(iter(self._zeros))
-                    dropped.append(self._zeros[size].pop())
-                    if not self._zeros[size]:
-                        del self._zeros[size]
+                if sum(map(len, self._pool.values())) > MAX_POOLED_MEMORIES:  # evict one of the oldest size
+                    size = next(iter(self._pool))
+                    dropped.append(self._pool[size].pop())
+                    if not self._pool[size]:
+                        del self._pool[size]
         for each in dropped:
             each.unmap()
 
     def tidy(self) -> None:
-        """Reset the memories of ended processes, where `give_back` has put that off (`ImageMemories`)."""
+        """Reset the memories whose reset `give_back` has deferred. Only `ImageMemories` defers it."""
 
     def rest(self) -> None:
-        """Free the memories that wait for the next processes."""
+        """Free the pooled memories."""
         with self._lock:
-            waiting, self._zeros = self._zeros, {}
+            waiting, self._pool = self._pool, {}
         for memories in waiting.values():
             for memory in memories:
                 memory.unmap()
@@ -271,7 +273,7 @@ class Memories:
     def __del__(self) -> None:
         Memories.rest(self)
 
-    # --- callbacks of the engine ---
+    # --- engine callbacks ---
     def _new(self, _environment: int, request: int, out: int) -> int:
         try:
             size = _size.from_address(request + _MINIMUM).value
@@ -282,13 +284,13 @@ class Memories:
             memory = self.make(owner, size, reserved, guard)
             if owner is not None and not owner.take_memory(memory.size):
                 self.give_back(memory)
-                return refusal("the host gives no memory: its limit is reached")
+                return refusal("cannot allocate memory: the memory limit is reached")
             memory.owner = owner
             number = next(self._numbers)
             self._made[number] = memory
             ctypes.memmove(out, struct.pack("Q", number) + self._functions, 32)
-        except BaseException as error:  # noqa: BLE001 - rule 3
-            return refusal(f"the host gives no memory: {error}")
+        except BaseException as error:  # noqa: BLE001 - invariant 3
+            return refusal(f"cannot allocate memory: {error}")
         return 0
 
     def _get(self, number: int, size: int, room: int) -> int:
@@ -304,7 +306,7 @@ class Memories:
             owner, more = memory.owner, size - memory.size
             counted = owner is not None and not owner.for_host
             if counted and not owner.take_memory(more):
-                return refusal("the host gives no memory: its limit is reached")
+                return refusal("cannot allocate memory: the memory limit is reached")
             try:
                 memory.grow(size)
             except OSError:
@@ -312,8 +314,8 @@ class Memories:
                     owner.take_memory(-more)
                     owner.refused_memory = True
                 raise
-        except BaseException as error:  # noqa: BLE001 - rule 3
-            return refusal(f"the host gives no memory: {error}")
+        except BaseException as error:  # noqa: BLE001 - invariant 3
+            return refusal(f"cannot allocate memory: {error}")
         return 0
 
     def _end(self, number: int) -> None:

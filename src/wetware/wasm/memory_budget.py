@@ -1,21 +1,19 @@
-"""The division of a process's memory limit between its memories and its tables.
+"""Divides a process's memory limit between its memories and its tables.
 
-The host counts memories as they grow (`memories.py`). Tables are bounded by the engine's store limiter: one
-number of elements for each of them. So the largest such number is derived from the module's declarations, and
-the bytes that all tables can come to with it are put aside.
+The host counts memories as they grow (`memories.py`). Tables are bounded by wasmtime's store limiter, which
+applies one element cap to each of them. So the largest safe cap is derived from the module's declarations,
+and the bytes that all tables could reach under it are set aside.
 
-Rules that hold here:
+Invariants:
 
-1. Whatever the module does, the sum of its memories' bytes and its tables' bytes never exceeds the limit
-   (property test: `test_memory_budget.py`).
-2. The minimum that the module declares is always possible, or the answer is an error.
-3. Tables first get their declared minimum; to grow, they get at most a sixteenth of the limit, so that
-   memories have the rest.
-4. An element of a table counts 8 bytes: a pointer, as the engine keeps function references. (Other
-   references take no more.)
+1. Whatever the module does, its memories and tables together never exceed the limit.
+2. Either the module's declared minimum fits, or an error is raised.
+3. Tables get their declared minimum, and may grow to at most a sixteenth of the limit. Memories get the rest.
+4. A table element counts as 8 bytes, the size of a function reference in the engine. No other reference is
+   larger.
 
-Not counted, because the engine bounds it elsewhere or not at all: the stacks, globals, and the heap of
-garbage-collected objects. An engine with garbage collection switched on must bound that heap by itself.
+Stacks, globals and the heap of garbage-collected objects are not counted: the engine bounds them elsewhere or
+not at all. An engine with garbage collection enabled must bound that heap itself.
 """
 
 from __future__ import annotations
@@ -34,22 +32,22 @@ if TYPE_CHECKING:
 __all__ = ["ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "memory_budget"]
 
 ELEMENT_BYTES = 8
-_TABLES_SHARE = 16
+_TABLES_DIVISOR = 16
 
 
 class MemoryLimitError(LimitError):
-    """The minimum that the module declares is over the memory limit."""
+    """The module's declared minimum exceeds the memory limit."""
 
 
 @record(frozen=True, slots=True)
 class MemoryBudget:
-    """The shares of a limit.
+    """The division of a memory limit.
 
     Attributes:
-        memory_bytes: the cap of all memories together, in bytes.
-        table_elements: the engine's cap of each table.
-        memory_at_first: bytes of all memories at the start.
-        tables_at_most: bytes that all tables can come to.
+        memory_bytes: The cap on all memories together, in bytes.
+        table_elements: The cap on the elements of each table.
+        memory_at_first: The initial size of all memories, in bytes.
+        tables_at_most: The maximum size that all tables can reach, in bytes.
     """
 
     memory_bytes: int
@@ -59,39 +57,39 @@ class MemoryBudget:
 
 
 def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], limit: int) -> MemoryBudget:
-    """The budget of a process of `limit` bytes.
+    """Compute the budget for a process with a memory limit of `limit` bytes.
 
     Raises:
-        MemoryLimitError: not even the declared minimum fits.
+        MemoryLimitError: The declared minimum does not fit.
     """
 
     def table_total(cap: int) -> int:
         return sum(max(t.minimum, min(t.maximum_elements, cap)) for t in tables) * ELEMENT_BYTES
 
-    # A cap below a declared minimum would refuse the module at its start, so the least cap is the greatest
-    # minimum; the size that the other tables could grow to under that cap is needed, too.
-    least = max((t.minimum for t in tables), default=0)
+    # A cap below any declared minimum would make instantiation fail, so the smallest cap is the largest
+    # minimum. The other tables could grow to that cap too, so that much must fit.
+    low = max((t.minimum for t in tables), default=0)
     at_first = sum(memory.minimum_bytes for memory in memories)
-    if at_first + table_total(least) > limit:
-        raise _too_much(at_first + table_total(least), limit)
-    most = max((t.maximum_elements for t in tables), default=0)
-    for_tables = max(table_total(least), min(limit // _TABLES_SHARE, limit - at_first))
-    cap = _fill(table_total, least, most, for_tables)
+    if at_first + table_total(low) > limit:
+        raise _limit_error(at_first + table_total(low), limit)
+    high = max((t.maximum_elements for t in tables), default=0)
+    for_tables = max(table_total(low), min(limit // _TABLES_DIVISOR, limit - at_first))
+    cap = _largest_cap(table_total, low, high, for_tables)
     return MemoryBudget(limit - table_total(cap), cap, at_first, table_total(cap))
 
 
-def _fill(total: Callable[[int], int], least: int, most: int, allowed: int) -> int:
-    """The greatest cap from `least` to `most` whose total is allowed, as that of `least` is known to be."""
-    while least < most:
-        middle = (least + most + 1) // 2
+def _largest_cap(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:
+    """Binary-search the largest cap in `low..high` whose total is allowed. `low` must be allowed."""
+    while low < high:
+        middle = (low + high + 1) // 2
         if total(middle) <= allowed:
-            least = middle
+            low = middle
         else:
-            most = middle - 1
-    return least
+            high = middle - 1
+    return low
 
 
-def _too_much(needed: int, limit: int) -> MemoryLimitError:
+def _limit_error(needed: int, limit: int) -> MemoryLimitError:
     return MemoryLimitError(
         f"the program needs {format_size(needed)} of memory to start and is allowed {format_size(limit)}; "
         "raise its memory limit",

@@ -1,14 +1,13 @@
-"""The content that memories begin with: the pages of a file, with pages of other files laid over them.
+"""Memory images: the initial content of a linear memory, as a base file with overlays from other files.
 
-An image is made of a file, or of a memory (`after`): then it shares all that has not changed with the image
-that it follows, and the changed pages are written to a file in memory. Processes map both, and copy a page
-when they write to it.
+An image is created from a file, or from a memory (`after`). In the second case it shares the unchanged pages
+with the previous image, and the changed pages go to an in-memory file. Processes map both copy-on-write.
 
-Rules that hold here:
+Invariants:
 
-1. An image never changes. Its pages last as long as the image, whatever becomes of the files' names.
-2. Each mapped run of pages takes memory maps of every process, and the system limits these. So at most
-   `MAPPED` runs are mapped, the largest ones; the others are copied.
+1. An image is immutable. Its pages last as long as the image does, even if its files are renamed or deleted.
+2. Each mapped run of pages costs every process memory maps, which the kernel limits. So only the
+   `MAX_MAPPED_RUNS` largest runs are mapped, and the others are copied.
 """
 
 from __future__ import annotations
@@ -26,24 +25,24 @@ from wetware.wasm.written_pages import PAGE, HeldFile
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
 
-__all__ = ["MAPPED", "MemoryImage", "Part", "Run", "differences", "joined", "laid_over"]
+__all__ = ["MAX_MAPPED_RUNS", "MemoryImage", "Part", "Run", "differences", "joined", "laid_over"]
 
-MAPPED: Final = 8
-FILES: Final = 32
-"""The most files whose pages lie over the first one."""
-LARGE: Final = 64 * PAGE
-"""Bytes of a run of pages from which on mapping it takes less time than copying it."""
-NEAR: Final = 4 * PAGE
-"""Changed pages that are no further apart than this are one run."""
-_AT_ONCE: Final = 1024
-"""The most buffers that the system writes at once."""
+MAX_MAPPED_RUNS: Final = 8
+MAX_OVERLAY_FILES: Final = 32
+"""The maximum number of overlay files."""
+MIN_MAPPED_BYTES: Final = 64 * PAGE
+"""The run size from which mapping is faster than copying."""
+MAX_GAP_BYTES: Final = 4 * PAGE
+"""Changed pages that are at most this far apart are merged into one run."""
+_IOV_MAX: Final = 1024
+"""The maximum number of buffers in one `pwritev` call."""
 
-_FIXED: Final = 0x10
-_HUGE: Final = 2 << 20
-_ASIDE: Final = 64 << 10
+_MAP_FIXED: Final = 0x10
+_HUGE_PAGE_BYTES: Final = 2 << 20
+_MISALIGNMENT_BYTES: Final = 64 << 10
 
-_TOGETHER: Final = 8 * PAGE
-"""Bytes that are compared at once at first."""
+_BLOCK_BYTES: Final = 8 * PAGE
+"""The block size for the first, coarse comparison."""
 
 _size = ctypes.c_size_t
 _libc: Final = ctypes.PyDLL(None)
@@ -54,13 +53,13 @@ _memcmp.argtypes = (_size, _size, _size)
 
 
 class Run(NamedTuple):
-    """Pages that follow each other in a memory, and in a file.
+    """A range of pages that is contiguous both in a memory and in a file.
 
     Attributes:
-        begin: the offset of the first byte in the memory.
-        size: the number of bytes.
-        file: the file that has them.
-        offset: the offset of the first byte in the file.
+        begin: The offset of the first byte in the memory.
+        size: The number of bytes.
+        file: The file that holds them.
+        offset: The offset of the first byte in the file.
     """
 
     begin: int
@@ -70,21 +69,21 @@ class Run(NamedTuple):
 
     @property
     def end(self) -> int:
-        """The offset behind the last byte in the memory."""
+        """The memory offset after the last byte."""
         return self.begin + self.size
 
     def part(self, begin: int, end: int) -> Run:
-        """The part between two offsets of the memory."""
+        """Return the part of this run between two memory offsets."""
         return Run(begin, end - begin, self.file, self.offset + begin - self.begin)
 
 
 class Part(NamedTuple):
-    """Pages that follow each other in a memory, with the place in this program where their content is now.
+    """A contiguous range of a memory's pages, with the host address of their current content.
 
     Attributes:
-        begin: the offset of the first byte in the memory.
-        size: the number of bytes.
-        address: the address of the content.
+        begin: The offset of the first byte in the memory.
+        size: The number of bytes.
+        address: The address of the content.
     """
 
     begin: int
@@ -93,7 +92,7 @@ class Part(NamedTuple):
 
 
 def laid_over(below: Iterable[Run], above: list[Run]) -> list[Run]:
-    """The runs that are seen where some lie over others; both in the order of the memory."""
+    """Return the runs that are visible when `above` overlays `below`. Both must be sorted by offset."""
     seen = list(above)
     first = 0
     for run in below:
@@ -112,33 +111,33 @@ def laid_over(below: Iterable[Run], above: list[Run]) -> list[Run]:
 
 
 def reserve(size: int) -> int:
-    """Reserve addresses for a mapped file, placed so that no huge page fits.
+    """Reserve address space for a file mapping, misaligned so that the kernel cannot use huge pages.
 
-    With huge pages, a process would hold 2 MiB around each byte that it has read, and the system would look
-    through all of that for written pages.
+    With huge pages, a process would keep 2 MiB resident around each byte that it reads, and the scan for
+    dirty pages would have to cover all of it.
     """
-    start = map_pages(0, size + _HUGE, 0, ANONYMOUS)
-    address = start + (_ASIDE - start) % _HUGE
-    for begin, end in ((start, address), (address + size, start + size + _HUGE)):
+    start = map_pages(0, size + _HUGE_PAGE_BYTES, 0, ANONYMOUS)
+    address = start + (_MISALIGNMENT_BYTES - start) % _HUGE_PAGE_BYTES
+    for begin, end in ((start, address), (address + size, start + size + _HUGE_PAGE_BYTES)):
         if begin < end:
             unmap(begin, end - begin)
     return address
 
 
 class MemoryImage:
-    """The content that memories begin with.
+    """The initial content of linear memories.
 
     Args:
-        path: the file with the content; zeros follow where `runs` lie behind its end.
-        runs: the pages that lie over it, in the order of the memory.
-        size: the size in bytes; by default, that of the file.
+        path: The base file. If `runs` extend past its end, the gaps are zeros.
+        runs: The overlay pages, sorted by offset.
+        size: The size in bytes; by default the file's.
 
     Attributes:
-        size: the size in bytes.
-        address: the address at which the content can be read.
-        file: the file below all runs.
-        runs: the pages that lie over the file's.
-        maps: the memory maps that a process takes for it.
+        size: The size in bytes.
+        address: The address at which the content can be read.
+        file: The base file.
+        runs: The overlay pages.
+        maps: The number of memory maps that a process needs for the image.
     """
 
     def __init__(
@@ -148,60 +147,62 @@ class MemoryImage:
         self._base = os.fstat(self.file.descriptor).st_size
         self.size = max(size, self._base)
         self.runs = runs or []
-        largest = sorted((run for run in self.runs if run.size >= LARGE), key=lambda run: -run.size)
-        self._mapped = largest[:MAPPED]
+        largest = sorted(
+            (run for run in self.runs if run.size >= MIN_MAPPED_BYTES), key=lambda run: -run.size
+        )
+        self._mapped = largest[:MAX_MAPPED_RUNS]
         mapped = {run.begin for run in self._mapped}
         self._copied = [run for run in self.runs if run.begin not in mapped]
         self.maps = 1 + 2 * len(self._mapped)
         self.address = reserve(self.size)
         if not self.runs:
-            flags = mmap.MAP_SHARED | _FIXED
+            flags = mmap.MAP_SHARED | _MAP_FIXED
             map_pages(self.address, self._base, mmap.PROT_READ, flags, self.file.descriptor)
             return
         self._map_files(self.address)
         for run in self._copied:
             content = (ctypes.c_char * run.size).from_address(self.address + run.begin)
             if os.preadv(run.file.descriptor, [content], run.offset) != run.size:
-                raise OSError(0, "a file with pages of a memory is too short")
+                raise OSError(0, "a file of the memory image is truncated")
 
     def __del__(self) -> None:
         if getattr(self, "address", 0):
             unmap(self.address, self.size)
 
     def fileno(self) -> int:
-        """The descriptor of the file below all runs."""
+        """Return the descriptor of the base file."""
         return self.file.descriptor
 
     def after(self, size: int, changed: Iterable[Part]) -> MemoryImage:
-        """The image of a memory that began with this one.
+        """Return the image of a memory that started from this one.
 
         Args:
-            size: the memory's size in bytes.
-            changed: the pages that differ from this image, in their order.
+            size: The memory's size in bytes.
+            changed: The pages that differ from this image, sorted by offset.
         """
-        return MemoryImage(self.file, laid_over(self._in_few_files(), _written(changed)), size)
+        return MemoryImage(self.file, laid_over(self._compacted_runs(), _store_in_new_file(changed)), size)
 
     def parts(self, files: Collection[HeldFile] | None = None) -> list[Part]:
-        """The pages that lie over the first file: all, or those of some files."""
+        """Return the overlay pages: all of them, or those in the given files."""
         return [
             Part(run.begin, run.size, self.address + run.begin)
             for run in self.runs
             if files is None or run.file in files
         ]
 
-    def _in_few_files(self) -> list[Run]:
-        """The runs, with one file in place of many small ones, so that there are never more than `FILES`."""
+    def _compacted_runs(self) -> list[Run]:
+        """Return the runs, merging small files into one to stay within `MAX_OVERLAY_FILES`."""
         sizes: Counter[HeldFile] = Counter()
         for run in self.runs:
             sizes[run.file] += run.size
-        if len(sizes) < FILES:
+        if len(sizes) < MAX_OVERLAY_FILES:
             return self.runs
-        small = {file for file, _ in sizes.most_common()[FILES // 2 :]}
-        return laid_over(self.runs, _written(self.parts(small)))
+        small = {file for file, _ in sizes.most_common()[MAX_OVERLAY_FILES // 2 :]}
+        return laid_over(self.runs, _store_in_new_file(self.parts(small)))
 
     def _map_files(self, address: int) -> None:
-        """Map private copies of the files to an address, without the runs that are copied."""
-        flags = mmap.MAP_PRIVATE | _FIXED
+        """Map the files copy-on-write at an address, omitting the runs that are copied."""
+        flags = mmap.MAP_PRIVATE | _MAP_FIXED
         map_pages(address, self._base, READ_WRITE, flags, self.file.descriptor)
         if self.size > self._base:
             protect(address + self._base, self.size - self._base, READ_WRITE)
@@ -209,47 +210,48 @@ class MemoryImage:
             map_pages(address + run.begin, run.size, READ_WRITE, flags, run.file.descriptor, run.offset)
 
     def map_at(self, address: int) -> None:
-        """Map a private copy of the image to an address."""
+        """Map the image copy-on-write at an address."""
         self._map_files(address)
         self.put_changes(address)
 
     def put_changes(self, address: int, since: int = 0) -> None:
-        """Apply the runs that are copied, from offset `since` on, to a mapping that has the files' pages."""
+        """Copy the unmapped runs, from offset `since` on, into a mapping of the files."""
         for run in self._copied:
             if run.end > since:
                 _memmove(address + run.begin, self.address + run.begin, run.size)
 
 
 def differences(one: int, other: int, size: int) -> Iterator[tuple[int, int]]:
-    """Offset and size of the parts that differ between two places of this program's memory, in whole pages.
+    """Yield the (offset, size) of the page ranges that differ between two host addresses.
 
-    Where both ends of some pages differ, these are taken together: looking at each takes longer than copying.
+    If the first and last page of a block both differ, the whole block is yielded: comparing each page would
+    take longer than copying it.
     """
-    last = _TOGETHER - PAGE
-    for some in range(0, size, _TOGETHER):
-        count = min(_TOGETHER, size - some)
-        if not _memcmp(one + some, other + some, count):
+    last = _BLOCK_BYTES - PAGE
+    for block in range(0, size, _BLOCK_BYTES):
+        count = min(_BLOCK_BYTES, size - block)
+        if not _memcmp(one + block, other + block, count):
             continue
         if (
-            count == _TOGETHER
-            and _memcmp(one + some, other + some, PAGE)
-            and _memcmp(one + some + last, other + some + last, PAGE)
+            count == _BLOCK_BYTES
+            and _memcmp(one + block, other + block, PAGE)
+            and _memcmp(one + block + last, other + block + last, PAGE)
         ):
-            yield some, count
+            yield block, count
             continue
-        for page in range(some, some + count, PAGE):
+        for page in range(block, block + count, PAGE):
             if _memcmp(one + page, other + page, PAGE):
                 yield page, PAGE
 
 
 def joined(parts: Iterable[Part]) -> Iterator[Part]:
-    """The runs that parts make up; what lies between near ones goes along."""
+    """Merge nearby parts into runs, including the small gaps between them."""
     last: Part | None = None
     for part in parts:
         if last is not None:
             size = part.begin + part.size - last.begin
             if (
-                part.begin <= last.begin + last.size + NEAR
+                part.begin <= last.begin + last.size + MAX_GAP_BYTES
                 and part.address - last.address == part.begin - last.begin
             ):
                 last = last._replace(size=max(size, last.size))
@@ -260,22 +262,22 @@ def joined(parts: Iterable[Part]) -> Iterator[Part]:
         yield last
 
 
-def _written(parts: Iterable[Part]) -> list[Run]:
-    """The runs of parts in a new file, to which they are written."""
+def _store_in_new_file(parts: Iterable[Part]) -> list[Run]:
+    """Write parts to a new in-memory file, and return their runs."""
     file = HeldFile(memfd_create("ww-memory"))
     found = list(joined(parts))
     runs, offset = [], 0
-    for first in range(0, len(found), _AT_ONCE):
-        some, start = found[first : first + _AT_ONCE], offset
-        for part in some:
+    for first in range(0, len(found), _IOV_MAX):
+        block, start = found[first : first + _IOV_MAX], offset
+        for part in block:
             runs.append(Run(part.begin, part.size, file, offset))
             offset += part.size
-        _write_all(file.descriptor, [(part.address, part.size) for part in some], start)
+        _write_all(file.descriptor, [(part.address, part.size) for part in block], start)
     return runs
 
 
 def _write_all(file: int, parts: list[tuple[int, int]], offset: int) -> None:
-    """Write parts of this program's memory, given by address and size, to a file."""
+    """Write ranges of host memory, given as (address, size), to a file."""
     while parts:
         written = os.pwritev(file, [(ctypes.c_char * size).from_address(at) for at, size in parts], offset)
         offset += written

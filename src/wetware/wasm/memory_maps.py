@@ -1,16 +1,15 @@
-"""Memory maps: the limit of the operating system that many live processes reach first.
+"""Accounts for memory maps, the first operating system limit that many live processes reach.
 
-Linux allows a program so many maps (`vm.max_map_count`, 65,530 by default), and a program that has used them
-up gets no memory of any kind: the next request may come from the engine or Python itself, which end the
-whole program over that. So the maps of a process are counted before it starts.
+Linux limits the maps per OS process (`vm.max_map_count`, 65,530 by default). Once they are used up, every
+allocation fails, and a failure inside the engine or Python aborts the whole program. So a process's maps are
+reserved before it starts.
 
-Rules that hold here:
+Invariants:
 
-1. The count is this OS process's: all nodes in it share the wall.
-2. A process counts with the most that its program can come to: two maps for its fiber's stack and up to three
-   for each memory, measured at 4 for a program with one memory and 202 for one with a hundred (test:
-   `test_many_memories_meet_the_wall_of_maps`).
-3. Some maps are left for everything else: native code, threads, files, the allocator.
+1. The count is per OS process: all nodes in it share the limit.
+2. A process is charged the maximum that its program can need: two maps for its fiber's stack, and up to three
+   per memory. Measured: 4 for a program with one memory, and 202 for one with a hundred.
+3. Some maps are left free for everything else: native code, threads, files and the allocator.
 """
 
 from __future__ import annotations
@@ -23,32 +22,32 @@ from wetware.errors import LimitError
 
 __all__ = ["MAPS", "Maps", "maps_for"]
 
-STACK: Final = 2
-MEMORY: Final = 3
-LEFT_FREE: Final = 2_000
-UNKNOWN: Final = 50_000
-"""The number of maps that is assumed where the operating system states no limit."""
+MAPS_PER_STACK: Final = 2
+MAPS_PER_MEMORY: Final = 3
+RESERVED_MAPS: Final = 2_000
+DEFAULT_MAX_MAPS: Final = 50_000
+"""The limit that is assumed if the operating system reports none."""
 
 
 def maps_for(memories: int) -> int:
-    """The number of maps that a process with so many memories counts with."""
-    return STACK + MEMORY * max(1, memories)
+    """Return the number of maps to charge for a process with this many memories."""
+    return MAPS_PER_STACK + MAPS_PER_MEMORY * max(1, memories)
 
 
 def _allowed() -> int:
     try:
         found = int(Path("/proc/sys/vm/max_map_count").read_text(encoding="ascii"))
     except (OSError, ValueError):
-        return UNKNOWN
-    return max(500, found - LEFT_FREE)
+        return DEFAULT_MAX_MAPS
+    return max(500, found - RESERVED_MAPS)
 
 
 class Maps:
-    """The count of the memory maps of live processes, with its limit.
+    """The number of memory maps charged to live processes, and its limit.
 
     Attributes:
-        allowed: the greatest number of maps that live processes may hold.
-        used: the number of maps that live processes count with now.
+        allowed: The maximum number of maps for live processes.
+        used: The number of maps currently charged.
     """
 
     __slots__ = ("_lock", "allowed", "used")
@@ -59,7 +58,7 @@ class Maps:
         self.used = 0
 
     def take(self, count: int) -> None:
-        """Count the maps of a new process; `LimitError` where they would pass the limit."""
+        """Reserve maps for a new process. Raises `LimitError` if they would exceed the limit."""
         with self._lock:
             if self.used + count > self.allowed:
                 raise LimitError(

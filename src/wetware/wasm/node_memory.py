@@ -1,21 +1,18 @@
-"""The memory that all processes of a node may come to together.
+"""Limits the total memory of all processes on a node.
 
-A process's own limit does not bound the node: a guest may spawn many processes, and each of them more. So the
-memories and tables of all processes are counted together, node by node.
+Per-process limits do not bound the node, because a guest can spawn many processes, which can spawn more. So
+the memories and tables of all processes are also counted per node.
 
-Rules that hold here:
+Invariants:
 
-1. A process counts from its spawn with the first size that its program declares for its memories, and with
-   all that its tables may grow to; a spawn for which there is no room is refused. Declared memory is counted
-   whether it is touched or not.
-2. Growth is counted when the program asks for it (`memories.py`). Growth that does not fit is refused, and
-   its process is ended at the end of that turn, with `Limit("node-memory")`.
-3. The bytes that a process counts with are taken from the budgets of the subtrees that it is part of, too
+1. At spawn, a process is charged the initial size of its memories and the maximum size of its tables; a spawn
+   that does not fit is refused. Declared memory counts whether or not it is touched.
+2. Growth is charged when the program requests it (`memories.py`). Growth that does not fit is refused, and
+   the process ends after that turn with `Limit("node-memory")`.
+3. The same bytes are also charged to the budgets of the subtrees that the process belongs to
    (`process/budget.py`).
-4. Python programs begin with one and the same memory, mapped from a file: each process counts with the part
-   that it changes (`image_memory.py`).
-
-Tests: `test_node_memory.py`.
+4. Python programs share one initial memory, mapped from a file. Each process is charged only for the part
+   that it modifies (`image_memory.py`).
 """
 
 from __future__ import annotations
@@ -36,21 +33,21 @@ if TYPE_CHECKING:
 __all__ = ["NODE_MEMORY", "NodeMemory", "default_memory"]
 
 NODE_MEMORY: Final = "node-memory"
-"""The limit's name in errors and reasons."""
-UNKNOWN: Final = 4 * 1024 * 1024 * 1024
-"""Bytes that a machine is assumed to have where they cannot be read."""
-_SHARE: Final = 4
-"""A quarter is left for everything else: this program, its caches, the system."""
+"""The limit's name in errors and exit reasons."""
+DEFAULT_MACHINE_BYTES: Final = 4 * 1024 * 1024 * 1024
+"""The memory that a machine is assumed to have if its size cannot be read."""
+_RESERVE_DIVISOR: Final = 4
+"""A quarter of the memory is left for the host program, its caches and the operating system."""
 
 
 class Counted(Protocol):
-    """A process whose memory is counted.
+    """A process whose memory is accounted for.
 
     Attributes:
-        counted: the result of `held` at the last count of the process's memory.
-        committed: bytes that the process counts with for the node.
-        reserved: bytes that the process counts with in `budgets`.
-        budgets: the budgets of the subtrees that the process is part of.
+        counted: The result of `held` when the process was last charged.
+        committed: The bytes charged to the node.
+        reserved: The bytes charged to `budgets`.
+        budgets: The budgets of the subtrees that the process belongs to.
     """
 
     counted: int
@@ -59,15 +56,15 @@ class Counted(Protocol):
     budgets: Budgets
 
     def held(self) -> int:
-        """Bytes of the process's memory now."""
+        """Return the process's current private memory, in bytes."""
 
 
 class NodeMemory:
-    """The count of the memory of a node's live processes, with its limit.
+    """The memory charged to a node's live processes, and its limit.
 
     Attributes:
-        allowed: the greatest number of bytes that live processes may hold together.
-        committed: the number of bytes that live processes count with now.
+        allowed: The maximum number of bytes for all live processes together.
+        committed: The number of bytes currently charged.
     """
 
     __slots__ = ("_lock", "allowed", "committed")
@@ -78,13 +75,13 @@ class NodeMemory:
         self.committed = 0
 
     def take(self, count: int) -> None:
-        """Count the memory of a new process; `LimitError` where it would pass the limit."""
+        """Reserve memory for a new process. Raises `LimitError` if it would exceed the limit."""
         with self._lock:
             wanted = self.committed + count
             if wanted > self.allowed:
                 raise LimitError(
                     f"live processes hold {format_size(self.committed)} of this node's memory, of "
-                    f"{format_size(self.allowed)}, and this one begins with {format_size(count)}; end some, "
+                    f"{format_size(self.allowed)}, and this one needs {format_size(count)}; end some, "
                     "or raise the limit of the node",
                     limit=NODE_MEMORY,
                     used=wanted,
@@ -97,25 +94,25 @@ class NodeMemory:
             self.committed -= count
 
     def reserve(self, budgets: Budgets, count: int) -> None:
-        """Reserve memory in the budgets of subtrees; a negative count gives it back. Raises `LimitError`."""
+        """Reserve memory in subtree budgets, or release it if `count` is negative. Raises `LimitError`."""
         with self._lock:
             over = take_memory(budgets, count)
         if over is not None:
             raise LimitError(
-                f"this process begins with {format_size(count)}, and so a process above it has {over}; "
-                "end some below that, raise total_memory, or lower the limit on memory of what is spawned",
+                f"this process needs {format_size(count)} to start, so an ancestor has {over}; "
+                "end some of its descendants, raise total_memory, or lower the new process's memory limit",
                 limit=over.which,
                 used=over.used,
                 allowed=over.allowed,
             )
 
     def charge(self, budgets: Budgets, nanoseconds: int) -> Limit | None:
-        """Count processor time in the budgets of subtrees; returns the limit that this passes, if any."""
+        """Charge CPU time to subtree budgets. Return the limit that this exceeds, if any."""
         with self._lock:
             return spend(budgets, nanoseconds)
 
     def cover(self, fiber: Counted) -> Limit | None:
-        """Count the growth of a process; returns the limit that this would pass, if any: it ends the process.
+        """Charge a process's growth. Return the limit that it would exceed, which ends the process.
 
         Called by the thread that owns the fiber.
         """
@@ -136,13 +133,13 @@ class NodeMemory:
 
 
 def default_memory() -> int:
-    """Three quarters of the memory of this machine, or of the container that this program runs in."""
-    found = [limit for limit in (_machine(), *_containers()) if limit]
-    total = min(found, default=UNKNOWN)
-    return total - total // _SHARE
+    """Return three quarters of the memory of this machine, or of the container if that has less."""
+    found = [limit for limit in (_physical_memory(), *_containers()) if limit]
+    total = min(found, default=DEFAULT_MACHINE_BYTES)
+    return total - total // _RESERVE_DIVISOR
 
 
-def _machine() -> int | None:
+def _physical_memory() -> int | None:
     try:
         return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     except (OSError, ValueError, AttributeError):
@@ -150,7 +147,7 @@ def _machine() -> int | None:
 
 
 def _containers(root: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")) -> list[int]:
-    """The limits of the control groups around this process, of both versions of that interface."""
+    """Return the memory limits of this process's control groups, for both cgroup v1 and v2."""
     files = [root / "memory.max", root / "memory" / "memory.limit_in_bytes"]
     try:
         for line in own.read_text(encoding="utf-8").splitlines():
@@ -162,11 +159,11 @@ def _containers(root: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/sel
                 files.append(root / "memory" / path.lstrip("/") / "memory.limit_in_bytes")
     except (OSError, ValueError):
         pass
-    return [limit for limit in map(_number, files) if limit]
+    return [limit for limit in map(_read_limit, files) if limit]
 
 
-def _number(path: Path) -> int | None:
+def _read_limit(path: Path) -> int | None:
     try:
         return int(path.read_text(encoding="ascii"))
-    except (OSError, ValueError):  # not there; or "max"
+    except (OSError, ValueError):  # missing, or "max"
         return None

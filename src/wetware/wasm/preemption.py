@@ -1,16 +1,15 @@
-"""The engine's own thread for time: it ends slices, wakes sleepers, and expires deadlines.
+"""The engine's timer thread: it ends time slices, wakes sleeping fibers, and enforces deadlines.
 
-Rules that hold here:
+Invariants:
 
-1. While some thread polls a fiber, the epoch advances every `TICK`; when none has for a while, the thread
-   rests.
-2. A sleeping fiber has at most one live entry in the heap, a deadline one more; each entry has a number,
-   which differs from that of an older one for the same time. Entries that are no longer wanted are left
-   behind, counted, and swept once they outweigh the rest, so that no pattern of sleeps can make the heap grow
-   (test: `test_heap_stays_small`).
-3. The thread runs no guest code and holds its lock while it calls nothing else.
-4. Times come from guests and may be centuries away: the thread never waits longer than `LONGEST_WAIT` at
-   once, since the operating system refuses a time that it cannot count (test: `test_longest_sleep`).
+1. While any thread is polling a fiber, the epoch advances every `TICK_SECONDS`. When none has for a while,
+   ticking stops.
+2. A fiber has at most one live heap entry for sleeping and one for its deadline. Entries are numbered, which
+   distinguishes them from older ones for the same time. Stale entries are counted, and swept once they
+   outnumber the rest, so no pattern of sleeps can grow the heap without bound.
+3. The thread runs no guest code, and calls no callbacks while it holds its lock.
+4. Times come from guests and may be centuries away. The operating system rejects such timeouts, so the thread
+   never waits longer than `MAX_WAIT_SECONDS` at a time.
 """
 
 from __future__ import annotations
@@ -24,24 +23,24 @@ from typing import Final, Generic, Protocol, TypeVar
 
 __all__ = ["Clock"]
 
-TICK: Final = 0.005
-"""Seconds: how long a fiber computes before another one of its thread gets a turn."""
-PATIENCE: Final = 20
-"""Idle ticks after which the thread rests."""
-LONGEST_WAIT: Final = 3600.0
-"""Seconds after which the thread looks again, whatever it waits for."""
+TICK_SECONDS: Final = 0.005
+"""The time slice: how long a fiber computes before another fiber on its thread gets a turn."""
+MAX_IDLE_TICKS: Final = 20
+"""The number of idle ticks after which ticking stops."""
+MAX_WAIT_SECONDS: Final = 3600.0
+"""The longest that the thread waits before checking its timers again."""
 
 _WAKE: Final = 0
 _EXPIRE: Final = 1
 
 
 class Timed(Protocol):
-    """A fiber, as far as timers know it.
+    """The timer state of a fiber.
 
     Attributes:
-        armed: the entry in the heap that wakes the fiber: its time (ns) and number.
-        expires: the entry for the deadline, likewise.
-        wanted: the time at which the fiber wants to be woken.
+        armed: The heap entry that wakes the fiber, as (time in ns, number).
+        expires: The heap entry for its deadline, in the same form.
+        wanted: The time at which the fiber wants to be woken.
     """
 
     armed: tuple[int, int] | None
@@ -54,13 +53,13 @@ _Entry = tuple[int, int, int, _Timed]  # time (ns), number, kind, fiber
 
 
 class Clock(Generic[_Timed]):
-    """The clock's thread, and its heap of timers.
+    """The timer thread and its heap of timers.
 
     Args:
-        running: whether some thread is polling a fiber.
-        tick: ends the current slices.
-        wake: makes a sleeping fiber runnable.
-        expire: ends a fiber whose deadline has passed.
+        running: Returns whether any thread is polling a fiber.
+        tick: Ends the current time slices.
+        wake: Makes a sleeping fiber runnable.
+        expire: Ends a fiber whose deadline has passed.
     """
 
     def __init__(
@@ -85,7 +84,7 @@ class Clock(Generic[_Timed]):
         self._thread.start()
 
     def stop(self) -> None:
-        """Let the thread end."""
+        """Ask the thread to exit."""
         with self._condition:
             self._closing = True
             self._condition.notify()
@@ -95,31 +94,31 @@ class Clock(Generic[_Timed]):
         self._thread.join()
 
     def rouse(self) -> None:
-        """Have a resting clock tick again: some thread has begun to poll."""
+        """Resume ticking, because a thread has started polling."""
         with self._condition:
             self._condition.notify()
 
     def wake_at(self, fiber: _Timed, deadline: int) -> None:
-        """Wake a fiber at a time of `time.monotonic_ns`, or somewhat earlier.
+        """Wake a fiber at a `time.monotonic_ns` time, or somewhat earlier.
 
-        A fiber that is woken early looks again, and sleeps on.
+        A fiber that is woken early checks the time and sleeps again.
         """
         with self._condition:
             fiber.wanted = deadline
             if fiber.armed is not None:
-                # `_due` moves an earlier entry on: a new one for each sleep would fill the heap
+                # `_due` reschedules an earlier entry. A new entry for every sleep would fill the heap.
                 if fiber.armed[0] <= deadline:
                     return
                 self._garbage += 1
             self._push(deadline, _WAKE, fiber)
 
     def expire_at(self, fiber: _Timed, deadline: int) -> None:
-        """End a fiber at a time of `time.monotonic_ns`."""
+        """End a fiber at a `time.monotonic_ns` time."""
         with self._condition:
             self._push(deadline, _EXPIRE, fiber)
 
     def forget(self, fiber: _Timed) -> None:
-        """Count the entries of an ended fiber as garbage."""
+        """Mark the entries of an ended fiber as stale."""
         if fiber.armed is None and fiber.expires is None:
             return
         with self._condition:
@@ -161,7 +160,7 @@ class Clock(Generic[_Timed]):
             elif kind == _EXPIRE:
                 fiber.expires = None
                 due.append((kind, fiber))
-            elif fiber.wanted > now:  # the fiber went on to a later sleep
+            elif fiber.wanted > now:  # the fiber has since started a later sleep
                 self._push(fiber.wanted, _WAKE, fiber)
             else:
                 fiber.armed = None
@@ -170,17 +169,18 @@ class Clock(Generic[_Timed]):
 
     def _run(self) -> None:
         idle = 0
-        next_tick = time.monotonic() + TICK
+        next_tick = time.monotonic() + TICK_SECONDS
         while True:
             with self._condition:
                 due = self._due()
-                if self._closing and not self._running():  # a fiber that computes has to be stopped first
+                if self._closing and not self._running():  # a running fiber still needs ticks to stop
                     return
                 if not due:
                     now = time.monotonic()
-                    # noted before looking: a thread that begins to poll later finds this, and calls `rouse`;
-                    # in the other order both could miss each other, and no tick would end that slice
-                    self.resting = idle >= PATIENCE
+                    # Set the flag before checking, so that a thread that starts polling later sees it and
+                    # calls `rouse`. In the other order both could miss each other, and no tick would end that
+                    # slice.
+                    self.resting = idle >= MAX_IDLE_TICKS
                     if self.resting and self._running():
                         self.resting = False
                         idle = 0
@@ -188,19 +188,20 @@ class Clock(Generic[_Timed]):
                     if self._heap:
                         until_timer = max(0.0, self._heap[0][0] / 1e9 - now)
                         wait = until_timer if wait is None else min(wait, until_timer)
-                        wait = min(wait, LONGEST_WAIT)
+                        wait = min(wait, MAX_WAIT_SECONDS)
                     self._condition.wait(wait)
                     if self.resting:
                         self.resting = False
                         if self._running():
                             idle = 0
-                            next_tick = time.monotonic() + TICK
+                            next_tick = time.monotonic() + TICK_SECONDS
                     due = self._due()
+            # Outside the lock: `expire` may call `expire_at`, which would deadlock on it.
             for kind, fiber in due:
                 self._actions[kind](fiber)
             now = time.monotonic()
             if now >= next_tick:
-                next_tick = now + TICK
+                next_tick = now + TICK_SECONDS
                 if self._running():
                     idle = 0
                     self._tick()

@@ -1,12 +1,12 @@
 """A compiled program, ready to be run any number of times.
 
-Rules that hold here:
+Invariants:
 
-1. A program is checked when it is made, so that a spawn can fail for the process's own reasons only.
-2. The steps of a start are decided once, from the module's imports: nothing else is set up.
-3. Programs are spawned, kept and dropped on the event loop's thread alone.
-4. A program's native code lives as long as the program's object, which its users and its processes hold.
-   Freeing the code asks nothing of the engine, so that it may happen wherever the last reference goes.
+1. A program is validated when it is created, so a spawn can fail only for reasons specific to the process.
+2. The startup steps are chosen once, from the module's imports. Nothing else is set up.
+3. Programs are spawned, cached and dropped only on the event loop's thread.
+4. Native code lives as long as the `Program` object, which its users and processes hold. Freeing it does not
+   involve the engine, so it is safe on whichever thread drops the last reference.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from wetware.wasm.linkage import Linkage, Routing
 from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
 from wetware.wasm.loading.gathering import WRITTEN
 from wetware.wasm.loading.preparation import START
-from wetware.wasm.memory_maps import MAPS, MEMORY, maps_for
+from wetware.wasm.memory_maps import MAPS, MAPS_PER_MEMORY, maps_for
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import FILES, REFUSED_DESCRIPTORS
 
@@ -39,39 +39,39 @@ if TYPE_CHECKING:
 __all__ = ["BudgetOf", "CoreProgram", "ModuleSource", "Needs", "Program"]
 
 BudgetOf = Callable[[int], "MemoryBudget"]
-"""The function that makes the budget for a memory limit in bytes; raises `LimitError`."""
+"""A function that computes the budget for a memory limit in bytes, or raises `LimitError`."""
 
-BRIEF_AFTER: Final = 2
-"""Short first slices in a row after which a program's next one may run on the event loop's thread.
+INITIAL_BRIEF_STREAK: Final = 2
+"""The number of consecutive short first slices after which a program may start on the event loop's thread.
 
-Twice as many after each breach.
+It doubles each time the program blocks the loop.
 """
-BRIEF_AFTER_MOST: Final = 1 << 16
-FORGIVEN_AFTER: Final = 64
-"""Short first slices in a row that undo the breaches, as a multiple of the number asked for by then."""
+MAX_BRIEF_STREAK: Final = 1 << 16
+PENALTY_RESET_FACTOR: Final = 64
+"""The streak of short first slices that resets that penalty, as a multiple of the current requirement."""
 
-_BUDGETS_KEPT: Final = 64
+_MAX_CACHED_BUDGETS: Final = 64
 _WRITTEN: Final = WRITTEN.encode()
-_TALKING: Final = frozenset({"fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"})
-_DIRECTLY: Final = 1  # phases of a process without directories: the instance, then its calls
-_ROUTED: Final = 3
+_CHANNEL_FUNCTIONS: Final = frozenset({"fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"})
+_DIRECT_PHASES: Final = 1  # the instantiation phases before the first call, without directories
+_ROUTED_PHASES: Final = 3
 
 
 class ModuleSource(Protocol):
     """A source of the compiled code of Python modules."""
 
     def take(self, asker: Any, path: str) -> bytes | None:
-        """A module's code; empty where the process is to compile it; None where `asker` will be woken."""
+        """Return a module's code, b"" if the process must compile it, or None if `asker` must wait."""
 
 
 @record(frozen=True, slots=True)
 class Needs:
-    """The imports and declarations of a core module that running it depends on.
+    """The properties of a core module that determine how it is run.
 
     Attributes:
-        wasi: the names of the preview-1 functions that it imports.
-        exports_memory: whether "memory" is exported, which every call that passes a pointer needs.
-        defers_start: whether its start function was made an export (`preparation.py`).
+        wasi: The names of the WASI preview 1 functions that it imports.
+        exports_memory: Whether it exports "memory", which every call that passes a pointer needs.
+        defers_start: Whether its start function was turned into an export (`preparation.py`).
     """
 
     wasi: frozenset[str]
@@ -80,36 +80,36 @@ class Needs:
 
 
 class Program:
-    """A program, ready to be run by processes; the subclasses say how.
+    """The base class of runnable programs. Subclasses define how a process is instantiated and run.
 
     Attributes:
-        cid: the program's name, which is that of its source bytes.
-        size: the number of source bytes.
-        engine: the engine that the program belongs to.
-        brief: whether the program's first slices have been short lately (rule 1 of `loop_thread.py`).
-        first_ns: nanoseconds that the latest first slice took.
-        debt: nanoseconds in short slices that the program's processes owe for having held the event loop
-            (rule 3 of `loop_thread.py`).
-        can_talk: whether a process could use a channel to its host.
-        has_sockets: whether a process could open connections, where its host gives it a network.
-        accepts: whether a process accepts its channel to the host, as from a socket that listens.
-        uses_native_wasi: whether a process needs WASI state (arguments, clocks …).
-        is_component: whether the program is a component, or runs in one.
-        gathers: whether a process may gather its output (`gathered_output.py`).
-        counts: the most core instances, tables and memories of a process; -1 for no limit.
-        maps: the number of memory maps that a process may come to by its own memories.
-        explains: whether a process that fails says by itself what may help.
-        serves: whether the program can answer requests (`guest/serving`).
-        reads_first: whether a process does nothing before it reads its standard input.
-        spent_ns: nanoseconds of processor time that count as used when a process begins.
-        given_arguments: whether a process is handed its arguments and environment, and asks for none.
+        cid: The content identifier of the program's source bytes.
+        size: The number of source bytes.
+        engine: The engine that the program belongs to.
+        brief: Whether its recent first slices were short (invariant 1 of `loop_thread.py`).
+        first_ns: The duration of the latest first slice, in nanoseconds.
+        debt: The nanoseconds that its processes must run on runners because they blocked the event loop
+            (invariant 3 of `loop_thread.py`).
+        can_talk: Whether a process could use a channel to its host.
+        has_sockets: Whether a process could open connections if it is granted a network.
+        accepts: Whether a process obtains its channel by accepting on a listening socket.
+        uses_native_wasi: Whether a process needs wasmtime's WASI state (arguments, clocks and so on).
+        is_component: Whether the program is a component, or runs in one.
+        gathers: Whether a process may buffer its output (`gathered_output.py`).
+        counts: The maximum numbers of core instances, tables and memories per process; -1 for no limit.
+        maps: The maximum number of memory maps that a process needs for its own memories.
+        explains: Whether a failing process prints its own hints.
+        serves: Whether the program can handle HTTP requests (`guest/serving`).
+        reads_first: Whether a process does nothing observable before it reads standard input.
+        spent_ns: The CPU time that counts as already used when a process starts, in nanoseconds.
+        given_arguments: Whether arguments and environment are passed to a process, instead of being queried.
     """
 
     explains: ClassVar[bool] = False
     serves: ClassVar[bool] = False
     given_arguments: ClassVar[bool] = False
     is_component: ClassVar[bool] = False
-    # of earlier versions, where the engine could not tell the memory of every program
+    # For compatibility with earlier versions, in which the engine could not measure every program's memory.
     memory: ClassVar[bytes | None] = None
     opaque: ClassVar[bool] = False
     reads_first = False
@@ -156,7 +156,7 @@ class Program:
         self.first_ns = 0
         self.debt = 0
         self._streak = 0
-        self._brief_after = BRIEF_AFTER
+        self._brief_after = INITIAL_BRIEF_STREAK
         self._budget_of = budget_of
         self._budgets: dict[int, MemoryBudget] = {}
         self.bytecode = bytecode
@@ -166,17 +166,17 @@ class Program:
 
     # --- ownership ---
     def keep(self, *, pinned: bool) -> None:
-        """Note that the loader keeps the program; `pinned`: its bytes are pinned in the cache, too."""
+        """Record that the loader caches the program. With `pinned`, its bytes are pinned too."""
         self._kept = True
         self._pinned = pinned
 
     def drop(self) -> None:
-        """Note that the loader keeps the program no more; its processes run on."""
+        """Record that the loader no longer caches the program. Its processes keep running."""
         self._kept = False
-        self._let_go()
+        self._unpin_if_unused()
 
     def process_started(self) -> None:
-        """Count a new process: while one runs, the program's bytes stay in the cache."""
+        """Count a new process. The program's bytes stay pinned in the cache while any is running."""
         self._running += 1
         if not self._kept and not self._pinned:
             with contextlib.suppress(NotCachedError):
@@ -186,119 +186,120 @@ class Program:
     def process_ended(self) -> None:
         self._running -= 1
         if not self._kept:
-            self._let_go()
+            self._unpin_if_unused()
 
-    def _let_go(self) -> None:
+    def _unpin_if_unused(self) -> None:
         if self._pinned and not self._running:
             self._pinned = False
             self.bytecode.unpin(self.cid)
 
     # --- methods for the scheduler ---
     def observe_first_slice(self, *, brief: bool, spent: bool) -> None:
-        """Learn from a first slice whether the next may run on the event loop's own thread.
+        """Record a first slice, which decides whether the next may run on the event loop's thread.
 
         Args:
-            brief: whether it was short enough for that.
-            spent: whether it ended because its time was up.
+            brief: Whether it was short enough for that.
+            spent: Whether it ended because its time was up.
         """
         if brief:
-            # a tick of the clock may end a slice at any moment: that says nothing
+            # A clock tick can cut any slice short, so a preempted slice proves nothing.
             self._streak += not spent
-            if self._streak >= FORGIVEN_AFTER * self._brief_after:
-                self._brief_after = BRIEF_AFTER
+            if self._streak >= PENALTY_RESET_FACTOR * self._brief_after:
+                self._brief_after = INITIAL_BRIEF_STREAK
         else:
-            if self.brief:  # the program was trusted, and held the loop: more is asked of it next time
-                self._brief_after = min(2 * self._brief_after, BRIEF_AFTER_MOST)
+            if self.brief:  # it blocked the loop, so require a longer streak next time
+                self._brief_after = min(2 * self._brief_after, MAX_BRIEF_STREAK)
             self._streak = 0
         self.brief = self._streak >= self._brief_after
 
     # --- methods for fibers ---
     def budget(self, memory: int) -> MemoryBudget:
-        """The caps with which all memories and tables stay within `memory` bytes. Raises `LimitError`."""
+        """Return the caps that keep all memories and tables within `memory` bytes. Raises `LimitError`."""
         known = self._budgets.get(memory)
         if known is None:
-            if len(self._budgets) >= _BUDGETS_KEPT:
+            if len(self._budgets) >= _MAX_CACHED_BUDGETS:
                 self._budgets.clear()
             known = self._budgets[memory] = self._budget_of(memory)
         return known
 
     def commitment(self, memory: int) -> tuple[int, int]:
-        """Bytes that a process counts with from its start (`node_memory.py`): all, and its memories."""
+        """Return the bytes charged at spawn (`node_memory.py`): in total, and for memories alone."""
         budget = self.budget(memory)
         return budget.memory_at_first + budget.tables_at_most, budget.memory_at_first
 
     def module_code(self, _asker: Waker, _path: str) -> bytes | None:
-        """The compiled code of one of the program's Python files (`wasm/python/module_code.py`)."""
+        """Return the compiled code of one of the program's Python files (`wasm/python/module_code.py`)."""
         return b""
 
     def take_module_code(self, source: ModuleSource) -> None:
         """Set the source from which `module_code` takes compiled code."""
 
     def file_tree(self, _caller: Caller) -> FileTree | None:
-        """The files of a process in its host's memory, besides the directories that it is granted.
+        """Return a process's in-memory file tree, which exists alongside its granted directories.
 
-        None where there are none: then writing to other places fails, and no file is lost with the process.
+        Returns None if it has none. Writing elsewhere then fails, so no file is silently lost with the
+        process.
         """
         return None
 
     def begin_gathering(self, _fiber: Guest, _instance: int, _scratch: int) -> int:
-        """The address of the memory where a process gathers its output from now on; 0 where it does not."""
+        """Enable output buffering, and return the buffer's address, or 0 if that is not possible."""
         return 0
 
     def end_gathering(self) -> None:
-        """Give back the memory map that gathering took: the process is gone."""
+        """Release the memory maps of an ended process's output buffer."""
 
     def interrupt(self, _fiber: Caller, _signal: int) -> Callable[[], None] | None:
-        """A function that has a running process handle a signal; None where the process cannot."""
+        """Return a function that delivers a signal to a running process, or None if that is unsupported."""
         return None
 
     def maps_of(self, _fiber: Guest) -> int:
-        """The number of memory maps that a process may come to."""
+        """Return the maximum number of memory maps that a process needs."""
         return self.maps
 
     def routed(self, _fiber: Guest) -> bool:
-        """Whether the file calls of a process go through a router (`wasi/descriptor_router.py`)."""
+        """Return whether a process's file calls go through a router (`wasi/descriptor_router.py`)."""
         return False
 
     def get_ready(self, fiber: Guest) -> None:
-        """Compile the modules that a process needs besides its program; else its start compiles them."""
+        """Precompile the helper modules that a process needs, which its start would otherwise compile."""
 
     def prepare(self, fiber: Guest) -> None:
         """Set up a process's new store with the state that its host calls need. Raises `LocalError`."""
         raise NotImplementedError
 
     def begin_instance(self, fiber: Guest, instance: int, trap: int, error: int) -> int:
-        """The future of the first instance; its handle, a trap and an error go to the addresses."""
+        """Start the first instantiation, and return its future. The other arguments are out-pointers."""
         raise NotImplementedError
 
     def following(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
-        """The future that comes after phase `phase`; None after the last."""
+        """Start the phase after `phase`, and return its future, or None after the last."""
         raise NotImplementedError
 
     def outcome(self, _fiber: Guest) -> ExitReason:
-        """The exit reason of a process whose last phase is done."""
+        """Return the exit reason of a process whose last phase has finished."""
         return Exited(0)
 
     def guest_instance_ready(self, fiber: Guest, phase: int) -> bool:
-        """Whether the guest's own instance exists once `phase` phases are done."""
+        """Return whether the guest's own instance exists once `phase` phases have finished."""
         raise NotImplementedError
 
     def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
-        """The reason of an abnormal end: the memory limit, if the process was refused memory.
+        """Return the reason for an abnormal exit: the memory limit, if the process was refused memory.
 
         Called while the store still exists.
         """
         return Limit("memory", None, fiber.limits.memory, str(reason)) if fiber.refused_memory else reason
 
     def refusals(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
-        """Counters of refused requests.
+        """Return the exported counters of refused requests.
 
-        The instance (None: the guest's own), the export, the limit's name.
+        Each is (instance, export name, limit name). An instance of None is the guest's own.
         """
         return []
 
     def release_instance(self, fiber: Guest) -> None:
-        """Free the program's own state for a process whose store is gone."""
+        """Free the per-process state of a process whose store has been deleted."""
 
 
 class CoreProgram(Program):
@@ -319,7 +320,7 @@ class CoreProgram(Program):
     ) -> None:
         super().__init__(engine, bytecode, cid, size, budget_of)
         self.needs = needs
-        self.can_talk = not needs.wasi.isdisjoint(_TALKING)
+        self.can_talk = not needs.wasi.isdisjoint(_CHANNEL_FUNCTIONS)
         self.accepts = "sock_accept" in needs.wasi
         self.gathers = "fd_write" in needs.wasi
         self.uses_native_wasi = bool(needs.wasi & abi.NATIVE)
@@ -338,11 +339,13 @@ class CoreProgram(Program):
 
     def maps_of(self, fiber: Guest) -> int:
         reads = self.routed(fiber) and "fd_readdir" in self.needs.wasi
-        return self.maps + MEMORY * reads  # the trampolines have a memory into which directories are read
+        return (
+            self.maps + MAPS_PER_MEMORY * reads
+        )  # the trampolines have a memory into which directories are read
 
     def get_ready(self, fiber: Guest) -> None:
         if self.routed(fiber):
-            # the linkage keeps the compiled modules
+            # The linkage caches the compiled modules.
             Routing(self._linkage, self._module, self.needs.wasi, fiber).close()
 
     def prepare(self, fiber: Guest) -> None:
@@ -357,7 +360,7 @@ class CoreProgram(Program):
 
     def following(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
         routing: Routing | None = fiber.keep
-        call = phase + 1 - (_DIRECTLY if routing is None else _ROUTED)
+        call = phase + 1 - (_DIRECT_PHASES if routing is None else _ROUTED_PHASES)
         if call < 0 and routing is not None:
             return routing.begin(fiber, phase + 1, instance, trap, error)
         return fiber.call(self._calls[call]) if call < len(self._calls) else None
@@ -370,7 +373,7 @@ class CoreProgram(Program):
         if not capi.instance_export_get(context, instance, _WRITTEN, len(_WRITTEN), scratch):
             return 0
         try:
-            MAPS.take(MEMORY)
+            MAPS.take(MAPS_PER_MEMORY)
         except LimitError:
             return 0
         before = ctypes.c_uint64()
@@ -381,7 +384,7 @@ class CoreProgram(Program):
         return int(capi.memory_data(context, scratch + 8))
 
     def end_gathering(self) -> None:
-        MAPS.give_back(MEMORY)
+        MAPS.give_back(MAPS_PER_MEMORY)
 
     def refusals(self, fiber: Guest) -> list[tuple[int | None, bytes, str]]:
         return [] if fiber.keep is None else [(fiber.keep.router_address, REFUSED_DESCRIPTORS, "descriptors")]

@@ -1,4 +1,4 @@
-"""asyncio without TLS, for commands that open no connection: loading OpenSSL takes a tenth of `ww run`."""
+"""Imports asyncio without TLS, for commands that need none: loading OpenSSL takes a tenth of `ww run`."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ __all__ = ["import_without_tls"]
 
 
 def import_without_tls() -> None:
-    """Import asyncio as on a Python without OpenSSL, unless asyncio or `ssl` is loaded already.
+    """Import asyncio as if Python had no OpenSSL, unless asyncio or `ssl` is already loaded.
 
-    `import ssl` works afterwards; only connections of asyncio with `ssl=…` are refused, with a RuntimeError.
+    `import ssl` still works afterwards. Only asyncio connections with `ssl=…` fail, with a RuntimeError.
     """
     if "asyncio" in sys.modules or "ssl" in sys.modules:
         return

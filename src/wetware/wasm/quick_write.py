@@ -1,11 +1,10 @@
-"""`fd_write` as most programs call it: a short write to stdout or stderr, in as few steps as Python allows.
+"""The fast path of `fd_write`: a short write of a single buffer to stdout or stderr.
 
-Programs write line by line, so that most of their host calls are this one. It is answered in the callback
-itself, and the fiber is not suspended. All but a single buffer for an output goes the usual way
-(`hostcall.py`).
+Programs write line by line, so this is their most frequent host call. It is handled inside the callback,
+without suspending the fiber. Every other write takes the general path (`hostcall.py`).
 
-Where the engine reserves all addresses that a memory of 32 bits can have, the memory never moves, and its
-address is looked up once.
+If the engine reserves a memory's whole 32-bit address space, the memory never moves, so its address is looked
+up only once.
 """
 
 from __future__ import annotations
@@ -25,19 +24,19 @@ if TYPE_CHECKING:
 
 __all__ = ["QuickWrite"]
 
-_LONGEST: Final = 4096
+_MAX_FAST_WRITE_BYTES: Final = 4096
 _FLAG: Final = ctypes.create_string_buffer(b"\1")
 _DONE: Final = struct.pack("<QQQ", PENDING, ctypes.addressof(_FLAG), 0)
-"""A continuation that has ended: rule 4 of `hostcall.py`."""
+"""A continuation that is already done (invariant 4 of `hostcall.py`)."""
 _SUCCESS: Final = struct.pack("<B7xi", capi.KIND_I32, abi.SUCCESS)
 
 
 class QuickWrite(HostFunction):
-    """`fd_write` of WASI preview 1, with the short way for short writes.
+    """WASI preview 1's `fd_write`, with a fast path for short writes.
 
     Args:
-        inline: as for any `HostFunction`.
-        moves: whether a guest's memory may move when it grows.
+        inline: See `HostFunction`.
+        moves: Whether a guest's memory may move when it grows.
     """
 
     __slots__ = ("_moves",)
@@ -49,7 +48,7 @@ class QuickWrite(HostFunction):
         )
 
     def _make_callback(self, *, inline: bool) -> Callable[[int, int, int, int, int, int, int, int], None]:
-        usual = super()._make_callback(inline=inline)
+        general_path = super()._make_callback(inline=inline)
         string_at, memmove, current, ident = ctypes.string_at, ctypes.memmove, CURRENT, get_ident
         unpack, size = self._layout.unpack, self._layout.size
         buffer = struct.Struct("<II").unpack
@@ -73,7 +72,7 @@ class QuickWrite(HostFunction):
                     gathered.flush()
                 descriptor, vector, vectors, written = unpack(string_at(arguments, size))
                 base, end = caller.base, caller.size  # known after the first call
-                if moves and end:  # the old address of a grown memory may be other memory of the host by now
+                if moves and end:  # after growth, the old address may be other host memory
                     # 104: the handle in the extern at `_MEMORY` of `fiber.py`
                     context, memory = caller_context(calling), caller.block + 104
                     base, end = memory_data(context, memory), memory_size(context, memory)
@@ -82,7 +81,7 @@ class QuickWrite(HostFunction):
                     output = caller.outputs.get(descriptor)
                     if (
                         output is not None
-                        and length <= _LONGEST
+                        and length <= _MAX_FAST_WRITE_BYTES
                         and pointer + length <= end
                         and written + 4 <= end
                         and caller.limits.output is None
@@ -95,12 +94,12 @@ class QuickWrite(HostFunction):
                             memmove(results, _SUCCESS, 12)
                             memmove(continuation, _DONE, 24)
                             if gathered is None:
-                                caller.wrote_shortly()
+                                caller.count_short_write()
                             else:
                                 gathered.allow(descriptor, output)
                             return
-            except BaseException:  # noqa: BLE001, S110 - the usual way meets it again, where it may be raised
+            except BaseException:  # noqa: BLE001, S110 - the general path hits it again, and can report it
                 pass
-            usual(env, calling, arguments, count, results, result_count, trap, continuation)
+            general_path(env, calling, arguments, count, results, result_count, trap, continuation)
 
         return callback

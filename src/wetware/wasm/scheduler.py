@@ -1,18 +1,17 @@
-"""The scheduler: runner threads that poll fibers, and the rules by which a fiber changes hands.
+"""The scheduler: runner threads that poll fibers, and the rules for handing a fiber between threads.
 
-Rules that hold here:
+Invariants:
 
-1. One thread at a time polls, deletes or closes a fiber's store: the one that took it from a queue. `state`
-   says who may: `ready` is in exactly one queue, `running` belongs to one thread, `waiting` and `parked` to
-   nobody.
-2. Other threads only leave a note (`ending`, `suspended`, `woken`) and, if the fiber belongs to nobody,
-   queue it. The notes and the states change under one lock, held for a few assignments.
-3. Turns are taken in this order: fibers to be ended, fibers woken by an event, fibers whose slice
-   ran out. After `FAIR` woken ones in a row, one whose slice ran out comes first, so that neither kind
-   starves the other.
+1. Only one thread at a time polls, closes or deletes a fiber's store: the one that dequeued it. `state` shows
+   the ownership: a `ready` fiber is queued, a `running` one belongs to one thread, and a `waiting` or
+   `parked` one belongs to none.
+2. Other threads only set a flag (`ending`, `suspended`, `woken`), and queue the fiber if no thread owns it.
+   Flags and states change under one lock, which is held for only a few assignments.
+3. The priority order is: fibers to be ended, fibers woken by an event, preempted fibers. After
+   `MAX_WOKEN_STREAK` woken fibers in a row, a preempted one goes first, so that neither kind starves.
 4. Short slices may run on the event loop's own thread; `loop_thread.py` decides which.
-5. The end of a fiber is reported on the event loop, after its store is released. Many ends are reported in
-   one turn. Of an interpreter that ended on the loop's own thread, a runner deletes the store after that.
+5. A fiber's end is reported on the event loop after its store is released, in batches. If an interpreter ends
+   on the loop's thread, a runner deletes its store afterwards.
 """
 
 from __future__ import annotations
@@ -42,21 +41,21 @@ from wetware.wasm.thread_hop import Thresholds, hop_of, measured_hops
 
 __all__ = ["Scheduler"]
 
-FAIR: Final = 64
-FOREVER: Final = 1e9
-"""Seconds: a deadline beyond this is no deadline in the life of a node."""
+MAX_WOKEN_STREAK: Final = 64
+MAX_DEADLINE_SECONDS: Final = 1e9
+"""The cap on deadlines, which is longer than any node runs."""
 
 
 class Scheduler:
-    """Runner threads over one engine.
+    """The runner threads of one engine.
 
     Args:
-        engine: the engine of the fibers, which outlives the scheduler.
-        runners: the number of threads; by default one a processor.
-        hop: nanoseconds that it takes to hand work to another thread; by default they are measured.
-        memory: the count of memory that the growth of fibers is added to.
-        on_end: called on the event loop for each fiber that has ended, with its reason; its store is gone by
-            then.
+        engine: The fibers' engine, which must outlive the scheduler.
+        runners: The number of threads; by default one per CPU.
+        hop: The cost in nanoseconds of handing work to another thread; measured by default.
+        memory: The node's memory account, to which the growth of fibers is charged.
+        on_end: Called on the event loop with each ended fiber and its exit reason, after its store is
+            released.
     """
 
     def __init__(
@@ -73,10 +72,10 @@ class Scheduler:
         self.cover = memory.cover
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
-        self._tokens: SimpleQueue[bool] = SimpleQueue()  # one for each fiber in a queue below
+        self._tokens: SimpleQueue[bool] = SimpleQueue()  # one per queued fiber
         self._to_end: deque[Fiber] = deque()
         self._woken: deque[Fiber] = deque()
-        self._spent: deque[Fiber] = deque()
+        self._preempted: deque[Fiber] = deque()
         self._streak = 0
         self._abandoned = False
         self._ended: deque[tuple[Fiber, ExitReason]] = deque()
@@ -88,7 +87,7 @@ class Scheduler:
             threading.Thread(target=self._run, args=(index,), name=f"ww-runner-{index}")
             for index in range(count)
         ]
-        self.is_daemon = self._threads[0].daemon  # as the thread that has made them
+        self.is_daemon = self._threads[0].daemon  # inherited from the creating thread
         thresholds = Thresholds.of(hop or hop_of(measured_hops()))
         self.signal_mask = SignalMask.acquire(self)
         self.loop_thread = LoopThread(
@@ -104,7 +103,7 @@ class Scheduler:
         self.clock.start()
         for thread in self._threads:
             thread.start()
-        _OPEN.add(self)
+        _OPEN_SCHEDULERS.add(self)
 
     def _any_polling(self) -> bool:
         return True in self._polling
@@ -114,14 +113,14 @@ class Scheduler:
 
     # --- called from the event loop ---
     def start(self, fiber: Fiber) -> ExitReason | None:
-        """Begin a fiber.
+        """Start a fiber. The caller must hold `signal_mask`.
 
-        Returns the exit reason if the fiber has ended already (then `on_end` is not called), else None. The
-        caller holds `signal_mask`.
+        Returns the exit reason if the fiber has already ended, in which case `on_end` is not called;
+        otherwise None.
         """
         deadline = fiber.limits.deadline
         if deadline is not None:
-            self.clock.expire_at(fiber, time.monotonic_ns() + int(min(deadline, FOREVER) * 1e9))
+            self.clock.expire_at(fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9))
         if self.loop_thread.begins(fiber):
             fiber.state = "running"
             return self._turn(fiber, len(self._threads))
@@ -130,30 +129,31 @@ class Scheduler:
         return None
 
     def begin_ahead(self, fiber: Fiber) -> None:
-        """Begin a fiber when there is nothing else to do; `start` goes on with it, once it waits."""
+        """Prestart a fiber at the lowest priority. Once it blocks, `start` can continue it."""
         with self._lock:
-            self._queue(fiber, self._spent)
+            self._queue(fiber, self._preempted)
 
-    # --- called from anywhere ---
+    # --- called from any thread ---
     def end(self, fiber: Fiber, reason: ExitReason) -> None:
-        """End a fiber at its next yield, at once if it is not running; the first reason stands."""
+        """End a fiber at its next yield, or immediately if it is not running. The first reason wins."""
         with self._lock:
             if fiber.ending is not None or fiber.state == "ended":
                 return
             fiber.ending = reason
-            preempt = fiber.state in ("running", "ready")  # end its slice, or the one it waits for
+            preempt = fiber.state in ("running", "ready")  # end its slice, or the one it waits behind
             if fiber.state in ("waiting", "parked"):
                 self._queue(fiber, self._to_end)
             elif fiber.state == "ready":
-                # the fiber has a place in some queue already, and gets a second one in front; the thread that
-                # comes to the old place finds the fiber taken
+                # The fiber is already queued, so add a second entry with top priority. The thread that
+                # reaches the old entry finds that the fiber is no longer `ready`, and skips it.
                 self._to_end.append(fiber)
                 self._tokens.put(True)
+        # Advancing the epoch makes running guests yield. Otherwise the kill would wait for the next tick.
         if preempt:
             self._engine.tick()
 
     def suspend(self, fiber: Fiber) -> None:
-        """Let a fiber stop between two instructions, until `resume`."""
+        """Pause a fiber between two instructions, until `resume`."""
         with self._lock:
             fiber.suspended = True
             running = fiber.state == "running"
@@ -167,9 +167,9 @@ class Scheduler:
                 self._queue(fiber, self._woken)
 
     def wake(self, fiber: Fiber) -> None:
-        """Make a waiting fiber runnable: the event that it waits for may have come."""
+        """Make a waiting fiber runnable, because the event that it waits for may have occurred."""
         with self._lock:
-            if fiber.state != "waiting":  # it may be about to wait: without the note, it would miss the event
+            if fiber.state != "waiting":  # it may be about to wait, and would miss the event
                 fiber.woken = True
             elif not self.loop_thread.take(fiber):
                 self._queue(fiber, self._woken)
@@ -181,7 +181,7 @@ class Scheduler:
         self.end(fiber, Limit("deadline", fiber.limits.deadline, fiber.limits.deadline))
 
     def activity(self, fiber: Fiber) -> Activity:
-        """The activity of a live fiber, for listings."""
+        """Return a live fiber's activity, for process listings."""
         if fiber.state in ("running", "waiting"):
             return fiber.state
         return "runnable"
@@ -194,16 +194,16 @@ class Scheduler:
         self.loop_thread.runner_has_work()
 
     def _take(self) -> Fiber | None:
-        """The fiber whose turn it is; None if the one at the head was taken through another queue."""
+        """Dequeue the next fiber. Return None if it was already taken through another queue."""
         with self._lock:
             if self._to_end:
                 fiber = self._to_end.popleft()
-            elif self._woken and (self._streak < FAIR or not self._spent):
+            elif self._woken and (self._streak < MAX_WOKEN_STREAK or not self._preempted):
                 self._streak += 1
                 fiber = self._woken.popleft()
-            elif self._spent:
+            elif self._preempted:
                 self._streak = 0
-                fiber = self._spent.popleft()
+                fiber = self._preempted.popleft()
             else:
                 return None
             if fiber.state != "ready":
@@ -216,13 +216,13 @@ class Scheduler:
             fiber = self._take()
             if fiber is None:
                 continue
-            if fiber.owner is None and not fiber.store:  # it can use the memory of an ended interpreter
+            if fiber.owner is None and not fiber.store:  # a prestarted fiber can reuse an ended one's memory
                 self._engine.tidy()
             reason = self._turn(fiber, index)
             if reason is not None:
                 self._report(fiber, reason)
                 self._engine.tidy()
-            del fiber  # an idle runner keeps nothing alive
+            del fiber  # an idle runner must not keep the fiber alive
 
     def _run_on_loop(self, fiber: Fiber) -> None:
         reason = self._turn(fiber, len(self._threads))
@@ -230,22 +230,22 @@ class Scheduler:
             self._report(fiber, reason)
 
     def _turn(self, fiber: Fiber, index: int) -> ExitReason | None:
-        """Give a fiber that this thread owns one turn; returns the exit reason if the fiber has ended."""
+        """Run one turn of a fiber that this thread owns. Return its exit reason if it has ended."""
         polling, here = self._polling, index == len(self._threads)
         while True:
-            if _told_to_end(fiber) is not None:
+            if _pending_exit(fiber) is not None:
                 return self._finish(fiber, here=here)
             if fiber.suspended:
                 with self._lock:
-                    if _suspended(fiber) and _told_to_end(fiber) is None:
+                    if _suspended(fiber) and _pending_exit(fiber) is None:
                         fiber.state = "parked"
                         return None
                 continue
-            # for an interpreter that began ahead (`host/ahead.py`), the first slice in its process counts
+            # For a prestarted interpreter (`host/ahead.py`), the first slice after adoption counts as first.
             first = not fiber.cpu_ns and bool(fiber.store) is fiber.program.reads_first
             polling[index] = True
-            # after the line above: either the clock sees this thread, or this thread sees the note to stop;
-            # in the other order, the clock could stop, and this slice would never end
+            # Check only after setting `polling`: then either the clock sees this thread, or this thread sees
+            # the stop flag. In the other order the clock could stop, and this slice would never end.
             if _abandoned(self):
                 polling[index] = False
                 return None
@@ -256,13 +256,13 @@ class Scheduler:
                 outcome = fiber.advance()
                 if outcome == BLOCKED:
                     fiber.flush_output()
-            except LocalError as error:  # a granted directory is gone, say
+            except LocalError as error:  # for example, a granted directory is gone
                 outcome = ENDED
                 fiber.reason = Trapped(str(error))
-            except BaseException as error:  # noqa: BLE001 - a fault of ours ends this process, not the node
+            except BaseException as error:  # noqa: BLE001 - our own bug must end this process, not the node
                 outcome = ENDED
                 fiber.reason = Trapped(f"internal error: {error!r}")
-                if not isinstance(error, Exception):  # a signal that is not masked
+                if not isinstance(error, Exception):  # raised by an unmasked signal
                     _thread.interrupt_main()
             finally:
                 polling[index] = False
@@ -286,8 +286,8 @@ class Scheduler:
                 fiber.reason = overspent
                 return self._finish(fiber, here=here)
             with self._lock:
-                # looked at under the lock: a note that came before the new state would be read by nobody
-                if _told_to_end(fiber) is not None or fiber.suspended:
+                # Check under the lock: a flag set just before the state change would otherwise never be read.
+                if _pending_exit(fiber) is not None or fiber.suspended:
                     continue
                 moving = False
                 if outcome == BLOCKED:
@@ -297,16 +297,16 @@ class Scheduler:
                     fiber.state = "waiting"
                     moving, fiber.moving_to_loop = fiber.moving_to_loop, False
                 elif not (answers and self.loop_thread.take(fiber)):
-                    self._queue(fiber, self._spent)
+                    self._queue(fiber, self._preempted)
             if moving:
                 self.loop_thread.call_soon(partial(self.wake, fiber))
             return None
 
     def _finish(self, fiber: Fiber, *, here: bool) -> ExitReason:
         self.clock.forget(fiber)
-        reason = _told_to_end(fiber) or fiber.reason
+        reason = _pending_exit(fiber) or fiber.reason
         assert reason is not None
-        # on the loop's thread, the spawner waits for the result: a runner deletes the store after that
+        # On the loop's thread the spawner is waiting for the result, so a runner deletes the store later.
         final = fiber.close(reason, later=here and fiber.program.reads_first)
         with self._lock:
             fiber.state = "ended"
@@ -321,29 +321,28 @@ class Scheduler:
         try:
             self._loop.call_soon_threadsafe(self._report_all)
         except RuntimeError:
-            self.abandon()  # the event loop was closed before its node: nobody waits for these ends
+            self.abandon()  # the event loop closed before the node did
 
     def _report_all(self) -> None:
         with self.signal_mask:
             with self._lock:
                 self._reporting = False
-            # fibers that end meanwhile are reported in the next turn: other tasks of the loop get theirs
+            # Fibers that end meanwhile wait for the next iteration, so that other tasks are not starved.
             for _ in range(len(self._ended)):
                 fiber, reason = self._ended.popleft()
                 self._on_end(fiber, reason)
 
     def close(self) -> None:
-        """Stop the threads; every fiber must have ended before."""
+        """Stop the threads and wait for them. Every fiber must already have ended."""
         self.abandon()
         for thread in self._threads:
             thread.join()
         self.clock.join()
 
     def abandon(self) -> None:
-        """Tell the threads to stop, and wait for none.
+        """Ask the threads to stop, without waiting for them.
 
-        For a `close` that was interrupted, and for a program that ends without closing its node (test:
-        `test_leaving_without_closing_ends_the_program`).
+        This is for an interrupted `close`, and for a program that exits without closing its node.
         """
         self._abandoned = True
         for _ in self._threads:
@@ -352,31 +351,31 @@ class Scheduler:
         self.signal_mask.release(self)
 
 
-_OPEN: Final[weakref.WeakSet[Scheduler]] = weakref.WeakSet()
+_OPEN_SCHEDULERS: Final[weakref.WeakSet[Scheduler]] = weakref.WeakSet()
 
 
 def _abandon_all() -> None:
-    for scheduler in list(_OPEN):
-        if not scheduler.is_daemon:  # Python waits for no daemons; `wetware.run` closes its node later
+    for scheduler in list(_OPEN_SCHEDULERS):
+        if not scheduler.is_daemon:  # daemons do not block exit; `wetware.run` closes its node later
             scheduler.abandon()
 
 
-# a program that ends without closing its nodes is not to wait for their threads for ever; Python's own pools
-# of threads use the same hook
+# Without this hook, a program that exits without closing its nodes would wait for their threads forever.
+# `concurrent.futures` uses the same hook.
 if (_register := getattr(threading, "_register_atexit", None)) is not None:
     _register(_abandon_all)
 
 
 def _abandoned(scheduler: Scheduler) -> bool:
-    """Whether the threads were told to stop; another thread may do that at any time."""
+    """Return whether the threads were asked to stop. Another thread may set this at any time."""
     return scheduler._abandoned  # noqa: SLF001 - of this file
 
 
-def _told_to_end(fiber: Fiber) -> ExitReason | None:
-    """The exit reason for which a fiber is to end; another thread may note one at any time."""
+def _pending_exit(fiber: Fiber) -> ExitReason | None:
+    """Return the reason for which a fiber must end, if any. Another thread may set it at any time."""
     return fiber.ending
 
 
 def _suspended(fiber: Fiber) -> bool:
-    """Whether a fiber is to pause; another thread may change that at any time."""
+    """Return whether a fiber must pause. Another thread may change this at any time."""
     return fiber.suspended

@@ -1,22 +1,20 @@
-"""A mask that keeps Python's signal handlers from running in the middle of a change.
+"""Defers Python's signal handlers during critical sections of the engine.
 
-A first slice may run on the event loop's thread, which usually is the main thread, where Python runs signal
-handlers between any two bytecodes: also at the entry of a callback on a fiber's stack. A handler that
-raises there (Ctrl-C's does) would leave the callback before it has written how wasmtime is to go on, and
-wasmtime ends the whole program for that. A handler that raises between two changes of the process table, or
-that itself kills a process, would leave the table and the scheduler at odds, or wait for a lock that its
-own thread holds.
+A slice may run on the event loop's thread, which is usually the main thread. There Python runs signal
+handlers between any two bytecodes, including on entry to a callback on a fiber's stack. A handler that raises
+there, as Ctrl-C's does, would leave the callback before it has written its continuation, and wasmtime would
+abort the program. A handler that raises during an update of the process table, or kills a process, would
+leave the table and the scheduler inconsistent, or deadlock on a lock that its own thread holds.
 
-Rules that hold here:
+Invariants:
 
-1. While the mask is held on the main thread, a signal is noted; its handler runs right after, where raising
-   is allowed and everything is whole (test: `test_signals.py`).
-2. It is held during a slice on the event loop's thread, and during every change of the process table.
-3. Handlers installed meanwhile are covered too (`renew`), before each slice.
-4. All schedulers of the main thread share one mask, and each handler is covered once, however many nodes a
-   program opens (test: `test_signal_mask.py`).
-5. When the last of them has released it, the original handlers are put back, unless somebody has replaced
-   them meanwhile.
+1. While the mask is held on the main thread, signals are recorded. Their handlers run right after its
+   release, when raising is safe.
+2. The mask is held during a slice on the event loop's thread, and during every update of the process table.
+3. Newly installed handlers are wrapped too (`renew`), before each slice.
+4. All schedulers on the main thread share one mask, so each handler is wrapped once however many nodes exist.
+5. When the last of them releases the mask, the original handlers are restored, unless they have been
+   replaced.
 """
 
 from __future__ import annotations
@@ -24,7 +22,7 @@ from __future__ import annotations
 import signal
 import sys
 import threading
-from _signal import (  # type: ignore[import-not-found]  # `signal` without the wrapper, which is slow
+from _signal import (  # type: ignore[import-not-found]  # `signal` without its slow wrapper
     getsignal,
 )
 from collections.abc import Callable
@@ -35,15 +33,15 @@ __all__ = ["SignalMask", "check_headroom"]
 
 _Handler = Callable[[int, FrameType | None], Any]
 
-NUMBERS: Final = tuple(sorted(int(number) for number in signal.valid_signals() if number < 32))
-"""The signals that are covered: all but the real-time ones, which mean what their sender says."""
+MASKED_SIGNALS: Final = tuple(sorted(int(number) for number in signal.valid_signals() if number < 32))
+"""The signals whose handlers are wrapped: all except the real-time ones."""
 
-HEADROOM: Final = 60
-"""The number of calls that a slice, with the callbacks in it, may add to this thread's stack."""
+HEADROOM_FRAMES: Final = 60
+"""The number of Python frames that a slice, with its callbacks, may add to this thread's stack."""
 
 
-class _Covered:
-    """A handler that waits while the mask is held."""
+class _DeferredHandler:
+    """A wrapper that defers a signal handler while the mask is held."""
 
     __slots__ = ("_mask", "original")
 
@@ -57,40 +55,40 @@ class _Covered:
 
 
 class SignalMask:
-    """Defers signal handlers while it is held; of no effect where its users are not on the main thread."""
+    """Defers signal handlers while it is held. It has no effect off the main thread."""
 
-    __slots__ = ("_covered", "_depth", "_known", "_pending", "_users")
+    __slots__ = ("_depth", "_known", "_pending", "_users", "_wrappers")
 
     def __init__(self) -> None:
         self._users: set[object] = set()
-        self._covered: dict[int, _Covered] = {}
+        self._wrappers: dict[int, _DeferredHandler] = {}
         self._pending: list[tuple[_Handler, int, FrameType | None]] = []
         self._depth = 0
         self._known: list[object] = []
 
     @staticmethod
     def acquire(user: object) -> SignalMask:
-        """The mask for a scheduler on this thread, until it calls `release`."""
+        """Return the mask for a scheduler on this thread, which uses it until it calls `release`."""
         if threading.current_thread() is not threading.main_thread():
             return SignalMask()
-        _MAIN._users.add(user)  # noqa: SLF001 - of this class
-        _MAIN.renew()
-        return _MAIN
+        _MAIN_THREAD_MASK._users.add(user)  # noqa: SLF001 - of this class
+        _MAIN_THREAD_MASK.renew()
+        return _MAIN_THREAD_MASK
 
     def renew(self) -> None:
-        """Cover handlers that were installed since the last time."""
-        if self._users and [*map(getsignal, NUMBERS)] != self._known:
-            for number in NUMBERS:
+        """Wrap the handlers that were installed since the last call."""
+        if self._users and [*map(getsignal, MASKED_SIGNALS)] != self._known:
+            for number in MASKED_SIGNALS:
                 handler = getsignal(number)
-                if isinstance(handler, _Covered):  # the program may have saved it, and put it back
-                    self._covered[number] = handler
+                if isinstance(handler, _DeferredHandler):  # the program may have saved and restored it
+                    self._wrappers[number] = handler
                 elif callable(handler):
-                    self._covered[number] = covered = _Covered(self, handler)
-                    signal.signal(number, covered)
-            self._known = [*map(getsignal, NUMBERS)]
+                    self._wrappers[number] = wrapper = _DeferredHandler(self, handler)
+                    signal.signal(number, wrapper)
+            self._known = [*map(getsignal, MASKED_SIGNALS)]
 
     def defer(self, handler: _Handler, number: int, frame: FrameType | None) -> bool:
-        """Note a signal for later, if the mask is held; returns whether the mask is held."""
+        """Queue a signal for later if the mask is held. Return True if it was queued."""
         if self._depth:
             self._pending.append((handler, number, frame))
         return self._depth > 0
@@ -105,25 +103,25 @@ class SignalMask:
             handler(number, frame)
 
     def release(self, user: object) -> None:
-        """Put the original handlers back after the last user; more than one call does no harm."""
+        """Unregister a user, and restore the original handlers after the last one. Idempotent."""
         self._users.discard(user)
-        # only the main thread may set handlers; covered ones that stay run as the originals would
+        # Only the main thread may set handlers. Wrappers that remain behave like the originals.
         if self._users or threading.current_thread() is not threading.main_thread():
             return
-        for number, covered in self._covered.items():
-            if getsignal(number) is covered:
-                signal.signal(number, covered.original)
-        self._covered.clear()
+        for number, wrapper in self._wrappers.items():
+            if getsignal(number) is wrapper:
+                signal.signal(number, wrapper.original)
+        self._wrappers.clear()
         self._known = []
 
 
-_MAIN: Final = SignalMask()
+_MAIN_THREAD_MASK: Final = SignalMask()
 
 
 def check_headroom() -> None:
-    """Raise RecursionError here, where nothing has begun, rather than in the middle of a slice."""
+    """Raise RecursionError now, before anything has started, rather than in the middle of a slice."""
     try:
-        sys._getframe(sys.getrecursionlimit() - HEADROOM)  # noqa: SLF001 - the one way to ask without recursing
+        sys._getframe(sys.getrecursionlimit() - HEADROOM_FRAMES)  # noqa: SLF001 - the one way to ask without recursing
     except ValueError:
         return  # the stack is not that deep
-    raise RecursionError("too deep in calls to start a process here; spawn it from a task of its own")
+    raise RecursionError("the call stack is too deep to start a process; spawn it from a task of its own")

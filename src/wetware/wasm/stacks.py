@@ -1,15 +1,15 @@
-"""The native stacks of fibers: the host maps them, and gives each to one process after the other.
+"""A pool of native stacks for fibers.
 
-To map a stack, touch it and unmap it takes a fifth of a short process's time. Python's interpreters, whose
-stacks are sixteen times as large, leave theirs to the engine.
+Mapping, touching and unmapping a stack takes a fifth of a short process's run time. Python interpreters,
+whose stacks are sixteen times as large, use wasmtime's own allocation.
 
-Rules that hold here:
+Invariants:
 
-1. Below each stack lies a page that nobody may access: native code that recurses too deeply ends the program
-   there, in place of writing to whatever lies below.
-2. A stack that waits is not cleared: no guest can read a native stack. It holds what its processes have used,
-   which `rest` frees.
-3. The engine asks on whichever thread polls or deletes a fiber. No exception may leave a callback.
+1. Each stack has a guard page below it, so native code that recurses too deeply crashes instead of corrupting
+   other memory.
+2. A pooled stack is not cleared, because no guest can read a native stack. Its used pages stay resident until
+   `rest` frees them.
+3. The engine calls on whichever thread polls or deletes a fiber. No exception may escape a callback.
 """
 
 from __future__ import annotations
@@ -21,31 +21,31 @@ from collections import deque
 from typing import Final
 
 from wetware.wasm import capi
-from wetware.wasm.memories import ANONYMOUS, NOBODY, READ_WRITE, map_pages, protect, refusal, unmap
+from wetware.wasm.memories import ANONYMOUS, PROT_NONE, READ_WRITE, map_pages, protect, refusal, unmap
 from wetware.wasm.written_pages import PAGE
 
-__all__ = ["KEPT", "Stacks"]
+__all__ = ["MAX_POOLED_STACKS", "Stacks"]
 
-KEPT: Final = 16
-"""Stacks that wait for the next processes."""
+MAX_POOLED_STACKS: Final = 16
+"""The maximum number of stacks pooled for reuse."""
 
 _size = ctypes.c_size_t
 
 
 class Stacks:
-    """The maker of an engine's stacks, which outlives the engine.
+    """An engine's stack allocator, which must outlive the engine.
 
     Args:
-        size: bytes of each stack, as the engine is configured.
+        size: The size of each stack in bytes, as configured in the engine.
 
     Attributes:
-        address: the address of what the engine calls (`wasmtime_stack_creator_t`).
+        address: The address of the `wasmtime_stack_creator_t` for the engine.
     """
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._waiting: deque[int] = deque()  # their upper ends, by which the engine names them
-        # kept for as long as this object lives: the engine would call freed code
+        self._pool: deque[int] = deque()  # top addresses, by which the engine identifies stacks
+        # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
             capi.NEW_STACK(self._new),
             capi.GET_STACK(self._get),
@@ -57,10 +57,10 @@ class Stacks:
         self.address = ctypes.addressof(self._creator)
 
     def rest(self) -> None:
-        """Free the stacks that wait for the next processes."""
-        while self._waiting:
+        """Free the pooled stacks."""
+        while self._pool:
             with contextlib.suppress(IndexError):  # a runner has taken the last one
-                self._unmap(self._waiting.pop())
+                self._unmap(self._pool.pop())
 
     __del__ = rest
 
@@ -68,7 +68,7 @@ class Stacks:
         unmap(top - self._size - PAGE, self._size + PAGE)
 
     def _map(self) -> int:
-        bottom = map_pages(0, PAGE + self._size, NOBODY, ANONYMOUS) + PAGE
+        bottom = map_pages(0, PAGE + self._size, PROT_NONE, ANONYMOUS) + PAGE
         try:
             protect(bottom, self._size, READ_WRITE)
         except OSError:
@@ -76,16 +76,16 @@ class Stacks:
             raise
         return bottom + self._size
 
-    # --- callbacks of the engine ---
+    # --- engine callbacks ---
     def _new(self, _environment: int, _bytes: int, _zeroed: int, out: int) -> int:
         try:
             try:
-                top = self._waiting.pop()
+                top = self._pool.pop()
             except IndexError:
                 top = self._map()
             ctypes.memmove(out, struct.pack("Q", top) + self._functions, 24)
-        except BaseException as error:  # noqa: BLE001 - rule 3
-            return refusal(f"the host gives no stack: {error}")
+        except BaseException as error:  # noqa: BLE001 - invariant 3
+            return refusal(f"cannot allocate a stack: {error}")
         return 0
 
     def _get(self, top: int, size: int) -> int:
@@ -93,7 +93,7 @@ class Stacks:
         return top
 
     def _end(self, top: int) -> None:
-        if len(self._waiting) < KEPT:
-            self._waiting.append(top)
+        if len(self._pool) < MAX_POOLED_STACKS:
+            self._pool.append(top)
         else:
             self._unmap(top)

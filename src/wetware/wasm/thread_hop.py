@@ -1,16 +1,14 @@
-"""The cost of handing work to another thread, and the thresholds of the scheduler that follow from it.
+"""Measures the cost of handing work to another thread (a "hop"), and derives the scheduler's thresholds.
 
-Whether a guest had better run on the event loop's thread is a question of proportion: its time between two
-calls, against the two hops between threads that this saves. On a slow machine both take longer.
+Whether a guest should run on the event loop's thread depends on a ratio: its time between two calls against
+the two hops that this saves. On a slow machine both take longer.
 
-Rules that hold here:
+Invariants:
 
-1. A threshold is a number of hops. A hop is measured when a scheduler starts, which takes some hundred
-   microseconds, and little more than `PATIENCE` on a machine that is busy. The median of several counts.
-2. No slice outlasts a tick of the clock by much, so the threshold of a long one is less than that.
-3. The effect of a busy moment on all samples is bounded: a hop counts with `SHORTEST` to `LONGEST`.
-
-Tests: `tests/wasm/test_thread_hop.py`.
+1. Thresholds are multiples of a hop, which is the median of several samples taken when a scheduler starts.
+   That takes a few hundred microseconds, or little more than `MAX_MEASUREMENT_NS` on a busy machine.
+2. No slice lasts much longer than a clock tick, so the threshold for a long slice is below one tick.
+3. The hop is clamped to `MIN_HOP_NS`..`MAX_HOP_NS`, which bounds the effect of a load spike on all samples.
 """
 
 from __future__ import annotations
@@ -20,33 +18,33 @@ import time
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.preemption import TICK
+from wetware.wasm.preemption import TICK_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
 __all__ = ["Thresholds", "hop_of", "measured_hops"]
 
-SHORTEST: Final = 6_000
-"""Nanoseconds that a hop takes on a machine of 2024."""
-LONGEST: Final = 100_000
+MIN_HOP_NS: Final = 6_000
+"""The duration of a hop on a typical machine of 2024."""
+MAX_HOP_NS: Final = 100_000
 SAMPLES: Final = 9
-PATIENCE: Final = 3_000_000
-"""Nanoseconds after which no other sample is taken."""
+MAX_MEASUREMENT_NS: Final = 3_000_000
+"""The time after which no more samples are taken."""
 
-_TICK: Final = int(TICK * 1e9)
+_TICK_NS: Final = int(TICK_SECONDS * 1e9)
 
 
 class Thresholds(NamedTuple):
     """The limits on slices on the event loop's thread, in nanoseconds.
 
     Attributes:
-        tiny: a slice of which the two hops that it saves would be a large part.
-        short: the longest slice that earns trust.
-        long: the shortest slice that costs trust.
-        quantum: the time that fibers and their hosts have the loop before others get their turn.
-        first: the longest first slice of a program that may begin there.
-        gil_yield: the time that a busy loop rests to let another thread in.
+        tiny: A slice so short that the two hops would be a large part of its cost.
+        short: The longest slice that counts towards running on the loop's thread.
+        long: The shortest slice that is penalized.
+        quantum: How long fibers and their callbacks may occupy the loop before other tasks get a turn.
+        first: The longest first slice with which a program may start on the loop's thread.
+        gil_yield: How long a busy loop sleeps to let another thread take the GIL.
     """
 
     tiny: int
@@ -58,11 +56,11 @@ class Thresholds(NamedTuple):
 
     @classmethod
     def of(cls, hop: int) -> Thresholds:
-        """The thresholds of a machine on which a hop takes so many nanoseconds."""
+        """Return the thresholds for a machine on which a hop takes `hop` nanoseconds."""
         return cls(
             tiny=10 * hop,
-            short=min(133 * hop, _TICK * 3 // 5),
-            long=min(333 * hop, _TICK * 4 // 5),
+            short=min(133 * hop, _TICK_NS * 3 // 5),
+            long=min(333 * hop, _TICK_NS * 4 // 5),
             quantum=166 * hop,
             first=166 * hop,
             gil_yield=8 * hop,
@@ -70,13 +68,13 @@ class Thresholds(NamedTuple):
 
 
 def hop_of(samples: Iterable[int]) -> int:
-    """The nanoseconds that a hop takes, from measured samples (rules 1 and 3)."""
+    """Return the clamped median of measured hops, in nanoseconds (invariants 1 and 3)."""
     in_order = sorted(samples)
-    return min(max(in_order[(len(in_order) - 1) // 2], SHORTEST), LONGEST)
+    return min(max(in_order[(len(in_order) - 1) // 2], MIN_HOP_NS), MAX_HOP_NS)
 
 
 def measured_hops(now: Callable[[], int] = time.monotonic_ns) -> list[int]:
-    """Hand work to another thread and back, several times; returns half the nanoseconds of each time."""
+    """Time several round trips to another thread, and return half of each in nanoseconds."""
     there: SimpleQueue[bool] = SimpleQueue()
     back: SimpleQueue[bool] = SimpleQueue()
 
@@ -88,7 +86,7 @@ def measured_hops(now: Callable[[], int] = time.monotonic_ns) -> list[int]:
     other.start()
     samples: list[int] = []
     try:
-        while len(samples) < SAMPLES and 2 * sum(samples) < PATIENCE:
+        while len(samples) < SAMPLES and 2 * sum(samples) < MAX_MEASUREMENT_NS:
             begun = now()
             there.put(True)
             back.get()

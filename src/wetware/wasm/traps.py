@@ -1,4 +1,4 @@
-"""The engine's message about a trap, as an exit reason."""
+"""Converts the engine's traps to exit reasons."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _TRAPS: Final = {
     11: "out of fuel",
 }
 
-# the engine's messages for these codes: a component's trap comes as a text, without its code
+# The engine's messages for these codes: a component's trap arrives as text, without its code.
 _TRAP_CODES: Final = {
     "call stack exhausted": 0,
     "out of bounds memory access": 1,
@@ -41,11 +41,11 @@ _TRAP_CODES: Final = {
 }
 
 _NATIVE_MODULE: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
-"""The innermost native module of a Python package in the engine's trace (`linking/shared_library.py`)."""
+"""Matches the innermost native Python module in the engine's backtrace (`linking/shared_library.py`)."""
 
 
 def trap_reason(trap: int, error: int) -> Trapped:
-    """The exit reason for a trap, or else for an error, of the engine, which are freed."""
+    """Return the exit reason for a trap, or else for an error, and free it."""
     if trap:
         code, text = capi.take_trap(trap)
         if code is not None and code in _TRAPS:
@@ -53,7 +53,7 @@ def trap_reason(trap: int, error: int) -> Trapped:
     else:
         text = capi.take_error(error)
     last = text.strip().splitlines()[-1].strip() if text.strip() else "unknown trap"
-    said = last.partition("wasm trap: ")[2]
-    found = _TRAPS[_TRAP_CODES[said]] if said in _TRAP_CODES else last
+    description = last.partition("wasm trap: ")[2]
+    found = _TRAPS[_TRAP_CODES[description]] if description in _TRAP_CODES else last
     module = _NATIVE_MODULE.search(text)
     return Trapped(found if module is None else f"{found}, in the native module {module[1]}")

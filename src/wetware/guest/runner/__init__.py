@@ -1,4 +1,4 @@
-"""The component in which Python programs run, from its source: `guest.wit` and `app.py`.
+"""The source of the component in which Python programs run: `guest.wit` and `app.py`.
 
-It is built on the user's machine by `wetware/wasm/python/`, and is not imported by anything.
+`wetware/wasm/python/` builds it on the user's machine. The host never imports it.
 """

@@ -1,4 +1,4 @@
-"""Packages that cannot work in a guest as they are, and what is changed in them once they are imported."""
+"""Patches for packages that cannot work unchanged in a guest, applied when they are imported."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 __all__ = ["ADAPTED"]
 
 
-def _run_at_once(module: ModuleType) -> None:
-    """`anyio.to_thread.run_sync` runs its function at once, as `asyncio.to_thread` does."""
+def _run_synchronously(module: ModuleType) -> None:
+    """Make `anyio.to_thread.run_sync` call its function synchronously, like `asyncio.to_thread`."""
 
     async def run_sync(
         _backend: object,
@@ -31,8 +31,8 @@ def _run_at_once(module: ModuleType) -> None:
     module.AsyncIOBackend.run_sync_in_worker_thread = classmethod(run_sync)
 
 
-def _work_when_joined(name: str) -> Callable[[ModuleType], None]:
-    """Have a thread that only shows how far something is do that once, at its end."""
+def _run_on_join(name: str) -> Callable[[ModuleType], None]:
+    """Return a patch that makes a progress display thread run once, when it is joined."""
 
     def adapt(module: ModuleType) -> None:
         thread: Any = getattr(module, name, None)
@@ -44,27 +44,27 @@ def _work_when_joined(name: str) -> Callable[[ModuleType], None]:
 
 
 def _without_monitor(module: ModuleType) -> None:
-    """`tqdm` watches its bars in a thread, and warns where there can be none."""
+    """Disable tqdm's monitor thread: tqdm warns if it cannot start it."""
     module.tqdm.monitor_interval = 0
 
 
 def _show_plotly(module: ModuleType) -> None:
-    """`show` of figures looks for a browser."""
+    """Replace plotly's `show`, which looks for a browser."""
     module.__dict__["show"] = display.show
 
 
 def _show_altair(module: ModuleType) -> None:
-    """`show` of charts asks for IPython."""
+    """Replace altair's `show`, which requires IPython."""
     module.TopLevelMixin.show = display.show
 
 
 def _capture_in_python(module: ModuleType) -> None:
-    """Pytest captures output by `os.dup2`, which WASI does not have; no child process could write there."""
+    """Make pytest capture at the `sys` level: WASI has no `os.dup2`, and a guest has no subprocesses."""
     vars(module).update(FDCapture=module.SysCapture, FDCaptureBinary=module.SysCaptureBinary)
 
 
 def _without_fault_handler(module: ModuleType) -> None:
-    """Pytest duplicates standard error for the tracebacks of signals, of which a program gets none."""
+    """Disable pytest's fault handler, which duplicates standard error. A guest receives no signals."""
     for hook in ("configure", "unconfigure", "enter_pdb", "exception_interact"):
         vars(module).pop(f"pytest_{hook}", None)
 
@@ -73,11 +73,11 @@ ADAPTED: Final = {
     "_pytest.capture": _capture_in_python,
     "_pytest.faulthandler": _without_fault_handler,
     "altair": _show_altair,
-    "anyio._backends._asyncio": _run_at_once,
+    "anyio._backends._asyncio": _run_synchronously,
     "numpy.linalg._linalg": raise_failures,
     "plotly.io._renderers": _show_plotly,
-    "rich.live": _work_when_joined("_RefreshThread"),
-    "rich.progress": _work_when_joined("_TrackThread"),
+    "rich.live": _run_on_join("_RefreshThread"),
+    "rich.progress": _run_on_join("_TrackThread"),
     "tqdm.std": _without_monitor,
 }
-"""By the module's name."""
+"""The patch for each module, by name."""

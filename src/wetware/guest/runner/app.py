@@ -1,16 +1,16 @@
-"""The interpreter in which Python programs run: the component's `run`, and what it keeps from its building.
+"""The main module of the Python interpreter component: its build-time setup and its exports.
 
-This file is executed twice over: once when the component is built, in the interpreter that then becomes a
-snapshot; and `Python.run` in each process, which begins with that snapshot.
+The module body runs once, when the component is built, and the interpreter is then snapshotted. Each process
+starts from that snapshot and calls the exports of `WitWorld`.
 
-Rules that hold here:
+Invariants:
 
-1. The standard library and the SDK are compiled at the building and kept as code in the snapshot: a
-   process has no file system, and needs none to import them.
-2. What differs between processes is made by `run`, and not before: `random` is seeded there. (The seed of
-   `hash` cannot be changed later; it is the same in all processes.)
-3. What a program leaves behind at its end is what it would have left in any Python: exit code, traceback
-   on standard error, exit functions run, streams flushed.
+1. The standard library and the SDK are compiled at build time and stored in the snapshot, so a process needs
+   no file system to import them.
+2. Per-process state is created by `run`, never earlier: for example, `random` is seeded there. The `hash`
+   seed cannot be changed later, so it is the same in all processes.
+3. A program ends as in standard Python: with an exit code, a traceback on standard error, its `atexit`
+   functions run, and its streams flushed.
 """
 
 from __future__ import annotations
@@ -29,26 +29,26 @@ from collections.abc import Callable
 from functools import partial
 from types import CodeType, ModuleType
 
-import wit_world  # type: ignore[import-not-found]  # made when the component is built
+import wit_world  # type: ignore[import-not-found]  # generated when the component is built
 
-HERE = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 - pathlib is for those who need it
+HERE = os.path.dirname(os.path.abspath(__file__))  # noqa: PTH100, PTH120 - avoids importing pathlib
 SDK = "wetware"
 STUBS = f"{SDK}.guest.runner.stubs."
 
-# Nothing of these can work in a sandbox, or is for building Python itself.
-LEFT_OUT = (
+# These cannot work in a sandbox, or are only needed to build Python itself.
+EXCLUDED_PREFIXES = (
     *("test", "idlelib", "tkinter", "lib2to3", "ensurepip", "turtledemo", "__pycache__", "pydoc_data"),
     *("site-packages", "curses", "config-"),
 )
 
 
 def _collect(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, bytes]]:
-    """All modules under a directory: whether each is a package, and its code."""
+    """Compile all modules under a directory. Return (is package, marshalled code) by module name."""
     found = {}
     for directory, below, files in os.walk(root):
-        below[:] = sorted(name for name in below if not name.startswith(LEFT_OUT))
+        below[:] = sorted(name for name in below if not name.startswith(EXCLUDED_PREFIXES))
         for file in sorted(files):
-            if not file.endswith(".py") or file.startswith(LEFT_OUT):
+            if not file.endswith(".py") or file.startswith(EXCLUDED_PREFIXES):
                 continue
             path = os.path.join(directory, file)  # noqa: PTH118 - as above
             parts = [prefix, *os.path.relpath(path, root)[:-3].split("/")]
@@ -63,17 +63,17 @@ def _collect(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, byt
                         dont_inherit=True,
                         optimize=optimize,
                     )
-                except (SyntaxError, ValueError):  # files of the library that are made wrong on purpose
+                except (SyntaxError, ValueError):  # some library files are deliberately invalid
                     continue
             found[name] = package, marshal.dumps(code)
     return found
 
 
-class _Kept(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
-    """Imports what was collected at the building."""
+class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
+    """Imports the modules that were compiled into the snapshot."""
 
     def __init__(self) -> None:
-        # `os` itself is frozen and does not tell where the library is
+        # `os` is frozen, so its `__file__` does not locate the library.
         library = os.path.dirname(os.path.dirname(json.__file__))  # noqa: PTH120 - as above
         self.library = library
         self.adapted: dict[str, Callable[[ModuleType], None]] = {}
@@ -95,28 +95,28 @@ class _Kept(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
         return importlib.machinery.ModuleSpec(fullname, self, is_package=found[0], origin="snapshot")
 
     def get_code(self, fullname: str) -> CodeType:
-        code: CodeType = marshal.loads(self.modules[fullname][1])  # noqa: S302 - our own, from the building
+        code: CodeType = marshal.loads(self.modules[fullname][1])  # noqa: S302 - compiled by this module at build time
         return code
 
     def get_source(self, _fullname: str) -> None:
-        """There is none: the snapshot holds code alone."""
+        """Return None: the snapshot has only compiled code."""
 
     def exec_module(self, module: ModuleType) -> None:
         assert module.__spec__ is not None
         name = module.__spec__.name
         code = self.get_code(name)
-        # as modules that were imported during the build have it; `_strptime` fails without it
+        # Match the modules that were imported during the build. `_strptime` fails without `__file__`.
         module.__file__ = f"{self.library}/{code.co_filename}"
         exec(code, module.__dict__)  # noqa: S102 - this is what importing is
         if name in self.adapted:
             self.adapted[name](module)
 
 
-KEPT = _Kept()
-sys.meta_path.append(KEPT)
+SNAPSHOT_IMPORTER = _SnapshotImporter()
+sys.meta_path.append(SNAPSHOT_IMPORTER)
 
-# What most programs import is imported at the building, so that it is there at once. Where that draws
-# `random` in, whose state would be the same in every process, it is seeded anew (`_seed`).
+# Import commonly used modules at build time, so that processes need not. This pulls in `random`, whose state
+# would be the same in every process, so `_seed` reseeds it.
 import asyncio  # noqa: E402, F401
 import collections  # noqa: E402, F401
 import contextlib  # noqa: E402
@@ -157,28 +157,30 @@ from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
 from wetware.guest.runner.report import report, watch_warnings  # noqa: E402
 
 _HERE_IN_TRACEBACKS = _collect.__code__.co_filename
-_CTRL_C = 130
-"""The exit code that shells give to a program which ends with a `KeyboardInterrupt`."""
-_LARGE = 64 << 10
-"""Bytes of source from which on a program asks for compiled code; so many take 0.1 s to compile."""
+_INTERRUPTED_EXIT_CODE = 130
+"""The conventional exit code after a `KeyboardInterrupt`."""
+_PRECOMPILE_THRESHOLD_BYTES = 64 << 10
+"""The source size from which a program asks the host for compiled code. This much compiles in 0.1 s."""
 
 loop.install()
 watch_warnings()
 key_derivation.install()
 os_functions.install()
 time_format.install()
-KEPT.adapted.update(os_functions.ADAPTED)
+SNAPSHOT_IMPORTER.adapted.update(os_functions.ADAPTED)
 
 
-class _Program(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
-    """Imports the program's own modules from the files that it came with."""
+class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
+    """Imports the program's own modules from its bundled files."""
 
     def __init__(self, files: dict[str, bytes], main: str, name: str) -> None:
         self.files = files
         self.main = main
         self.name = name
         self.main_code: CodeType | None = None
-        self.is_large = sum(len(files[path]) for path in files if path.endswith(".py")) >= _LARGE
+        self.is_large = (
+            sum(len(files[path]) for path in files if path.endswith(".py")) >= _PRECOMPILE_THRESHOLD_BYTES
+        )
 
     def _path(self, fullname: str) -> tuple[str, bool] | None:
         if fullname == "__main__":
@@ -191,8 +193,8 @@ class _Program(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
             return "", True  # a namespace package
         return None
 
-    def _shown(self, path: str) -> str:
-        """The name of a file in tracebacks: the program's, with the path behind it where that is a folder."""
+    def _display_path(self, path: str) -> str:
+        """Return a file's name in tracebacks: the program's name, plus the path if it has several files."""
         return self.name if len(self.files) == 1 else f"{self.name}/{path}"
 
     def find_spec(
@@ -203,11 +205,11 @@ class _Program(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
             return None
         path, package = found
         spec = importlib.machinery.ModuleSpec(
-            fullname, self, origin=self._shown(path) if path else None, is_package=package
+            fullname, self, origin=self._display_path(path) if path else None, is_package=package
         )
         spec.has_location = bool(path)
         if package:
-            spec.submodule_search_locations = [self._shown(fullname.replace(".", "/"))]
+            spec.submodule_search_locations = [self._display_path(fullname.replace(".", "/"))]
         return spec
 
     def get_source(self, fullname: str) -> str:
@@ -222,10 +224,10 @@ class _Program(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
             raise ImportError(f"this program has no module {fullname}", name=fullname)
         path = found[0]
         if not path:
-            return compile(b"", self._shown(path), "exec", dont_inherit=True)
-        if self.is_large and (kept := _compiled_by_host(path, self._shown(path))) is not None:
+            return compile(b"", self._display_path(path), "exec", dont_inherit=True)
+        if self.is_large and (kept := _compiled_by_host(path, self._display_path(path))) is not None:
             return kept
-        return compile(self.files[path], self._shown(path), "exec", dont_inherit=True)
+        return compile(self.files[path], self._display_path(path), "exec", dont_inherit=True)
 
     def exec_module(self, module: ModuleType) -> None:
         assert module.__spec__ is not None
@@ -235,19 +237,19 @@ class _Program(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
             ADAPTED[name](module)
 
     def get_data(self, path: str) -> bytes:
-        """A file of the program, for `pkgutil.get_data`."""
+        """Read a file of the program, for `pkgutil.get_data`."""
         with open(path, "rb") as file:  # noqa: PTH123 - as above
             return file.read()
 
     def get_resource_reader(self, fullname: str) -> object:
-        """For `importlib.resources`."""
+        """Return a reader for `importlib.resources`."""
         from wetware.guest.runner.resources import FilesReader
 
-        return FilesReader(self._shown(fullname.replace(".", "/")))
+        return FilesReader(self._display_path(fullname.replace(".", "/")))
 
 
 def _compiled_by_host(path: str, shown: str) -> CodeType | None:
-    """A file's code, if the host has it."""
+    """Return a file's precompiled code, or None if the host does not have it."""
     content = host.code(path)
     if not content.startswith(MAGIC):
         return None
@@ -257,10 +259,10 @@ def _compiled_by_host(path: str, shown: str) -> CodeType | None:
 
 
 class _StartTime:
-    """The time at which this process began, for `logging`: found out when somebody asks."""
+    """Stands in for `logging._startTime`, and computes the process's start time on first use."""
 
     def __rsub__(self, now: int) -> int:
-        # the second clock begins with the process
+        # The monotonic clock starts at zero with the process.
         logging._startTime = began = time.time_ns() - time.monotonic_ns()  # type: ignore[attr-defined]
         return now - began
 
@@ -270,62 +272,63 @@ def _exit_code(end: SystemExit) -> int:
         return 0
     if isinstance(end.code, int):
         return end.code & 0xFFFF_FFFF
-    with contextlib.suppress(Exception):  # its text may fail
+    with contextlib.suppress(Exception):  # converting it to text may fail
         print(end.code, file=sys.stderr or sys.__stderr__)
     return 1
 
 
-def _leave_at_once(status: int) -> None:
-    """`os._exit`: WASI 0.2 itself tells success and failure apart, and no more."""
-    from wit_world.imports import host  # type: ignore[import-not-found]  # as above
+def _exit_immediately(status: int) -> None:
+    """Replace `os._exit` with a host call, because WASI 0.2 can only report success or failure."""
+    from wit_world.imports import host  # type: ignore[import-not-found]  # generated at build time
 
     host.leave(status & 0xFFFF_FFFF)
 
 
-os._exit = _leave_at_once  # type: ignore[assignment]
+os._exit = _exit_immediately  # type: ignore[assignment]
 
 
-_RUNS_SNIPPETS = ("wetware.guest.snippets", "main")
-"""The names in a program that runs the source which it reads."""
-_loaded: list[_Program] = []
-"""The program, once there is one: each function of the component has a `WitWorld` of its own."""
+_SNIPPET_RUNNER_NAMES = ("wetware.guest.snippets", "main")
+"""The `co_names` that identify the snippet runner's main program."""
+_loaded: list[_ProgramImporter] = []
+"""The loaded program. It is global because each call of an export creates a new `WitWorld`."""
 
 
-class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # of the module above
+class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base class
     """The exports of the component."""
 
     def load(self, files: list[tuple[str, str]], main: str, name: str) -> None:
-        """Take a program."""
-        with contextlib.suppress(MemoryError):  # `run` tells it
+        """Load a program's files, without running it."""
+        with contextlib.suppress(MemoryError):  # `run` reports it
             self._load(files, main, name)
 
     def _load(self, files: list[tuple[str, str]], main: str, name: str) -> None:
-        _finish_building()  # where the builder did not come to that
+        _finish_building()  # in case the builder did not trigger it
         contents = {path: content.encode("latin-1") for path, content in files}
         imports = contents.pop(preload.LIST, b"").decode().split()
-        loader = _Program(contents, main, name)
-        # `sys.path` comes last: it can lead to granted directories, which replace no module of the program
-        sys.meta_path.remove(KEPT)
+        loader = _ProgramImporter(contents, main, name)
+        # Search `sys.path` last: it can lead to granted directories, which must not shadow the program's
+        # modules.
+        sys.meta_path.remove(SNAPSHOT_IMPORTER)
         before = sys.meta_path.index(importlib.machinery.PathFinder)
-        sys.meta_path[before:before] = [*extensions.linked(contents), loader, KEPT]
-        if len(loader.files) > 1:  # where `importlib.metadata` finds the packages, too
+        sys.meta_path[before:before] = [*extensions.linked(contents), loader, SNAPSHOT_IMPORTER]
+        if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
             sys.path.append(os.path.abspath(name))  # noqa: PTH100 - as above
         if imports:
             preload.import_all(imports)
-            if host.files() == host.FILES:  # each process has its own, and what is open cannot be kept
+            if host.files() == host.FILES:  # handles from preloading must not leak into later processes
                 host.forget_directories()
         if imports or not loader.is_large:
             with (
                 contextlib.suppress(Exception),
                 warnings.catch_warnings(),
-            ):  # it is told when the program is run
+            ):  # errors and warnings are reported when the program runs
                 warnings.simplefilter("error")
                 loader.main_code = loader.get_code("__main__")
         _loaded.append(loader)
-        if loader.main_code is not None and loader.main_code.co_names == _RUNS_SNIPPETS:
+        if loader.main_code is not None and loader.main_code.co_names == _SNIPPET_RUNNER_NAMES:
             wetware.guest.snippets.begin()
         if imports:
-            _settle()
+            _freeze_heap()
 
     def run(
         self,
@@ -334,7 +337,10 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # of the module above
         environment: list[tuple[str, str]],
         reader: str,
     ) -> tuple[int, bool] | None:
-        """Run or serve it; its exit code, and whether it ended for want of memory. None where it rests."""
+        """Run or serve the program, and return (exit code, whether it ran out of memory).
+
+        Returns None if it is a persistent interpreter that is now idle.
+        """
         if not _loaded:
             return 1, True
         _seed()
@@ -343,26 +349,26 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # of the module above
         sys.argv = arguments
         if environment:
             os.environ.update(environment)
-        # of a program that is served, what is below `if __name__ == "__main__"` is not run; `multiprocessing`
-        # calls such a module so, too
+        # A web application must not run its `if __name__ == "__main__"` block. `multiprocessing` uses the
+        # same module name for that purpose.
         module = ModuleType("__mp_main__" if serve else "__main__")
         loader = _loaded[0]
-        module.__file__ = loader._shown(loader.main)  # noqa: SLF001 - its own file
+        module.__file__ = loader._display_path(loader.main)  # noqa: SLF001 - its own file
         module.__loader__ = loader
         sys.modules["__main__"] = sys.modules[module.__name__] = module
-        program = [module]  # which `_run_main` takes out, so that nobody else holds it at its end
+        program = [module]  # `_run_main` pops it, so that no reference remains at exit
         del module
         return _outcome(partial(_run_main, loader, program, serve))
 
     def go_on(self) -> tuple[int, bool] | None:
-        """Do what has come on standard input, after a rest; the result as of `run`."""
+        """Handle the next request on standard input in an idle interpreter. Returns the same as `run`."""
         return _outcome(wetware.guest.snippets.go_on)
 
 
-def _run_main(loader: _Program, program: list[ModuleType], serve: str) -> bool:
-    """Run the main module; whether the process rests then."""
+def _run_main(loader: _ProgramImporter, program: list[ModuleType], serve: str) -> bool:
+    """Run the main module. Return True if the process stays alive as an idle interpreter."""
     module = program.pop()
-    exec(loader.main_code or loader.get_code("__main__"), module.__dict__)  # noqa: S102 - this is what it is for
+    exec(loader.main_code or loader.get_code("__main__"), module.__dict__)  # noqa: S102 - running the program is the purpose
     if serve:
         server = wetware.guest.serving.server
         server.serve(server.find_application(serve, module))
@@ -370,73 +376,73 @@ def _run_main(loader: _Program, program: list[ModuleType], serve: str) -> bool:
 
 
 def _outcome(work: Callable[[], bool]) -> tuple[int, bool] | None:
-    """The state of the process after this piece of work, as `WitWorld.run` returns it."""
+    """Call `work`, and return the process's outcome in the form that `WitWorld.run` returns."""
     try:
-        return _end_unless_it_rests(work)
-    except MemoryError:  # none was left to end in order
+        return _run_and_finalize(work)
+    except MemoryError:  # too little memory even for an orderly exit
         return 1, True
 
 
-def _end_unless_it_rests(work: Callable[[], bool]) -> tuple[int, bool] | None:
-    code, starved = 0, False
+def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
+    code, out_of_memory = 0, False
     try:
         if work():
             return None
     except SystemExit as end:
         code = _exit_code(end)
-    except BaseException as error:  # noqa: BLE001 - whatever a program ends with
-        code, starved = 1, isinstance(error, MemoryError)
+    except BaseException as error:  # noqa: BLE001 - a program may raise anything
+        code, out_of_memory = 1, isinstance(error, MemoryError)
         if isinstance(error, KeyboardInterrupt):
-            code = _CTRL_C
+            code = _INTERRUPTED_EXIT_CODE
         report(error, _loaded[0].files, _HERE_IN_TRACEBACKS)
     del work
     end_program()
     if not flush_output():
         code = code or 1
-    return code, starved
+    return code, out_of_memory
 
 
-def _rehearse() -> None:
-    """Start programs that do nothing: what each start runs is specialised then (`snippets.prepare`)."""
+def _warm_up() -> None:
+    """Run empty programs, so that the startup code is specialised in the snapshot (`snippets.prepare`)."""
     for _ in range(4):
-        loader = _Program({"__main__.py": b"nothing = None\n"}, "__main__.py", "rehearsal.py")
+        loader = _ProgramImporter({"__main__.py": b"nothing = None\n"}, "__main__.py", "rehearsal.py")
         loader.find_spec("nothing")
         exec(loader.get_code("__main__"), ModuleType("__main__").__dict__)  # noqa: S102 - as `run` does
 
 
-_rehearse()
+_warm_up()
 wetware.guest.snippets.prepare()
 wetware.guest.serving.rehearsal.rehearse()
 
-# The builder takes this function, to be called at the start of each process; with its own seed, `random` asks
-# the host twenty times.
+# The builder captures `random.seed`, and calls it at the start of each process. The real function would make
+# twenty host calls there, so hide it during the build.
 _seed_random = random.seed
 random.seed = int  # type: ignore[assignment]  # until `_finish_building`
 
 
 def _seed() -> None:
-    """Give `random` a seed of this process's own."""
+    """Seed `random` for this process."""
     _random.Random.seed(random._inst, int.from_bytes(os.urandom(32)))  # noqa: SLF001 - without the detour over SHA-512
 
 
 def _finish_building() -> None:
-    """The last step of the building, after everything else."""
+    """Finalize the interpreter for its snapshot. This must be the last step of the build."""
     if random.seed is _seed_random:
         return
     random.seed = _seed_random
     logging._startTime = _StartTime()  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
     sys.dont_write_bytecode = True
-    sys.path[:] = []  # nothing of the machine that the component was built on
+    sys.path[:] = []  # drop the paths of the build machine
     os.environ.clear()
     os.environ["HOME"] = "/"
     open_output()
-    _settle()
+    _freeze_heap()
 
 
-def _settle() -> None:
-    """Have processes share the memory of all that there is.
+def _freeze_heap() -> None:
+    """Prepare the heap so that processes can share its pages copy-on-write.
 
-    Collecting garbage writes to every object that it looks at. Those of a snapshot are never looked at.
+    The garbage collector writes to every object that it visits, so the snapshot's objects are frozen.
     """
     gc.collect()
     lasting.note()
@@ -444,12 +450,12 @@ def _settle() -> None:
     gc.freeze()
 
 
-class _LastStep(list[str]):
-    """`sys.argv`, which the builder empties when it has done all else."""
+class _BuildEndHook(list[str]):
+    """A `sys.argv` that calls `_finish_building` when the builder clears it, which it does last."""
 
     def __delitem__(self, index: typing.SupportsIndex | slice) -> None:
         super().__delitem__(index)
         _finish_building()
 
 
-sys.argv = _LastStep([""])
+sys.argv = _BuildEndHook([""])

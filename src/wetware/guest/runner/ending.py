@@ -1,6 +1,6 @@
-"""The end of a program or snippet, as of every Python: its objects end, and what is open is written.
+"""Finalizes a program or snippet as standard Python does: destroys its objects and flushes open files.
 
-The interpreter itself does not end here; its process is gone with the host's next word.
+The interpreter itself is never finalized; the host simply discards the process.
 """
 
 from __future__ import annotations
@@ -19,43 +19,43 @@ from wetware.guest import host
 
 __all__ = ["end_program", "flush_files"]
 
-atexit.unregister(logging.shutdown)  # it is called where there is something to shut down
+atexit.unregister(logging.shutdown)  # `end_program` calls it only if the program added handlers
 _HANDLERS: Final = len(logging._handlerList)  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
 
 
 def end_program() -> None:
-    """Run the exit functions of a program, and end what its modules hold, `__main__` first.
+    """Run the program's `atexit` functions, and destroy its modules' objects, starting with `__main__`.
 
-    Whoever calls this holds none of their variables. Of the interpreter's snapshot nothing ends.
+    The caller must hold no references to them. Objects in the interpreter's snapshot are not destroyed.
     """
     atexit._run_exitfuncs()  # noqa: SLF001 - the interpreter itself does not end here
     if len(logging._handlerList) > _HANDLERS:  # type: ignore[attr-defined]  # noqa: SLF001 - as above
         logging.shutdown()
-    if sys.modules.pop("__main__", None) is None:  # it has ended before
+    if sys.modules.pop("__main__", None) is None:  # already finalized
         return
     objects = gc.get_objects()
-    # looking for cycles writes to much of a process's memory: only for what does something at its end
+    # A collection dirties much of the process's memory, so run it only if some object has a finalizer.
     if any(hasattr(kind, "__del__") for kind in set(map(type, objects))):
         for name in [vars(each).get("__name__") for each in objects if type(each) is ModuleType]:
             sys.modules.pop(str(name), None)
-        files = _outermost(objects)  # which are closed last: others may still write to them
+        files = _outermost(objects)  # closed last, because finalizers may still write to them
         del objects
         gc.collect()
         for file in files:
-            _attempt(file, file.close)
+            _try_finish(file, file.close)
         sys.stdout, sys.stderr = sys.__stdout__, sys.__stderr__
 
 
 def flush_files() -> None:
-    """Write what open files still have in memory; where that fails, standard error says why."""
+    """Flush all open files, reporting failures on standard error."""
     if host.files() & host.FILES_OPEN:
         for file in _outermost(gc.get_objects()):
-            _attempt(file, file.flush)
+            _try_finish(file, file.flush)
 
 
 def _outermost(objects: list[Any]) -> list[Any]:
-    """The files among objects, without those that another one writes to."""
-    base = _io._IOBase  # noqa: SLF001 - of all of them, whatever they are registered as
+    """Return the file objects among `objects`, except those that another file object wraps."""
+    base = _io._IOBase  # noqa: SLF001 - the real base class, ignoring ABC registration
     files = {id(each): each for each in objects if issubclass(type(each), base)}
     inner: set[int] = set()
     for each in files.values():
@@ -63,16 +63,16 @@ def _outermost(objects: list[Any]) -> list[Any]:
     return [file for number, file in files.items() if number not in inner]
 
 
-def _attempt(file: Any, finish: Callable[[], object]) -> None:
+def _try_finish(file: Any, finish: Callable[[], object]) -> None:
     try:
         if not file.closed:
             finish()
-    except Exception as error:  # noqa: BLE001 - whatever a file of the program's own raises
-        told = _Unraisable(error, file)
+    except Exception as error:  # noqa: BLE001 - a custom file class may raise anything
+        unraisable = _Unraisable(error, file)
         if sys.unraisablehook is not sys.__unraisablehook__:
-            sys.unraisablehook(told)
-        elif sys.stderr is not None:  # Python's own hook takes its own arguments alone
-            print(f"{told.err_msg}: {file!r}", file=sys.stderr)  # noqa: T201 - as Python's would
+            sys.unraisablehook(unraisable)
+        elif sys.stderr is not None:  # the default hook accepts only its own argument type
+            print(f"{unraisable.err_msg}: {file!r}", file=sys.stderr)  # noqa: T201 - as Python's would
             traceback.print_exception(error)
 
 

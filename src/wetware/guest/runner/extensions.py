@@ -1,7 +1,7 @@
-"""Native modules that are linked into this interpreter, and found by their names: nobody has their files.
+"""Imports the native modules that are linked into this interpreter, by name and without their files.
 
-The host links the shared libraries of WebAssembly among a program's files (`wasm/linking/`). `dlopen` knows
-each by its path among them, behind a slash.
+The host links the WebAssembly shared libraries among a program's files (`wasm/linking/`). `dlopen` knows each
+by its path in the program, with a leading slash.
 """
 
 from __future__ import annotations
@@ -16,21 +16,23 @@ from typing import Any, Final
 __all__ = ["linked"]
 
 SUFFIXES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
-"""Of the names of native modules."""
+"""The file name suffixes of native modules."""
 
 
 def linked(files: Iterable[str]) -> list[Extensions]:
-    """The finder of a program's native modules; none where there are none, to cost no import anything.
+    """Return a list with the finder for a program's native modules.
+
+    The list is empty if it has none, so that other imports are not slowed down.
 
     Args:
-        files: the paths of the program's files.
+        files: The paths of the program's files.
     """
     found = Extensions(files)
     return [found] if found.libraries else []
 
 
 class Extensions(importlib.abc.MetaPathFinder, importlib.abc.Loader):
-    """Imports them."""
+    """The finder and loader for linked native modules."""
 
     def __init__(self, files: Iterable[str]) -> None:
         self.libraries: dict[str, str] = {}
@@ -53,9 +55,9 @@ class Extensions(importlib.abc.MetaPathFinder, importlib.abc.Loader):
     def create_module(self, spec: importlib.machinery.ModuleSpec) -> ModuleType:
         linked = importlib.machinery.ModuleSpec(spec.name, self, origin=self.libraries[spec.name])
         module = _imp.create_dynamic(linked)
-        module.__file__ = spec.origin  # in place of the name for `dlopen`
+        module.__file__ = spec.origin  # replace the name that was given to `dlopen`
         return module
 
     def exec_module(self, module: ModuleType) -> None:
-        implementation: Any = _imp  # of which the type stubs know a part
+        implementation: Any = _imp  # the type stubs are incomplete
         implementation.exec_dynamic(module)

@@ -1,7 +1,7 @@
-"""The interpreter's heap, as its snapshot has it.
+"""Lays out the interpreter's heap for its snapshot.
 
-What a process writes to is copied for it, page by page. Building leaves free blocks between the objects that
-stay, one here and one there; new objects would go into them, each to a page of its own.
+Processes share the snapshot copy-on-write, page by page. The build leaves scattered free blocks between
+long-lived objects. New objects would fill those holes, and each would dirty a different page.
 """
 
 from __future__ import annotations
@@ -10,33 +10,33 @@ from typing import Final
 
 __all__ = ["fill_holes"]
 
-_LARGEST: Final = 64 << 10
-_ROOM: Final = 1 << 20
-"""Bytes behind the objects that a process has without asking its host for more memory."""
-_STEP: Final = 2 << 20
-_OVERHEAD: Final = 21
-"""Bytes that the allocator and the object itself take besides the content of a `bytes`."""
+_MAX_FILLER_BYTES: Final = 64 << 10
+_SPARE_BYTES: Final = 1 << 20
+"""The free space after the objects that a process can use without growing its memory."""
+_ALIGNMENT_BYTES: Final = 2 << 20
+_OVERHEAD_BYTES: Final = 21
+"""The bytes that the allocator and the object header add to the content of a `bytes`."""
 
 _fillers: Final[list[object]] = []
 
 
 def fill_holes() -> None:
-    """Take all free blocks between objects for good, so that new objects lie side by side behind them.
+    """Permanently fill the free blocks between objects, so that new objects are allocated contiguously.
 
-    These begin at a multiple of `_STEP`. So the component declares the same memory, and has the same native
-    code, after most changes of what is in the snapshot.
+    The free space then starts at a multiple of `_ALIGNMENT_BYTES`. So most changes to the snapshot leave the
+    component's declared memory, and thus its native code, unchanged.
     """
-    for _ in range(2):  # the list of fillers leaves holes, too, as it grows
-        end = id(bytes(_ROOM))  # which fits no hole
-        size = _LARGEST
+    for _ in range(2):  # the growing list of fillers leaves holes too
+        end = id(bytes(_SPARE_BYTES))  # too large for any hole, so it marks the end of the heap
+        size = _MAX_FILLER_BYTES
         while size > 1:
             filler = bytes(size)
             if id(filler) < end:
                 _fillers.append(filler)
-            else:  # there is no hole of this size any more
+            else:  # no hole of this size remains
                 size -= max(8, size >> 3) if size > 8 else 1
         while id(smallest := object()) < end:
             _fillers.append(smallest)
-    top = id(bytes(_ROOM))
-    _fillers.append(bytes(-top % _STEP + _STEP - _OVERHEAD))
-    bytes(_ROOM)
+    top = id(bytes(_SPARE_BYTES))
+    _fillers.append(bytes(-top % _ALIGNMENT_BYTES + _ALIGNMENT_BYTES - _OVERHEAD_BYTES))
+    bytes(_SPARE_BYTES)

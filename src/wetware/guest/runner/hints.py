@@ -1,14 +1,13 @@
-"""Hints about the mistakes that authors of guests make most, told after the traceback.
+"""Hints about the most common mistakes in guest programs, printed after the traceback.
 
-Rules that hold here:
+Invariants:
 
-1. A hint is given only where the cause is known from the error itself, and names what to do. An error of
-   which nothing is known has none.
-2. Of an error that has causes, or is a group, the first one of which something is known counts.
-3. What helps depends on who reads it: whoever started this process, and how. Where nothing helps there,
-   nothing is said.
+1. A hint is given only if the error itself identifies the cause, and it says what to do.
+2. For a chained exception or an exception group, the first one that has a hint is used.
+3. The advice depends on the audience: how the process was started. If nothing would help that audience, there
+   is no hint.
 
-Each hint has its test in tests/guest/test_author_mistakes.py.
+Each hint is tested in tests/guest/test_author_mistakes.py.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ __all__ = ["AWAIT_HINT", "address", "hint"]
 
 AWAIT_HINT = "a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
-_MACHINE = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
+_NATIVE_FILE = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
 _SOCKETS = re.compile(
     r"(^|/)(socket|ssl|socketserver|asyncio/(base_events|selector_events|sslproto)|http/client)\.py$"
 )
@@ -39,85 +38,84 @@ _PROCESS_CALLS = re.compile(
 _NO_THREAD = "can't start new thread"
 _NULL = re.compile(r"^the capability (\w+) is null")
 _PROMISE = re.compile(r"'\w+_Promise' object|'coroutine' object")
-_NOT_GRANTED = "NotGrantedError"  # of wetware.guest.session, which can be imported in a guest alone
+_NOT_GRANTED = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
 _NO_TEMPORARY = "No usable temporary directory"
 _NO_DATABASE = re.compile("^(unable to open database file|attempt to write a readonly database)$")
 
 
 _reader = ["shell", ""]
-"""The reader of this process's hints, and whether the process has no standard input."""
+"""The audience of this process's hints, and whether the process has no standard input."""
 
-# The hints, by what the reader can do: at the shell with `ww run` or `ww cluster run`, in Python that
-# starts a program or hands a snippet over, and as an agent. Without an entry, nothing helps; but
-# "cluster" then reads what is there for "shell".
-_Words = dict[str, str]
-_ANYBODY = ("shell", "python", "snippet", "agent")
+# The hints, by audience: a shell user of `ww run` or `ww cluster run`, Python code that starts a program or a
+# snippet, or an agent. A missing entry means no hint, except that "cluster" falls back to "shell".
+_HintByAudience = dict[str, str]
+_ALL_AUDIENCES = ("shell", "python", "snippet", "agent")
 
-_NETWORK: _Words = {
-    "shell": "a guest connects to what it was granted, and listens nowhere: --http HOST gives it HTTP, "
+_NETWORK: _HintByAudience = {
+    "shell": "a guest can connect only to granted hosts, and cannot listen: --http HOST gives it HTTP, "
     "--connect HOST:PORT any other connection",
-    "cluster": "a guest connects to what it was granted, and listens nowhere: --network gives it the hosts "
+    "cluster": "a guest can connect only to granted hosts, and cannot listen: --network gives it the hosts "
     "that its node grants you (`ww start --http HOST`, `--connect HOST:PORT`)",
     **dict.fromkeys(
         ("python", "snippet"),
-        'a guest connects to what it was granted, and listens nowhere: http="HOST" gives it HTTP, '
+        'a guest can connect only to granted hosts, and cannot listen: http="HOST" gives it HTTP, '
         'tcp="HOST:PORT" any other connection',
     ),
-    "agent": "snippets connect to what they were granted, and listen nowhere: `ww mcp --http HOST` "
+    "agent": "snippets can connect only to granted hosts, and cannot listen: `ww mcp --http HOST` "
     "gives them HTTP, `ww mcp --connect HOST:PORT` any other connection",
 }
-_THREAD: _Words = {
+_THREAD: _HintByAudience = {
     "shell": "a guest has one thread: use asyncio, or spawn a process with the executor (--grant executor)",
     "python": "a guest has one thread: use asyncio, or spawn a process with the executor (executor=True)",
     **dict.fromkeys(("snippet", "agent"), "there is one thread: use asyncio"),
 }
-_SIGNAL: _Words = {
-    "shell": "a guest gets no signals and has no alarm: asyncio.timeout() ends what takes too long, and "
-    "--deadline the program",
+_SIGNAL: _HintByAudience = {
+    "shell": "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
+    "--deadline to limit the program",
     **dict.fromkeys(
         ("python", "snippet"),
-        "a guest gets no signals and has no alarm: asyncio.timeout() ends what takes too long, and "
-        'limits={"deadline": "10s"} all of it',
+        "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
+        'limits={"deadline": "10s"} to limit the whole run',
     ),
-    "agent": "there are no signals and no alarm: asyncio.timeout() ends what takes too long",
+    "agent": "there are no signals and no alarm: use asyncio.timeout() to limit an operation",
 }
-_SCRYPT: _Words = dict.fromkeys(
-    _ANYBODY,
-    "a guest has no scrypt: keep passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
+_SCRYPT: _HintByAudience = dict.fromkeys(
+    _ALL_AUDIENCES,
+    "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
     'generate_password_hash takes method="pbkdf2")',
 )
-_PROCESS: _Words = {
-    "shell": "a guest starts no programs of the machine: spawn WebAssembly or Python programs with the "
+_PROCESS: _HintByAudience = {
+    "shell": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
     "executor of its session (--grant executor)",
-    "python": "a guest starts no programs of the machine: spawn WebAssembly or Python programs with the "
+    "python": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
     "executor of its session (executor=True)",
-    "snippet": "a snippet starts no programs of the machine: hand it a function that does what it needs, "
+    "snippet": "a snippet cannot start native programs: pass it a function that does what it needs, "
     'capabilities={"name": function}',
 }
-_INPUT: _Words = {
-    "shell": "a program has the input that it is given: --stdin gives it this terminal's, or pipe's",
-    "python": 'a program has the input that it is given: stdin=b"…", or stdin="inherit" for this one',
+_INPUT: _HintByAudience = {
+    "shell": "a program has no input by default: --stdin connects it to this terminal or pipe",
+    "python": 'a program has no input by default: pass stdin=b"…", or stdin="inherit"',
     "snippet": 'there is no more input: stdin="…" gives it to the snippet',
     "agent": "there is no more input: the argument `stdin` gives it to the snippet",
 }
-_TEMPORARY: _Words = {
+_TEMPORARY: _HintByAudience = {
     "shell": "a guest has no temporary directory of its own: give it one with --dir HOST:/tmp:rw",
     "cluster": "a guest has no temporary directory of its own: give it one with --volume VOLUME:/tmp:rw",
     "python": "a guest has no temporary directory of its own: give it one with "
     'dirs=[Dir("HOST", "/tmp", writable=True)]',
 }
-_NO_FILE: _Words = {
-    "shell": "a guest sees the files of granted directories alone: --dir HOST:GUEST gives it one",
-    "python": 'a guest sees the files of granted directories alone: dirs=[Dir("HOST", "GUEST")] gives it one',
-    "snippet": 'a snippet has the files that it is given: files={"NAME": content}, or '
+_NO_FILE: _HintByAudience = {
+    "shell": "a guest sees only the files of granted directories: --dir HOST:GUEST gives it one",
+    "python": 'a guest sees only the files of granted directories: dirs=[Dir("HOST", "GUEST")] gives it one',
+    "snippet": 'a snippet has only the files that it is given: files={"NAME": content}, or '
     'dirs=[Dir("HOST", "GUEST")] for a directory',
-    "agent": "a snippet has the files that it is given: the argument `files` has texts by name, and "
+    "agent": "a snippet has only the files that it is given: the argument `files` has texts by name, and "
     "`ww mcp --dir HOST:GUEST` grants a directory",
 }
-_READ_ONLY: _Words = {
+_READ_ONLY: _HintByAudience = {
     "shell": "a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
     "path leads out of it",
-    "cluster": "a directory that was sent along is read-only: --volume VOLUME:GUEST:rw gives one to write to",
+    "cluster": "an uploaded directory is read-only: --volume VOLUME:GUEST:rw gives one to write to",
     **dict.fromkeys(
         ("python", "snippet"),
         "a granted directory is read-only unless it is given as writable (Dir(…, writable=True)), and no "
@@ -126,20 +124,20 @@ _READ_ONLY: _Words = {
     "agent": "a granted directory is read-only unless `ww mcp --dir HOST:GUEST:rw` grants it, and no path "
     "leads out of it",
 }
-_NOWHERE: _Words = {
-    "shell": "a program writes to granted directories, and to /tmp, which ends with it: --dir HOST:/data:rw "
+_NOT_WRITABLE: _HintByAudience = {
+    "shell": "a program can write only to granted directories and a temporary /tmp: --dir HOST:/data:rw "
     "gives it one",
-    "python": "a program writes to granted directories, and to /tmp, which ends with it: "
+    "python": "a program can write only to granted directories and a temporary /tmp: "
     'dirs=[Dir("HOST", "/data", writable=True)] gives it one',
 }
-"""For what would be written and lost."""
-_OWN_FILE: _Words = {
+"""For writes outside any writable directory."""
+_OWN_FILE: _HintByAudience = {
     "shell": "a program's own files cannot be changed: --dir HOST:/data:rw gives it a directory to write to",
     "cluster": "a program's own files cannot be changed: --volume VOLUME:/data:rw gives it one that can",
     "python": "a program's own files cannot be changed: "
     'dirs=[Dir("HOST", "/data", writable=True)] gives it a directory to write to',
 }
-_GRANTS: dict[str, _Words] = {
+_GRANTS: dict[str, _HintByAudience] = {
     "executor": {
         "shell": "--grant executor gives it one",
         **dict.fromkeys(("python", "snippet"), "executor=True gives it one"),
@@ -162,10 +160,10 @@ _GRANTS: dict[str, _Words] = {
         "agent": "`ww mcp --connect HOST:PORT` gives it connections to there",
     },
 }
-_CAPABILITY: _Words = {
-    "shell": "whoever spawns this program names what its session holds: Node.spawn(capabilities={…}), or "
+_CAPABILITY: _HintByAudience = {
+    "shell": "the spawner of this program must grant the capability: Node.spawn(capabilities={…}), or "
     "host.spawn(capabilities={…}) in a guest",
-    **dict.fromkeys(("python", "snippet"), "capabilities={…} names what its session holds"),
+    **dict.fromkeys(("python", "snippet"), "capabilities={…} grants it capabilities"),
 }
 
 _PACKAGES = {
@@ -186,13 +184,13 @@ _PACKAGES = {
     "slugify": "python-slugify",
     "yaml": "pyyaml",
 }
-"""The packages of modules that are called otherwise."""
+"""The distribution names of modules whose import name differs."""
 _NATIVE = {
     *("cryptography", "duckdb", "grpc", "lxml", "matplotlib", "numba", "opencv-python", "orjson"),
     *("pillow", "polars", "psycopg2", "pyarrow", "regex", "scikit-image", "scikit-learn", "scipy"),
     *("shapely", "tensorflow", "torch"),
 }
-"""Packages that do nothing without their native code, as far as they are asked for often."""
+"""Popular packages that are useless without their native code."""
 _NEEDS_NATIVE = {
     **dict.fromkeys(("bokeh", "imageio", "python-pptx", "wordcloud"), "pillow"),
     **dict.fromkeys(("gensim", "librosa", "statsmodels"), "scipy"),
@@ -211,19 +209,19 @@ _TOO_LARGE = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
 def address(reader: str) -> None:
-    """Have the hints of this process written for somebody.
+    """Set the audience of this process's hints.
 
     Args:
         reader: "shell" for `ww run`, "cluster" for `ww cluster run`, "python" for a program that calls
-            wetware, "agent" for `ww mcp`; and behind that ", no input" where this process has none.
+            wetware, or "agent" for `ww mcp`; followed by ", no input" if the process has no standard input.
     """
     _reader[:] = reader.partition(",")[::2]
 
 
-def _said(words: _Words, files: Collection[str]) -> str | None:
-    """The hint for the reader of this process; None where nothing helps."""
+def _for_audience(variants: _HintByAudience, files: Collection[str]) -> str | None:
+    """Return the variant of a hint for this process's audience, or None."""
     audience = _audience(files)
-    return words.get(audience, words.get("shell") if audience == "cluster" else None)
+    return variants.get(audience, variants.get("shell") if audience == "cluster" else None)
 
 
 def _audience(files: Collection[str]) -> str:
@@ -231,24 +229,24 @@ def _audience(files: Collection[str]) -> str:
 
 
 def hint(error: BaseException, files: Collection[str]) -> str | None:
-    """The hint about an error that has ended a program; None where nothing is known of it.
+    """Return a hint for the error that ended a program, or None if there is none.
 
     Args:
-        error: what the program ended with.
-        files: the names of the program's files.
+        error: The uncaught exception.
+        files: The names of the program's files.
     """
     for each in _causes(error, set()):
-        if _went_through(each, _STUBS):  # its message says it
+        if _traceback_includes(each, _STUBS):  # the stub's message already explains it
             return None
         for rule in _RULES:
-            with suppress(BaseException):  # its text is the program's own, and may fail in any way
+            with suppress(BaseException):  # the program defines the error's `__str__`, which may fail
                 if (found := rule(each, files)) is not None:
                     return found
     return None
 
 
 def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
-    """The exception, the members of its group, and its causes."""
+    """Yield the exception, the members of its group, and its causes."""
     if error is None or id(error) in seen:
         return
     seen.add(id(error))
@@ -261,8 +259,8 @@ def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseExcepti
         yield from _causes(error.__context__, seen)
 
 
-def _went_through(error: BaseException, pattern: re.Pattern[str]) -> bool:
-    """True if a traceback passes a file whose name matches."""
+def _traceback_includes(error: BaseException, pattern: re.Pattern[str]) -> bool:
+    """Return whether the traceback includes a file whose name matches."""
     trace: TracebackType | None = error.__traceback__
     while trace is not None:
         if pattern.search(trace.tb_frame.f_code.co_filename):
@@ -277,19 +275,19 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
         return None
     top = error.name.partition(".")[0]
     own = [name for name in files if name.startswith((f"{top}/", f"{top}."))]
-    native = next((name for name in own if _MACHINE.search(name)), None)
+    native = next((name for name in own if _NATIVE_FILE.search(name)), None)
     if native is not None:
-        return f"{native} was compiled for a machine, and a guest loads no native code: use pure Python"
+        return f"{native} is native machine code, which a guest cannot load: use pure Python"
     if not isinstance(error, ModuleNotFoundError) or own:
         return None
     if top in {"_posixsubprocess", "_multiprocessing"}:
-        return _said(_PROCESS, files)
+        return _for_audience(_PROCESS, files)
     if top == "wetware":
         if files:
             return f"this program runs others, and so belongs outside of a sandbox: python {sys.argv[0]}"
-        return "a sandbox has wetware.guest alone: what runs programs is outside of it"
+        return "only wetware.guest is available in a sandbox; the rest of wetware runs on the host"
     if top in sys.stdlib_module_names:
-        return f"the interpreter of guests has no {top}: what it does needs a machine, or code of one"
+        return f"{top} is not available in a guest: it needs an operating system or native code"
     if top in _REMOVED:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
     return _missing_package(top, _PACKAGES.get(top, top), files)
@@ -301,11 +299,11 @@ def _missing_package(module: str, package: str, files: Collection[str]) -> str:
         return f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
     if package in _NATIVE:
         way = {
-            "agent": "cannot be had here",
-            "snippet": f'runs here from a wheel for WASI alone: packages=["{package}", Path("WHEELS")]',
+            "agent": "is not available here",
+            "snippet": f'runs here only from a wheel for WASI: packages=["{package}", Path("WHEELS")]',
         }
         return f"{package} has native code, and " + way.get(
-            audience, "runs here from a wheel for WASI alone: `ww build --find-links WHEELS` takes one"
+            audience, "runs here only from a wheel for WASI: `ww build --find-links WHEELS` takes one"
         )
     if audience == "agent":
         return f"`ww mcp --package {package}` gives snippets the package"
@@ -334,7 +332,7 @@ def _missing_package(module: str, package: str, files: Collection[str]) -> str:
     )
 
 
-# --- what a sandbox does not have ---
+# --- features that a sandbox lacks ---
 def _charts(error: BaseException, _files: Collection[str]) -> str | None:
     of_pandas = isinstance(error, ImportError) and str(error).startswith(
         "matplotlib is required for plotting"
@@ -347,18 +345,22 @@ def _charts(error: BaseException, _files: Collection[str]) -> str | None:
 def _network(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError) or isinstance(error, ConnectionError | TimeoutError):
         return None
-    if error.filename is None and _went_through(error, _SOCKETS):
-        return _said(_NETWORK, files)
+    if error.filename is None and _traceback_includes(error, _SOCKETS):
+        return _for_audience(_NETWORK, files)
     return None
 
 
 def _threads(error: BaseException, files: Collection[str]) -> str | None:
-    return _said(_THREAD, files) if isinstance(error, RuntimeError) and _NO_THREAD in str(error) else None
+    return (
+        _for_audience(_THREAD, files)
+        if isinstance(error, RuntimeError) and _NO_THREAD in str(error)
+        else None
+    )
 
 
 def _signals(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "module 'signal' has no attribute" in str(error)
-    return _said(_SIGNAL, files) if missing else None
+    return _for_audience(_SIGNAL, files) if missing else None
 
 
 def _word_size(error: BaseException, _files: Collection[str]) -> str | None:
@@ -372,31 +374,35 @@ def _word_size(error: BaseException, _files: Collection[str]) -> str | None:
 
 def _scrypt(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "'hashlib' has no attribute 'scrypt'" in str(error)
-    return _said(_SCRYPT, files) if missing else None
+    return _for_audience(_SCRYPT, files) if missing else None
 
 
 def _processes(error: BaseException, files: Collection[str]) -> str | None:
     unable = isinstance(error, OSError | NotImplementedError) or "module 'os' has no attribute" in str(error)
     called = isinstance(error, AttributeError) and _PROCESS_CALLS.search(str(error))
-    return _said(_PROCESS, files) if called or (unable and _went_through(error, _PROCESSES)) else None
+    return (
+        _for_audience(_PROCESS, files)
+        if called or (unable and _traceback_includes(error, _PROCESSES))
+        else None
+    )
 
 
 def _input(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, EOFError) and "EOF when reading a line" in str(error)
-    return _said(_INPUT, files) if missing and (not files or _reader[1]) else None
+    return _for_audience(_INPUT, files) if missing and (not files or _reader[1]) else None
 
 
 # --- files ---
 def _database(error: BaseException, files: Collection[str]) -> str | None:
-    """SQLite, and `dbm` and `shelve` with it, do not say which file it was."""
-    return _said(_NOWHERE, files) if _NO_DATABASE.search(str(error)) else None
+    """Explain an SQLite error (also from `dbm` and `shelve`), which does not name the file."""
+    return _for_audience(_NOT_WRITABLE, files) if _NO_DATABASE.search(str(error)) else None
 
 
 def _no_file(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError):
         return None
     if _NO_TEMPORARY in str(error):
-        return _said(_TEMPORARY, files)
+        return _for_audience(_TEMPORARY, files)
     name = error.filename
     if isinstance(name, bytes):
         name = name.decode(errors="replace")
@@ -410,17 +416,17 @@ def _no_file(error: BaseException, files: Collection[str]) -> str | None:
                 f'Path(__file__).parent / "{inner}"'
             )
         if name.startswith("/") or _audience(files) not in {"shell", "cluster"}:
-            words = _said(_NO_FILE, files)
-            return words and words.replace('"NAME"', f'"{inner}"')
+            variants = _for_audience(_NO_FILE, files)
+            return variants and variants.replace('"NAME"', f'"{inner}"')
         return (
-            "a guest sees the files of granted directories alone, and has no current directory: "
+            "a guest sees only the files of granted directories, and has no current directory: "
             "--dir HOST:/data gives it one, in which the file is /data/" + inner
         )
     if error.errno == errno.EROFS:
-        exists = os.path.exists(name)  # noqa: PTH110 - pathlib is for those who need it
-        return _said(_OWN_FILE if exists else _NOWHERE, files)
+        exists = os.path.exists(name)  # noqa: PTH110 - avoids importing pathlib
+        return _for_audience(_OWN_FILE if exists else _NOT_WRITABLE, files)
     if isinstance(error, PermissionError):
-        return _said(_READ_ONLY, files)
+        return _for_audience(_READ_ONLY, files)
     return None
 
 
@@ -432,19 +438,19 @@ def _null_capability(error: BaseException, files: Collection[str]) -> str | None
     found = _NULL.search(str(error))
     if not named and found is None:
         return None
-    said = found[1].lower() if found is not None else str(error)
-    for what, words in _GRANTS.items():
-        if f"no {what} " in said or f"no capability {what!r}" in said or what == said:
-            return _said(words, files)
-    return _said(_CAPABILITY, files)
+    message = found[1].lower() if found is not None else str(error)
+    for what, variants in _GRANTS.items():
+        if f"no {what} " in message or f"no capability {what!r}" in message or what == message:
+            return _for_audience(variants, files)
+    return _for_audience(_CAPABILITY, files)
 
 
 def _forgotten_await(error: BaseException, _files: Collection[str]) -> str | None:
-    said = str(error)
-    if isinstance(error, AttributeError | TypeError) and _PROMISE.search(said):
-        return "the answer of a call is there once it is awaited: (await client.method()).field"
+    message = str(error)
+    if isinstance(error, AttributeError | TypeError) and _PROMISE.search(message):
+        return "await a call to get its result: (await client.method()).field"
     if isinstance(error, TypeError | ValueError) and (
-        "a coroutine or an awaitable is required" in said or "a coroutine was expected" in said
+        "a coroutine or an awaitable is required" in message or "a coroutine was expected" in message
     ):
         return AWAIT_HINT
     return None

@@ -1,4 +1,4 @@
-"""PBKDF2, which Python's `hashlib` takes from OpenSSL alone: Django, Flask and others keep passwords so."""
+"""A pure-Python PBKDF2. `hashlib` has it only with OpenSSL, but Django and Flask hash passwords with it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["install", "pbkdf2_hmac"]
 
 
 def pbkdf2_hmac(hash_name: str, password: Any, salt: Any, iterations: int, dklen: int | None = None) -> bytes:
-    """As `hashlib.pbkdf2_hmac` (RFC 8018, 5.2): 6 µs an iteration in a guest."""
+    """Derive a key like `hashlib.pbkdf2_hmac` (RFC 8018, 5.2). An iteration takes 6 µs in a guest."""
     size = hashlib.new(hash_name).digest_size
     length = size if dklen is None else dklen
     if iterations < 1:
@@ -30,7 +30,7 @@ def pbkdf2_hmac(hash_name: str, password: Any, salt: Any, iterations: int, dklen
 
 
 def install() -> None:
-    """Give it to `hashlib`."""
+    """Add `pbkdf2_hmac` to `hashlib`."""
     module: Any = hashlib
     module.pbkdf2_hmac = pbkdf2_hmac
     module.__all__ = (*module.__all__, "pbkdf2_hmac")

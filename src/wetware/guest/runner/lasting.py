@@ -1,10 +1,10 @@
-"""Notes which objects are there for good, for the host to make them immortal in the snapshot.
+"""Lists the interpreter's permanent objects, so that the host can make them immortal in the snapshot.
 
-Python counts no references to an immortal object. Else each process writes to whatever it uses. The host
-finds the note in the memory of the interpreter that was built (`wasm/python/immortal.py`).
+CPython does not count references to immortal objects. Otherwise each process would dirty the page of every
+object that it uses. The host finds the list in the built interpreter's memory (`wasm/python/immortal.py`).
 
-An instruction that loads a constant was specialised for one that is not immortal, when it first ran. So the
-note says where these instructions are, too.
+Instructions that load constants were specialised for mortal objects when they first ran, so the list also has
+the addresses of those instructions.
 """
 
 from __future__ import annotations
@@ -20,22 +20,24 @@ if TYPE_CHECKING:
 
 __all__ = ["note"]
 
-_PASSING: Final = frozenset((GeneratorType, CoroutineType, AsyncGeneratorType, FrameType, TracebackType))
+_TRANSIENT_TYPES: Final = frozenset(
+    (GeneratorType, CoroutineType, AsyncGeneratorType, FrameType, TracebackType)
+)
 _MARK: Final = b"wetware's lasting ", b"objects\n"
-"""The beginning of the note; in two parts, so that nothing else looks like it."""
+"""The marker at the start of the list. It is split in two so that the host finds no other copy."""
 
 _lasting: Final[list[object]] = []
 _note: Final[list[bytes]] = []
 
 
 def note() -> None:
-    """Note the objects that there are now, and keep them."""
-    found = {id(each): each for each in gc.get_objects() if type(each) not in _PASSING}
+    """List all current objects, and keep them alive."""
+    found = {id(each): each for each in gc.get_objects() if type(each) not in _TRANSIENT_TYPES}
     for each in gc.get_referents(*found.values()):
         if isinstance(each, tuple | str | CodeType):
             found[id(each)] = each
     codes = [each for each in found.values() if isinstance(each, CodeType)]
-    for code in codes:  # which becomes longer meanwhile
+    for code in codes:  # the list grows during the loop
         for each in code.co_consts:
             if id(each) not in found:
                 found[id(each)] = each
@@ -43,19 +45,19 @@ def note() -> None:
                     codes.append(each)
     instructions = array("I")
     for code in codes:
-        instructions.extend(_loads(code))
+        instructions.extend(_mortal_loads(code))
     _lasting.extend(found.values())
     numbers = array("I", (len(found), len(instructions), _LOAD, _LOAD_IMMORTAL))
     _note.append(b"".join((*_MARK, numbers, array("I", found), instructions)))
 
 
-_opcodes: Final[Any] = opcode  # what is specialised has no other names
+_opcodes: Final[Any] = opcode  # specialised opcodes have only private names
 _LOAD: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_MORTAL"]  # noqa: SLF001 - as above
 _LOAD_IMMORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_IMMORTAL"]  # noqa: SLF001 - as above
 
 
 def _widths() -> dict[int, int]:
-    """Bytes of each instruction with its cache, by opcode; 2 where it has none."""
+    """Return the size in bytes of each instruction that has an inline cache, by opcode. Others take 2."""
     caches = _opcodes._inline_cache_entries  # noqa: SLF001 - as above
     found = {opcode.opmap[name]: 2 + 2 * count for name, count in caches.items()}
     for name, special in _opcodes._specializations.items():  # noqa: SLF001 - as above
@@ -64,8 +66,8 @@ def _widths() -> dict[int, int]:
     return found
 
 
-def _loads(code: CodeType) -> Iterator[int]:
-    """The places where it loads constants that were not immortal."""
+def _mortal_loads(code: CodeType) -> Iterator[int]:
+    """Yield the addresses of the instructions in `code` that load mortal constants."""
     adaptive: bytes = code._co_code_adaptive  # type: ignore[attr-defined]  # noqa: SLF001 - as above
     if _LOAD in adaptive:
         start, at = id(code) + CodeType.__basicsize__, 0

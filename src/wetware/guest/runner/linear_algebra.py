@@ -1,7 +1,7 @@
-"""The errors of `numpy.linalg`, which it reports by a floating-point flag that WebAssembly does not have.
+"""Restores the errors of `numpy.linalg`, which rely on floating-point flags that WebAssembly lacks.
 
-A routine that fails, as `inv` of a singular matrix does, fills its result with NaN and sets the flag; Python
-code turns the flag into `LinAlgError`. Without this module a program would compute on with the NaNs.
+A routine that fails, such as `inv` of a singular matrix, fills its result with NaN and sets a flag, which
+Python code turns into `LinAlgError`. Without this module, a program would silently continue with the NaNs.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ _FAIL: Final = (
     *("solve", "solve1", "inv", "cholesky_lo", "cholesky_up"),
     *("eig", "eigvals", "eigh_lo", "eigh_up", "eigvalsh_lo", "eigvalsh_up"),
 )
-"""Routines through which a NaN of the input passes without an error."""
+"""Routines that propagate a NaN in the input without an error."""
 _ALWAYS_FAIL: Final = ("svd", "svd_s", "svd_f", "lstsq")
-"""Routines for which an input that is not finite is a failure, too."""
+"""Routines that also fail if the input is not finite."""
 _INVALID: Final = 8
 
 
@@ -29,16 +29,16 @@ def _checked(routine: Any, *arrays: Any, always: bool, **options: Any) -> Any:
     numpy: Any = sys.modules["numpy"]
     result = routine(*arrays, **options)
     last = result[-1] if isinstance(result, tuple) else result
-    missing = numpy.isnan(last)  # not the first: `lstsq` of no rows leaves that unwritten
+    missing = numpy.isnan(last)  # not the first: `lstsq` leaves it unwritten if there are no rows
     if missing.any() and numpy.geterr()["invalid"] == "call":
-        whole_row = missing.all(axis=-1).any()  # single ones come of an overflow
+        whole_row = missing.all(axis=-1).any()  # isolated NaNs come from overflow
         if whole_row and (always or all(numpy.isfinite(each).all() for each in arrays)):
             numpy.geterrcall()("invalid value", _INVALID)
     return result
 
 
 def raise_failures(module: ModuleType) -> None:
-    """Have `numpy.linalg._linalg` call routines that look at their results."""
+    """Patch `numpy.linalg._linalg` to check the results of its native routines."""
     native = vars(module)["_umath_linalg"]
     checked = type(native)(native.__name__)
     vars(checked).update(vars(native))

@@ -1,6 +1,6 @@
-"""Compiles the modules of a program for its later processes: sources come in, their code goes back.
+"""Compiles a program's modules for its later processes: reads sources and writes back their bytecode.
 
-Before each stands its length, in four bytes. Nothing of a source is run.
+Each is prefixed with a four-byte length. The sources are never executed.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from typing import Final
 __all__ = ["MAGIC", "main"]
 
 MAGIC: Final = importlib.util.MAGIC_NUMBER
-"""Stands before the code: the interpreter's version of it."""
-_PIECE: Final = 1 << 20
+"""The prefix of compiled code, which identifies the interpreter's bytecode version."""
+_CHUNK_BYTES: Final = 1 << 20
 
 
 def compiled(source: bytes) -> bytes:
-    """A module's code, for any name of its file.
+    """Return a module's marshalled code, without a file name.
 
-    Empty where its source has errors or warnings: those belong to whoever runs it.
+    Returns b"" if the source has errors or warnings, so that the process that runs it reports them.
     """
     try:
         return MAGIC + marshal.dumps(compile(source, "", "exec", dont_inherit=True))
@@ -29,7 +29,7 @@ def compiled(source: bytes) -> bytes:
 
 
 def main() -> None:
-    """Compile what is sent, until nothing more comes."""
+    """Compile sources until EOF."""
     warnings.simplefilter("error")
     while head := _read(4):
         code = compiled(_read(int.from_bytes(head, "big")))
@@ -37,16 +37,16 @@ def main() -> None:
 
 
 def _read(size: int) -> bytes:
-    """So many bytes; none where there are no more."""
+    """Read exactly `size` bytes, or return b"" at EOF."""
     from wetware.guest import host
 
     content = bytearray()
     while len(content) < size:
-        piece = host.read(min(size - len(content), _PIECE))
-        if piece is None:
+        chunk = host.read(min(size - len(content), _CHUNK_BYTES))
+        if chunk is None:
             host.wait(host.READABLE, None)
-        elif piece:
-            content += piece
+        elif chunk:
+            content += chunk
         else:
             return b""
     return bytes(content)
@@ -57,7 +57,7 @@ def _write(content: bytes) -> None:
 
     rest = memoryview(content)
     while rest:
-        taken = host.write(rest[:_PIECE])
-        if not taken:
+        written = host.write(rest[:_CHUNK_BYTES])
+        if not written:
             host.wait(host.WRITABLE, None)
-        rest = rest[taken:]
+        rest = rest[written:]

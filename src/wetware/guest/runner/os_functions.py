@@ -1,4 +1,4 @@
-"""Functions of `os` that WASI does not have, and that packages call, such as numpy and pytest."""
+"""Emulates `os` functions that WASI lacks, but that packages such as numpy and pytest call."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from wetware.guest import host
 __all__ = ["ADAPTED", "install"]
 
 ITSELF: Final = "./."
-"""The path by which the host opens a file once more, seen from the file itself (`wasi2/filesystem.py`)."""
+"""The special path, relative to an open file, that makes the host reopen it (`wasi2/filesystem.py`)."""
 _BLOCK_BYTES: Final = 512
 
 
 def _duplicate(fd: int, /) -> int:
-    """`os.dup` of a file; the new descriptor begins at the same place, and then has a place of its own."""
+    """Emulate `os.dup` for files. The new descriptor starts at the same offset, but does not share it."""
     if not stat.S_ISREG(os.fstat(fd).st_mode):
-        raise OSError(errno.ENOTSUP, "a guest duplicates the descriptors of files, and no others")
-    place = os.lseek(fd, 0, os.SEEK_CUR)
+        raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files")
+    offset = os.lseek(fd, 0, os.SEEK_CUR)
     new = os.open(ITSELF, os.O_RDWR, dir_fd=fd)
-    os.lseek(new, place, os.SEEK_SET)
+    os.lseek(new, offset, os.SEEK_SET)
     return new
 
 
@@ -37,7 +37,7 @@ _mask = 0o022
 
 
 def _umask(mask: int, /) -> int:
-    """`os.umask`, which changes nothing: permission bits are fixed (`libc_corrections.py`)."""
+    """Emulate `os.umask`. It has no effect, because permission bits are fixed (`libc_corrections.py`)."""
     global _mask
     before, _mask = _mask, mask & 0o777
     return before

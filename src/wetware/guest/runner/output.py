@@ -1,12 +1,12 @@
-"""The standard streams that programs print to.
+"""The guest's standard output and error streams.
 
-Rules that hold here:
+Invariants:
 
-1. Each line is seen at once, by whoever reads along and when the process is killed. But a call to the host
-   costs more than a line. So what is short waits in memory. The host takes it from there when the process
-   calls it next, waits, ends, or has computed for a few milliseconds (`wasm/gathered_output.py`).
-2. The host may take it between any two instructions. So the size is written last, and only a call to the host
-   makes it smaller.
+1. Each line becomes visible promptly, even if the process is killed. A host call costs more than printing a
+   line, so short writes go to a buffer in guest memory. The host drains it when the process next calls it,
+   waits, ends, or has computed for a few milliseconds (`wasm/gathered_output.py`).
+2. The host may read the buffer between any two instructions. So the size is written last, and only a host
+   call reduces it.
 """
 
 from __future__ import annotations
@@ -20,14 +20,16 @@ from wetware.guest import host
 
 __all__ = ["flush_output", "open_output"]
 
-_CONTENT: Final = 64
-_ROOM: Final = 16384 - _CONTENT
+_HEADER_BYTES: Final = 64
+_CAPACITY_BYTES: Final = 16384 - _HEADER_BYTES
 _MARK: Final = b"wetware's printed ", b"bytes\n"
-"""By which the host finds it; in two parts, so that nothing else looks like it."""
+"""The marker by which the host finds the buffer. It is split in two so that there is no other copy."""
 
-_printed: Final = memoryview(bytearray(b"".join((bytes(16), *_MARK)).ljust(_CONTENT + _ROOM, b"\0")))
-_words: Final = _printed.cast("I")
-"""The number of bytes, the streams for which there may be some (bits), and those for which there are."""
+_buffer: Final = memoryview(
+    bytearray(b"".join((bytes(16), *_MARK)).ljust(_HEADER_BYTES + _CAPACITY_BYTES, b"\0"))
+)
+_header: Final = _buffer.cast("I")
+"""The buffer's header: its byte count, a bit mask of the streams that may use it, and the current stream."""
 
 
 class _Output(io.FileIO):
@@ -36,13 +38,13 @@ class _Output(io.FileIO):
     def write(self, content: Any, /) -> int:
         if self.closed:
             raise ValueError("write to closed file")
-        size, used, number = len(content), _words[0], self.fileno()
+        size, used, number = len(content), _header[0], self.fileno()
         end = used + size
-        if end > _ROOM or not _words[1] >> number & 1 or (used and _words[2] != number):
+        if end > _CAPACITY_BYTES or not _header[1] >> number & 1 or (used and _header[2] != number):
             return host.print_bytes(number, memoryview(content).cast("B"))
-        _printed[_CONTENT + used : _CONTENT + end] = content
-        _words[2] = number
-        _words[0] = end
+        _buffer[_HEADER_BYTES + used : _HEADER_BYTES + end] = content
+        _header[2] = number
+        _header[0] = end
         return size
 
 
@@ -50,9 +52,9 @@ _opened: Final[dict[str, io.TextIOWrapper]] = {}
 
 
 def open_output() -> None:
-    """Make the standard streams, or those anew that were closed.
+    """Create the standard streams, or recreate those that were closed.
 
-    The builder leaves a stdout without a buffer, which loses what the host does not take at once.
+    The builder leaves an unbuffered stdout, which would lose data on a partial write.
     """
     for number, name, errors in ((1, "stdout", "surrogateescape"), (2, "stderr", "backslashreplace")):
         before = _opened.get(name)
@@ -70,11 +72,11 @@ def open_output() -> None:
 
 
 def flush_output() -> bool:
-    """Write what the standard streams still hold; whether that was possible.
+    """Flush the standard streams, and return whether that succeeded.
 
-    As at the end of every Python, there may be none, and they may be closed.
+    As at the exit of standard Python, they may be None or closed.
     """
-    for stream in _opened.values():  # where a program prints elsewhere by now
+    for stream in _opened.values():  # the program may have replaced `sys.stdout`
         with contextlib.suppress(Exception):
             stream.flush()
     done = True
@@ -83,7 +85,7 @@ def flush_output() -> bool:
         if current is not None and not _is_closed(current):
             try:
                 current.flush()
-            except Exception:  # noqa: BLE001 - whoever read it is gone, or it is the program's own
+            except Exception:  # noqa: BLE001 - the reader is gone, or it is a custom stream
                 done = False
     return done
 
@@ -91,7 +93,7 @@ def flush_output() -> bool:
 def _is_closed(stream: Any) -> bool:
     try:
         return bool(stream.closed)
-    except ValueError:  # it was taken apart, by `detach`
+    except ValueError:  # the stream was detached
         return True
-    except Exception:  # noqa: BLE001 - it is the program's own
+    except Exception:  # noqa: BLE001 - a custom stream may raise anything
         return False

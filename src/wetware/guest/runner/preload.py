@@ -1,12 +1,11 @@
-"""Imports modules before a program begins, so that later processes can begin with a memory that has them.
+"""Imports modules before a program starts, so that later processes can start from a snapshot that has them.
 
-Rules that hold here:
+Invariants:
 
-1. This happens in a process that is given nothing and runs no program (`wasm/python/preloading.py`). What the
-   modules print there is lost.
-2. What is to differ between processes is made anew at the start of each, as far as it can be known: by the
-   functions that modules register for the child of a fork, which a process is to that first one, and by
-   `refresh`.
+1. Preloading runs in a process without grants that runs no program (`wasm/python/preloading.py`). Anything
+   that the modules print there is discarded.
+2. Known per-process state is reset when each process starts, as after a fork: by the hooks that modules
+   register with `os.register_at_fork`, and by `refresh`.
 """
 
 from __future__ import annotations
@@ -22,24 +21,24 @@ from typing import Any, Final
 __all__ = ["LIST", "import_all", "refresh", "renew"]
 
 LIST: Final = ".imports"
-"""Among a program's files: the names of the modules, a line each."""
+"""The file in a program that lists the modules to preload, one per line."""
 
-_at_start: Final[list[Callable[[], object]]] = []
-_done: Final[list[str]] = []
+_fork_hooks: Final[list[Callable[[], object]]] = []
+_imported: Final[list[str]] = []
 
 
 def import_all(names: Sequence[str]) -> None:
-    """Import modules. Where one cannot be, the process ends, having said why on standard error."""
+    """Import modules. If one fails, print the reason on standard error and exit."""
     system: Any = os
     streams = sys.stdout, sys.stderr
     sys.stdout, sys.stderr = io.StringIO(), io.StringIO()
-    system.__getattr__ = _offer
+    system.__getattr__ = _os_getattr
     reason = ""
     try:
         for name in names:
             importlib.import_module(name)
-            _done.append(name)
-    except BaseException as error:  # noqa: BLE001 - whatever a module ends with
+            _imported.append(name)
+    except BaseException as error:  # noqa: BLE001 - an import may raise anything
         reason = f"{name} cannot be imported ahead: {type(error).__name__}: {error}"
     finally:
         del system.__getattr__
@@ -49,8 +48,8 @@ def import_all(names: Sequence[str]) -> None:
         os._exit(1)
 
 
-def _offer(name: str) -> Any:
-    """`os.register_at_fork`, but for the standard library: its locks have no functions for that here."""
+def _os_getattr(name: str) -> Any:
+    """Provide `os.register_at_fork`, except to the standard library, whose locks lack fork support here."""
     caller = str(sys._getframe(1).f_globals.get("__name__"))  # noqa: SLF001 - there is no other way
     if name != "register_at_fork" or caller.partition(".")[0] in sys.stdlib_module_names:
         raise AttributeError(f"module 'os' has no attribute {name!r}", name=name, obj=os)
@@ -58,21 +57,21 @@ def _offer(name: str) -> Any:
 
 
 def _register(*, after_in_child: Callable[[], object] | None = None, **_others: object) -> None:
-    """`os.register_at_fork`."""
+    """Emulate `os.register_at_fork`."""
     if after_in_child is not None:
-        _at_start.append(after_in_child)
+        _fork_hooks.append(after_in_child)
 
 
 def refresh() -> None:
-    """Make what the imports have left behind this process's own."""
-    if _done:
+    """Reset the per-process state of preloaded modules, if there are any."""
+    if _imported:
         renew()
 
 
 def renew() -> None:
-    """Give this process a name and generators of random numbers of its own, as after a fork."""
-    for function in _at_start:
-        with contextlib.suppress(Exception):  # as after a fork
+    """Give this process its own UUID node id and random number generators, as after a fork."""
+    for function in _fork_hooks:
+        with contextlib.suppress(Exception):  # `os.fork` also ignores errors in hooks
             function()
     for module, name in (("tempfile", "_name_sequence"), ("uuid", "_node")):
         if module in sys.modules:

@@ -1,11 +1,11 @@
-"""The report of a program that has failed: its own part of the traceback, and a hint, on standard error.
+"""Reports a program's uncaught exception on standard error: a trimmed traceback, and a hint.
 
-Rules that hold here:
+Invariants:
 
-1. A traceback shows the program's frames and those of libraries; of how a program is started and its modules
-   are found, nothing.
-2. A program with an exception hook of its own reports by that alone, unless that fails.
-3. A program that has used up its memory can still report that: some is kept back for it.
+1. A traceback shows the frames of the program and its libraries, but not those of the runner or the import
+   system.
+2. If the program has set `sys.excepthook`, only that hook reports, unless it fails.
+3. A program that has run out of memory can still report it, because some memory is held in reserve.
 """
 
 from __future__ import annotations
@@ -21,36 +21,34 @@ from wetware.guest.runner.hints import AWAIT_HINT, hint
 
 __all__ = ["report", "restore_reserve", "watch_warnings"]
 
-_IMPORTING = "<frozen importlib"
-_RAISING = "guest/interruption.py", "guest/moving.py"
-"""Files of ours whose functions raise errors on behalf of a snippet."""
-_RESERVE = 2 << 20
-"""Bytes. Python takes half of it in one piece for small objects."""
+_IMPORTLIB_PREFIX = "<frozen importlib"
+_HIDDEN_FILES = "guest/interruption.py", "guest/moving.py"
+"""Modules of wetware that raise errors on behalf of a snippet."""
+_RESERVE_BYTES = 2 << 20
+"""The size of the memory reserve. CPython allocates half of this at once as an arena for small objects."""
 
-_reserve = [bytes(_RESERVE)]
+_reserve = [bytes(_RESERVE_BYTES)]
 
 
 def report(error: BaseException, files: Collection[str], runner: str, *, advise: bool = True) -> None:
-    """Print what a program has ended with.
+    """Print the exception that ended a program.
 
     Args:
-        error: what it is.
-        files: the names of the program's files; none for a snippet.
-        runner: the file whose frames are not the program's.
-        advise: whether to say what can be done about it, where that is known.
+        error: The exception.
+        files: The names of the program's files; empty for a snippet.
+        runner: The file whose frames are hidden.
+        advise: Whether to print a hint, if there is one.
     """
     if isinstance(error, MemoryError):
         _reserve.clear()
     _trim(error, runner, set())
-    if sys.stderr is None:  # Python says nothing then, and `traceback` would print to stdout
+    if sys.stderr is None:  # Python prints nothing then, but `traceback` would use stdout
         return
-    with contextlib.suppress(
-        OSError, ValueError
-    ):  # standard error is closed, by the program or by its reader
+    with contextlib.suppress(OSError, ValueError):  # the program or the reader has closed standard error
         if sys.excepthook is not sys.__excepthook__:
             try:
                 sys.excepthook(type(error), error, error.__traceback__)
-            except Exception as second:  # noqa: BLE001 - whatever it ends with, the first error is told
+            except Exception as second:  # noqa: BLE001 - the original error must still be reported
                 traceback.print_exception(second)
             else:
                 return
@@ -61,14 +59,14 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
 
 
 def restore_reserve() -> None:
-    """Keep memory back again, in an interpreter that goes on after it has reported."""
+    """Reallocate the memory reserve, in an interpreter that continues after running out of memory."""
     if not _reserve:
         with contextlib.suppress(MemoryError):
-            _reserve.append(bytes(_RESERVE))
+            _reserve.append(bytes(_RESERVE_BYTES))
 
 
 def _trim(error: BaseException | None, runner: str, seen: set[int]) -> None:
-    """Take the frames of starting and importing out of an error's traceback, and of those behind it."""
+    """Remove runner and import frames from the tracebacks of an error and its causes."""
     if error is None or id(error) in seen:
         return
     seen.add(id(error))
@@ -76,7 +74,7 @@ def _trim(error: BaseException | None, runner: str, seen: set[int]) -> None:
     trace: TracebackType | None = error.__traceback__
     while trace is not None:
         file = trace.tb_frame.f_code.co_filename
-        if file != runner and not file.startswith(_IMPORTING) and not file.endswith(_RAISING):
+        if file != runner and not file.startswith(_IMPORTLIB_PREFIX) and not file.endswith(_HIDDEN_FILES):
             kept.append(trace)
         trace = trace.tb_next
     following: TracebackType | None = None
@@ -92,15 +90,15 @@ def _trim(error: BaseException | None, runner: str, seen: set[int]) -> None:
 
 
 def watch_warnings() -> None:
-    """Say once, after the warning of it, what to do about a coroutine that was never awaited."""
+    """Print a hint after the first warning about a coroutine that was never awaited."""
     shown = warnings.showwarning
-    told = False
+    hinted = False
 
     def show(message: Warning | str, *place: object, **more: object) -> None:
-        nonlocal told
-        shown(message, *place, **more)  # type: ignore[arg-type]  # handed on as they came
-        if not told and "was never awaited" in str(message) and sys.stderr is not None:
-            told = True
+        nonlocal hinted
+        shown(message, *place, **more)  # type: ignore[arg-type]  # passed through unchanged
+        if not hinted and "was never awaited" in str(message) and sys.stderr is not None:
+            hinted = True
             print(f"hint: {AWAIT_HINT}", file=sys.stderr)  # noqa: T201 - it belongs to the warning
 
     warnings.showwarning = show

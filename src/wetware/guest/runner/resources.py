@@ -1,4 +1,4 @@
-"""The files of a program for `importlib.resources`."""
+"""Exposes a program's files to `importlib.resources`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ __all__ = ["FilesReader"]
 
 
 class FilesReader(TraversableResources):
-    """The resources of one package: a path, which needs no copy where a file is wanted (`as_file`)."""
+    """The resources of one package, as a real path, so that `as_file` needs no temporary copy."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder

@@ -58,5 +58,5 @@ def strftime(format_: Any, /, *moment: Any) -> str:
 
 def install() -> None:
     """Replace `time.strftime`."""
-    # not a plain function: as an attribute of a class, that would become a method, unlike the built-in
+    # A plain function would become a method when stored on a class, unlike the built-in.
     time.strftime = staticmethod(strftime)

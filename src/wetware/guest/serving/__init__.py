@@ -1,1 +1,1 @@
-"""The inside of a Python program that serves: an ASGI server that gets its requests from the node."""
+"""The guest side of a web application: an ASGI server that receives its requests from the node."""

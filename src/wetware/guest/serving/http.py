@@ -1,4 +1,4 @@
-"""A request and its answer, as an ASGI application sees them."""
+"""The ASGI `receive` and `send` callables for one HTTP request."""
 
 from __future__ import annotations
 
@@ -25,44 +25,55 @@ if TYPE_CHECKING:
 
 __all__ = ["HttpExchange", "header_lines"]
 
-LONGEST_HEAD: Final = 0xFFFF
-"""Bytes of header lines."""
+MAX_HEADER_BYTES: Final = 0xFFFF
+"""The maximum total size of a response's header lines."""
 
 _DISCONNECT: Final = {"type": "http.disconnect"}
 
 
 def header_lines(headers: Any) -> bytes:
-    """Pairs of bytes as the lines of a head.
+    """Encode (name, value) pairs as HTTP header lines.
 
-    The host looks at whether these are lines of HTTP. Whether each is the header that the application has
-    named can be told here alone: a line break in a value, or a colon in a name, would make another one.
+    The host checks that the lines are valid HTTP. Only this function can detect header injection, where a
+    line break in a value or a colon in a name would produce a different header.
 
     Raises:
-        ValueError: they are too long, or not what they say.
+        ValueError: The headers are too large, or contain such characters.
     """
     pairs = [*headers]
     lines, count = b"".join([b"%b: %b\r\n" % (name, value) for name, value in pairs]), len(pairs)
     if lines.count(b"\n") != count or lines.count(b"\r") != count:
-        raise ValueError("a header of the answer has a line break in it")
+        raise ValueError("a response header contains a line break")
     if lines.count(b": ") != count and any(b":" in name for name, _ in pairs):
-        raise ValueError("a header of the answer has a colon in its name")
-    if len(lines) > LONGEST_HEAD:
-        raise ValueError(f"the headers of an answer come to {len(lines)} bytes; {LONGEST_HEAD} are allowed")
+        raise ValueError("a response header has a colon in its name")
+    if len(lines) > MAX_HEADER_BYTES:
+        raise ValueError(f"response headers are too large: {len(lines)} bytes (maximum {MAX_HEADER_BYTES})")
     return lines
 
 
 class HttpExchange:
-    """One request; `receive` and `send` are the application's.
+    """One HTTP request. The application is given its `receive` and `send` methods.
 
     Args:
-        stream: leads to the host.
-        number: the host's number of it.
-        body: what has come of its body.
-        more: whether more will.
+        stream: The request stream to the host.
+        number: The host's number for the request.
+        body: The body data received so far.
+        more: Whether more body data follows.
     """
 
     __slots__ = (
-        *("_asked", "_body", "_gone", "_head", "_left", "_more", "_news", "_number", "_read", "_status"),
+        *(
+            "_body_requested",
+            "_body",
+            "_gone",
+            "_head",
+            "_half_closed",
+            "_more",
+            "_changed",
+            "_number",
+            "_read",
+            "_status",
+        ),
         *("_stream", "_window", "begun", "ended"),
     )
 
@@ -71,11 +82,11 @@ class HttpExchange:
         self._number = number
         self._body = body
         self._more = more
-        self._asked = False  # the host knows that the application waits for the body
-        self._read = False  # the application has had all of the body
+        self._body_requested = False  # the host knows that the application is waiting for the body
+        self._read = False  # the application has received the whole body
         self._gone = False
-        self._left = False  # the client may be gone
-        self._news: asyncio.Future[None] | None = None
+        self._half_closed = False  # the client has half-closed the connection
+        self._changed: asyncio.Future[None] | None = None
         self._status = 0
         self._head = b""
         self._window: Window | None = None
@@ -86,25 +97,25 @@ class HttpExchange:
     def more(self, body: bytes, more: bool) -> None:
         self._body += body
         self._more = more
-        self._stir()
+        self._wake_receiver()
 
     def gone(self, *_record: Any) -> None:
         self._gone = True
-        self._stir()
+        self._wake_receiver()
         if self._window is not None:
             self._window.give(1 << 62)
 
     def left(self) -> None:
-        self._left = True
-        self._stir()
+        self._half_closed = True
+        self._wake_receiver()
 
     def taken(self, count: int) -> None:
         if self._window is not None:
             self._window.give(count)
 
-    def _stir(self) -> None:
-        if self._news is not None and not self._news.done():
-            self._news.set_result(None)
+    def _wake_receiver(self) -> None:
+        if self._changed is not None and not self._changed.done():
+            self._changed.set_result(None)
 
     # --- for the application
     async def receive(self) -> dict[str, Any]:
@@ -118,25 +129,25 @@ class HttpExchange:
                 else:
                     self._read = True
                 return {"type": "http.request", "body": body, "more_body": self._more}
-            if self._left:
+            if self._half_closed:
                 return _DISCONNECT
-            if self._more and not self._asked:
-                self._asked = True
+            if self._more and not self._body_requested:
+                self._body_requested = True
                 self._stream.say(TAKEN, self._number, LENGTH.pack(0))
-            if self._news is None or self._news.done():
-                self._news = asyncio.get_running_loop().create_future()
-            await asyncio.shield(self._news)
+            if self._changed is None or self._changed.done():
+                self._changed = asyncio.get_running_loop().create_future()
+            await asyncio.shield(self._changed)
 
     async def send(self, message: dict[str, Any]) -> None:
         kind = message["type"]
         if kind == "http.response.body" and self._status:
             body, more = message.get("body", b""), message.get("more_body", False)
             if self.ended:
-                raise RuntimeError("this request was answered already")
+                raise RuntimeError("the response is already complete")
             if self.begun or len(body) > PIECE:
-                await self._send_pieces(body, more=more)
+                await self._send_chunks(body, more=more)
                 return
-            # most answers are this one record
+            # Fast path: most responses fit in one record.
             self._stream.out.append(
                 HEADER.pack(
                     4 + len(self._head) + len(body),
@@ -156,9 +167,9 @@ class HttpExchange:
             self._head = header_lines(message.get("headers", ()))
             self._status = int(message["status"])
         else:
-            raise RuntimeError(f"{kind!r} was not to be sent now: an answer is a start, then its body")
+            raise RuntimeError(f"unexpected ASGI message {kind!r}: send the response start, then the body")
 
-    async def _send_pieces(self, body: Any, *, more: bool) -> None:
+    async def _send_chunks(self, body: Any, *, more: bool) -> None:
         stream, number = self._stream, self._number
         if not self.begun:
             self.begun = True
@@ -168,15 +179,15 @@ class HttpExchange:
         assert window is not None
         view = memoryview(body)
         while len(view) > PIECE or (more and view):
-            piece = view[:PIECE]
+            chunk = view[:PIECE]
             try:
-                await window.take(len(piece))
+                await window.take(len(chunk))
             except asyncio.CancelledError:
-                self.fail()  # what follows would not be the rest
+                self.fail()  # a later chunk would follow a gap in the body
                 raise
             if self._gone:
                 break
-            stream.say(PART, number, bytes(piece))
+            stream.say(PART, number, bytes(chunk))
             view = view[PIECE:]
         if not more:
             if not self._gone:
@@ -186,10 +197,10 @@ class HttpExchange:
     def _end(self) -> None:
         self.ended = True
         self._stream.exchanges.pop(self._number, None)
-        self._stir()
+        self._wake_receiver()
 
     def fail(self) -> None:
-        """The application has given no whole answer."""
+        """Report to the host if the application returned without completing its response."""
         if not self.ended:
             if not self._gone:
                 self._stream.say(FAILED, self._number)

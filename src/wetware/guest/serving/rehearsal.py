@@ -1,7 +1,7 @@
-"""Serves a few requests of nobody while the interpreter is built.
+"""Serves a few fake requests while the interpreter snapshot is being built.
 
-Code is specialised when it has run. Else each process would write that into memory of its own, which takes
-longer than a first answer.
+CPython specialises bytecode as it runs. Without this warm-up, each process would do so in its own copy of the
+pages, which takes longer than its first response.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 __all__ = ["rehearse"]
 
-TIMES: Final = 4
+WARM_UP_ROUNDS: Final = 4
 REQUESTS: Final = 40
 
 
@@ -44,10 +44,10 @@ def _requests() -> Iterator[bytes]:
 
 
 def rehearse() -> None:
-    """Serve them, in place of the host that there is not yet."""
+    """Serve the warm-up requests from a fake host, because there is no real one at build time."""
     real = host.serve
     try:
-        for _ in range(TIMES):
+        for _ in range(WARM_UP_ROUNDS):
             coming = _requests()
 
             def answer(
@@ -56,7 +56,7 @@ def rehearse() -> None:
                 following = next(coming, None)
                 return (0, b"") if following is None else (host.REQUESTS, following)
 
-            host.serve = answer  # type: ignore[assignment]  # for the time of the rehearsal
+            host.serve = answer  # type: ignore[assignment]  # only during the warm-up
             serve(_application)
     finally:
         host.serve = real

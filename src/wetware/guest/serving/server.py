@@ -1,4 +1,4 @@
-"""Serves an ASGI application with the requests that the node takes."""
+"""Serves an ASGI application with the requests that the node accepts."""
 
 from __future__ import annotations
 
@@ -27,35 +27,35 @@ __all__ = ["find_application", "serve"]
 
 _ASGI: Final = {"version": "3.0", "spec_version": "2.3"}
 FAILED_TO_START: Final = 3
-"""The exit code of a program whose application does not want to start; as uvicorn has it."""
+"""The exit code if the application fails to start; the same as uvicorn's."""
 
 
 def find_application(named: str, main: ModuleType) -> Application:
-    """The application that is called so: `NAME` in the program's main module, or `MODULE:NAME`.
+    """Return the application: `NAME` in the program's main module, or `MODULE:NAME`.
 
-    Exits with what is wrong where there is none.
+    Exits with an error message if it does not exist.
     """
     module_name, _, name = named.rpartition(":")
     found: Any = importlib.import_module(module_name) if module_name else main
     where = module_name or main.__file__
     for part in name.split("."):
         if not hasattr(found, part):
-            others = [key for key, value in vars(main).items() if _looks_like_one(value)]
+            others = [key for key, value in vars(main).items() if _looks_like_application(value)]
             hint = f"; --app {others[0]} serves that one" if others and not module_name else ""
             sys.exit(f"{where} has no ASGI application {name!r}{hint}")
         found = getattr(found, part)
     if not callable(found):
-        sys.exit(f"{name!r} of {where} is no ASGI application: it cannot be called")
+        sys.exit(f"{name!r} of {where} is not an ASGI application: it cannot be called")
     application: Application = found
     return application
 
 
-def _looks_like_one(value: object) -> bool:
+def _looks_like_application(value: object) -> bool:
     return not isinstance(value, type) and hasattr(value, "add_middleware")
 
 
 def serve(application: Application) -> None:
-    """Answer requests until the node asks for the end."""
+    """Handle requests until the node asks the process to stop."""
     asyncio.run(_Server(application).run())
 
 
@@ -115,7 +115,7 @@ class _Server:
             "state": self._state.copy(),
         }
         exchange = HttpExchange(self._stream, number, body, more)
-        self._begin(number, exchange, self._answer(scope, exchange))
+        self._begin(number, exchange, self._handle(scope, exchange))
 
     def _socket(
         self,
@@ -146,7 +146,7 @@ class _Server:
             "state": self._state.copy(),
         }
         exchange = SocketExchange(self._stream, number)
-        self._begin(number, exchange, self._answer(scope, exchange))
+        self._begin(number, exchange, self._handle(scope, exchange))
 
     def _begin(self, number: int, exchange: Exchange, work: Coroutine[Any, Any, None]) -> None:
         self._stream.exchanges[number] = exchange
@@ -155,20 +155,20 @@ class _Server:
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
-    async def _answer(self, scope: dict[str, Any], exchange: HttpExchange | SocketExchange) -> None:
+    async def _handle(self, scope: dict[str, Any], exchange: HttpExchange | SocketExchange) -> None:
         try:
             await self._application(scope, exchange.receive, exchange.send)
-        except MemoryError as error:  # what is left of the process is good for nothing
+        except MemoryError as error:  # the process cannot be trusted to continue
             if not self._end.done():
                 self._end.set_exception(error)
-        except Exception as error:  # noqa: BLE001 - whatever it is, it is this request's alone
+        except Exception as error:  # noqa: BLE001 - an error affects only this request
             report(error, (), __file__, advise=False)
         finally:
             exchange.fail()
 
 
 class _Lifespan:
-    """The application's start and end, where it wants to know of them."""
+    """Runs the ASGI lifespan protocol, if the application supports it."""
 
     def __init__(self, application: Application, state: dict[str, Any]) -> None:
         self._application = application
@@ -178,27 +178,31 @@ class _Lifespan:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Have it start; exits where it does not want to."""
+        """Send the startup event, and exit if the application reports a failure."""
         self._task = asyncio.create_task(self._run())
-        if await self._ask("startup") == "failed":
+        if await self._send_event("startup") == "failed":
             sys.exit(FAILED_TO_START)
 
     async def stop(self) -> None:
-        if self._task is not None and not self._task.done() and await self._ask("shutdown") == "failed":
+        if (
+            self._task is not None
+            and not self._task.done()
+            and await self._send_event("shutdown") == "failed"
+        ):
             sys.exit(FAILED_TO_START)
 
-    async def _ask(self, event: str) -> str:
+    async def _send_event(self, event: str) -> str:
         self._messages.put_nowait({"type": f"lifespan.{event}"})
         return await self._answers.get()
 
     async def _run(self) -> None:
-        with contextlib.suppress(Exception):  # so says an application that knows no lifespan
+        with contextlib.suppress(Exception):  # an application without lifespan support raises
             await self._application(self._scope, self._messages.get, self._send)
         self._answers.put_nowait("gone")
 
     async def _send(self, message: dict[str, Any]) -> None:
         event, _, how = message["type"].removeprefix("lifespan.").partition(".")
         if how == "failed" and message.get("message"):
-            print(message["message"], file=sys.stderr)  # noqa: T201 - it is for whoever runs the program
+            print(message["message"], file=sys.stderr)  # noqa: T201 - shown to the operator
         if event in {"startup", "shutdown"}:
             self._answers.put_nowait(how)

@@ -1,11 +1,11 @@
-"""The stream of requests, as the guest's loop drives it (`serving/wire/records.py`).
+"""The request stream, driven by the guest's event loop (`serving/wire/records.py`).
 
-Rules that hold here:
+Invariants:
 
-1. All answers of a turn leave with the crossing to the host that brings the next requests.
-2. A request's task runs at once, inside `give`, until it waits for something: most answers are ready when the
-   loop asks the host again.
-3. Where the host has no room, what was to leave waits here, and so do the bodies behind it (`WINDOW`).
+1. All responses from one loop iteration are sent in the host call that fetches the next requests.
+2. A request's task starts eagerly inside `give`, and runs until it first waits. So most responses are ready
+   when the loop next polls the host.
+3. If the host's buffer is full, outgoing records are held here, and the bodies behind them wait (`WINDOW`).
 """
 
 from __future__ import annotations
@@ -35,55 +35,55 @@ if TYPE_CHECKING:
 
 __all__ = ["Exchange", "RequestStream"]
 
-TOGETHER: Final = 256 * 1024
-"""Bytes from which on no further record leaves in the same crossing."""
+MAX_BATCH_BYTES: Final = 256 * 1024
+"""The batch size at which no further record is added to one host call."""
 _READ: Final = HEADER.pack(0, READ, 0)
 
 
 class Exchange(Protocol):
-    """A request that is not answered yet, or a WebSocket."""
+    """An open HTTP request or WebSocket."""
 
     def more(self, *record: Any) -> None:
-        """More of its body, or a message."""
+        """Handle more body data, or a message."""
 
     def gone(self, *record: Any) -> None:
-        """Nobody waits for it any more."""
+        """Handle the client's disconnection."""
 
     def left(self) -> None:
-        """The client sends nothing more, and may be gone."""
+        """Handle a half-close: the client sends nothing more, and may be gone."""
 
     def taken(self, count: int) -> None:
-        """So many bytes of it were sent on."""
+        """Handle the acknowledgement that `count` bytes were sent to the client."""
 
 
 class RequestStream:
-    """Records from and to the host.
+    """Exchanges records with the host.
 
     Args:
-        begin: by the kind of a record that begins an exchange, what makes it.
-        stop: called when no request comes any more.
+        begin: The function that starts an exchange, for each kind of record that opens one.
+        stop: Called when no more requests will arrive.
 
     Attributes:
-        out: records for the host.
-        interest: what of the stream it waits for.
-        exchanges: what is under way, by number.
+        out: The records queued for the host.
+        interest: The stream events to wait for.
+        exchanges: The open exchanges, by number.
     """
 
-    __slots__ = ("_begin", "_buffer", "_held", "_stop", "_told", "exchanges", "interest", "out")
+    __slots__ = ("_begin", "_buffer", "_held", "_read_acknowledged", "_stop", "exchanges", "interest", "out")
 
     def __init__(self, begin: dict[int, Callable[..., object]], stop: Callable[[], object]) -> None:
         self._begin = begin
         self._stop = stop
         self._buffer = b""
         self._held = b""
-        self._told = True  # the host knows that we have read what it sent
+        self._read_acknowledged = True  # the host knows that everything it sent has been read
         self.out: deque[bytes] = deque()
         self.interest = host.REQUESTS
         self.exchanges: dict[int, Exchange] = {}
 
     # --- for the loop
     def take(self) -> bytes:
-        """The bytes to be written with this question to the host."""
+        """Return the bytes to write with the next poll."""
         if self._held:
             if self.interest & host.REQUESTS_WRITABLE:
                 return b""
@@ -91,36 +91,36 @@ class RequestStream:
             return held
         out = self.out
         if not out:
-            if self._told:
+            if self._read_acknowledged:
                 return b""
-            self._told = True
+            self._read_acknowledged = True
             return _READ
-        self._told = True
+        self._read_acknowledged = True
         if len(out) == 1:
             return out.popleft()
         size, pieces = 0, []
-        while out and size < TOGETHER:
+        while out and size < MAX_BATCH_BYTES:
             piece = out.popleft()
             size += len(piece)
             pieces.append(piece)
         return b"".join(pieces)
 
     def refused(self, content: bytes) -> None:
-        """The host had no room."""
+        """Hold back data that the host had no space for."""
         self._held = content
         self.interest = host.REQUESTS | host.REQUESTS_WRITABLE
 
     def writable(self) -> None:
-        """Note that the host has room again."""
+        """Resume writing, now that the host has space again."""
         self.interest = host.REQUESTS
 
     def give(self, content: bytes) -> None:
-        """Bytes have come; none at the end."""
+        """Handle received bytes. Empty bytes mean EOF."""
         if not content:
             self.interest &= ~host.REQUESTS
             self._stop()
             return
-        self._told = False
+        self._read_acknowledged = False
         buffer = self._buffer + content if self._buffer else content
         at, end = 0, len(buffer)
         while end - at >= 4:
@@ -134,7 +134,7 @@ class RequestStream:
 
     def _handle(self, record: tuple[Any, ...]) -> None:
         kind = record[0]
-        if kind == REQUEST or kind == OPEN:  # noqa: PLR1714, SIM109 - it is quicker
+        if kind == REQUEST or kind == OPEN:  # noqa: PLR1714, SIM109 - faster than `in`
             self._begin[kind](*record[1:])
         elif kind == STOP:
             self._stop()
@@ -150,35 +150,35 @@ class RequestStream:
 
     # --- for exchanges
     def say(self, kind: int, number: int, content: bytes = b"") -> None:
-        """Have a record leave."""
+        """Queue a record for the host."""
         self.out.append(HEADER.pack(len(content), kind, number) + content)
 
 
 class Window:
-    """The bytes of a body that may leave before the host has sent them on.
+    """A flow control window: the body bytes that may be sent before the host acknowledges them.
 
     Args:
-        size: bytes.
+        size: The initial credit in bytes.
     """
 
-    __slots__ = ("_left", "_room")
+    __slots__ = ("_credit", "_has_credit")
 
     def __init__(self, size: int) -> None:
-        self._left = size
-        self._room: asyncio.Future[None] | None = None
+        self._credit = size
+        self._has_credit: asyncio.Future[None] | None = None
 
     async def take(self, count: int) -> None:
-        """Wait until so much may leave: there has to be any room at all."""
-        while self._left <= 0:
-            if self._room is None:
-                self._room = asyncio.get_running_loop().create_future()
-            await asyncio.shield(self._room)
-        self._left -= count
+        """Wait until there is any credit, and then use `count` bytes of it, which may overdraw it."""
+        while self._credit <= 0:
+            if self._has_credit is None:
+                self._has_credit = asyncio.get_running_loop().create_future()
+            await asyncio.shield(self._has_credit)
+        self._credit -= count
 
     def give(self, count: int) -> None:
-        """There is more room."""
-        self._left += count
-        if self._room is not None and self._left > 0:
-            if not self._room.done():
-                self._room.set_result(None)
-            self._room = None
+        """Add credit, and wake the waiting senders."""
+        self._credit += count
+        if self._has_credit is not None and self._credit > 0:
+            if not self._has_credit.done():
+                self._has_credit.set_result(None)
+            self._has_credit = None

@@ -1,4 +1,4 @@
-"""A WebSocket, as an ASGI application sees it."""
+"""The ASGI `receive` and `send` callables for one WebSocket."""
 
 from __future__ import annotations
 
@@ -28,29 +28,29 @@ if TYPE_CHECKING:
 
 __all__ = ["SocketExchange"]
 
-CHARACTERS: Final = PIECE // 4
-LONGEST_REASON: Final = 123
-"""Bytes, which are whole characters."""
+FRAGMENT_CHARACTERS: Final = PIECE // 4
+MAX_REASON_BYTES: Final = 123
+"""The maximum size of a close reason, which is truncated at a character boundary."""
 _ABNORMAL: Final = 1006
 _FAILED: Final = 1011
 
 
 class SocketExchange:
-    """One WebSocket; `receive` and `send` are the application's.
+    """One WebSocket. The application is given its `receive` and `send` methods.
 
     Args:
-        stream: leads to the host.
-        number: the host's number of it.
+        stream: The request stream to the host.
+        number: The host's number for the WebSocket.
     """
 
     __slots__ = (
         "_accepted",
+        "_changed",
         "_closed",
         "_code",
-        "_news",
         "_number",
-        "_order",
         "_reason",
+        "_send_lock",
         "_stream",
         "_waiting",
         "_window",
@@ -60,19 +60,19 @@ class SocketExchange:
         self._stream = stream
         self._number = number
         self._waiting: deque[dict[str, Any]] = deque([{"type": "websocket.connect"}])
-        self._news: asyncio.Future[None] | None = None
+        self._changed: asyncio.Future[None] | None = None
         self._accepted = False
         self._closed = False
         self._code = _ABNORMAL
         self._reason = ""
         self._window = Window(WINDOW)
-        self._order = asyncio.Lock()
+        self._send_lock = asyncio.Lock()
 
     # --- from the host
     def more(self, message: str | bytes) -> None:
         kind = "text" if isinstance(message, str) else "bytes"
         self._waiting.append({"type": "websocket.receive", kind: message})
-        self._stir()
+        self._wake_receiver()
 
     def gone(self, code: int = _ABNORMAL, reason: str = "") -> None:
         self._code, self._reason = code, reason
@@ -80,19 +80,19 @@ class SocketExchange:
         self._window.give(1 << 62)
 
     def left(self) -> None:
-        """A WebSocket ends both ways at once."""
+        """Do nothing: a WebSocket has no half-close."""
 
     def taken(self, count: int) -> None:
         self._window.give(count)
 
-    def _stir(self) -> None:
-        if self._news is not None and not self._news.done():
-            self._news.set_result(None)
+    def _wake_receiver(self) -> None:
+        if self._changed is not None and not self._changed.done():
+            self._changed.set_result(None)
 
     def _close(self) -> None:
         self._closed = True
         self._stream.exchanges.pop(self._number, None)
-        self._stir()
+        self._wake_receiver()
 
     # --- for the application
     async def receive(self) -> dict[str, Any]:
@@ -105,9 +105,9 @@ class SocketExchange:
                 return message
             if self._closed:
                 return {"type": "websocket.disconnect", "code": self._code, "reason": self._reason}
-            if self._news is None or self._news.done():
-                self._news = asyncio.get_running_loop().create_future()
-            await asyncio.shield(self._news)
+            if self._changed is None or self._changed.done():
+                self._changed = asyncio.get_running_loop().create_future()
+            await asyncio.shield(self._changed)
 
     async def send(self, message: dict[str, Any]) -> None:
         kind = message["type"]
@@ -119,42 +119,42 @@ class SocketExchange:
             chosen = (message.get("subprotocol") or "").encode()
             self._stream.say(ACCEPT, self._number, STATUS.pack(len(chosen), len(head)) + head + chosen)
         elif kind == "websocket.send" and self._accepted:
-            async with self._order:  # the pieces of a message stay together
+            async with self._send_lock:  # keeps the fragments of a message together
                 await self._send(message)
         elif kind == "websocket.close":
             code = int(message.get("code") or 1000)
             if not 1000 <= code < 5000:
                 raise ValueError(f"a WebSocket is closed with a code from 1000 to 4999, not {code}")
             self._code, self._reason = code, message.get("reason") or ""
-            reason = self._reason.encode()[:LONGEST_REASON].decode(errors="ignore").encode()
+            reason = self._reason.encode()[:MAX_REASON_BYTES].decode(errors="ignore").encode()
             self._stream.say(CLOSE, self._number, LENGTH.pack(code) + reason)
             self._close()
         else:
-            raise RuntimeError(f"{kind!r} was not to be sent now: a WebSocket is accepted first, and once")
+            raise RuntimeError(f"unexpected ASGI message {kind!r}: accept the WebSocket first, and once")
 
     async def _send(self, message: dict[str, Any]) -> None:
         content = message.get("bytes")
         if content is None:
             text: str = message["text"]
-            size, whole, begun = CHARACTERS, TEXT, TEXT_BEGIN
-            pieces = [text[at : at + size].encode() for at in range(0, len(text) or 1, size)]
+            size, whole, begun = FRAGMENT_CHARACTERS, TEXT, TEXT_BEGIN
+            fragments = [text[at : at + size].encode() for at in range(0, len(text) or 1, size)]
         else:
             size, whole, begun = PIECE, PART, PART_BEGIN
-            pieces = [bytes(content[at : at + size]) for at in range(0, len(content) or 1, size)]
-        last = len(pieces) - 1
-        for number, piece in enumerate(pieces):
+            fragments = [bytes(content[at : at + size]) for at in range(0, len(content) or 1, size)]
+        last = len(fragments) - 1
+        for number, fragment in enumerate(fragments):
             try:
-                await self._window.take(len(piece))
+                await self._window.take(len(fragment))
             except asyncio.CancelledError:
                 if number:
-                    self.fail()  # the next message would pass for the rest of this one
+                    self.fail()  # the next message would be read as the rest of this one
                 raise
             if self._closed:
                 return
-            self._stream.say(whole if number == last else begun, self._number, piece)
+            self._stream.say(whole if number == last else begun, self._number, fragment)
 
     def fail(self) -> None:
-        """The application has left it."""
+        """Close the WebSocket if the application returned without doing so."""
         if not self._closed:
             self._stream.say(CLOSE, self._number, LENGTH.pack(_FAILED if self._accepted else 0))
             self._close()

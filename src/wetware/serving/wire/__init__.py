@@ -1,1 +1,1 @@
-"""The stream between a node and a program that serves; both ends import it."""
+"""The protocol between a node and a web application. Both sides import it."""

@@ -1,17 +1,17 @@
-"""The records between a node and a program that serves: requests one way, answers the other.
+"""The record formats between a node and a web application: requests one way, responses the other.
 
-The node parses HTTP; the program gets the fields of an ASGI scope. Many requests are under way at a time,
-each with a number that the node has given it.
+The node parses HTTP, and the application receives the fields of an ASGI scope. Requests are multiplexed, each
+under a number that the node assigns.
 
-Rules that hold here:
+Invariants:
 
-1. To the program: records of a length (u32, little-endian) and a tuple in Python's `marshal` form, which the
-   interpreter reads faster than any other. The tuple's first item is the record's kind (`REQUEST` to `STOP`).
-2. From the program: records of a length, a kind (`ANSWER` to `PART_BEGIN`) and a request's number, then
-   bytes. The node parses them itself: with `marshal`, a program could crash the node.
-3. A small request is one record, and so is a small answer.
-4. Neither side sends more than `WINDOW` bytes of one body before the other side has acknowledged some
-   (`TAKEN`, both ways).
+1. A record to the application is a length (u32, little-endian) and a tuple in `marshal` format, which is the
+   fastest for the interpreter to decode. The tuple's first item is the record's kind (`REQUEST` to `STOP`).
+2. A record from the application is a length, a kind (`ANSWER` to `PART_BEGIN`), a request number and a
+   payload. It does not use `marshal`, because malicious `marshal` data could crash the node.
+3. A small request or response fits in one record.
+4. Flow control: neither side has more than `WINDOW` bytes of one body unacknowledged (`TAKEN`, in both
+   directions).
 """
 
 from __future__ import annotations
@@ -51,61 +51,61 @@ __all__ = [
 
 WINDOW: Final = 256 * 1024
 PIECE: Final = 64 * 1024
-"""The most bytes of a body in one record."""
+"""The maximum number of body bytes in one record."""
 MESSAGE: Final = 64
-"""Bytes that a message of a WebSocket counts besides its length, so that empty ones cannot pile up."""
+"""The bytes charged per WebSocket message on top of its length, so that empty ones cannot pile up."""
 
 LENGTH: Final = struct.Struct("<I")
 HEADER: Final = struct.Struct("<IBI")
-"""The head of a record from the program: the number of bytes that follow, the kind, the request's number."""
+"""The header of a record from the application: payload length, kind and request number."""
 STATUS: Final = struct.Struct("<HH")
-"""The head of an answer: its status, and the length of the header lines, which follow before the body."""
+"""The start of a response: its status, and the length of the header lines that precede the body."""
 
-# to the program: a tuple of these and …
+# Records to the application. Each docstring lists the tuple's items after the kind.
 REQUEST: Final = 0
-"""number, method, path, raw path, query, version, headers, client, server, scheme, body, if more comes."""
+"""number, method, path, raw path, query, version, headers, client, server, scheme, body, more body."""
 PART: Final = 1
-"""number, bytes, whether more comes."""
+"""number, body data, whether more follows."""
 GONE: Final = 2
-"""number: the client has gone, and the answer is not wanted. For a WebSocket, the code and reason follow."""
+"""number: the client is gone, so no response is needed. A WebSocket adds its close code and reason."""
 TAKEN: Final = 3
-"""number, count of bytes that were taken. From the program, the count is a `LENGTH`; 0: it waits for more."""
+"""number, bytes consumed. From the application, the count is a `LENGTH`, and 0 means "waiting for data"."""
 OPEN: Final = 4
 """number, path, raw path, query, version, headers, client, server, scheme, subprotocols: a WebSocket."""
 MORE: Final = 5
-"""number, a message of a WebSocket: text or bytes."""
+"""number, a WebSocket message as text or bytes."""
 LEFT: Final = 7
-"""number: the client sends nothing more, and may be gone. The answer is still taken."""
+"""number: the client has half-closed the connection, and may be gone. A response is still accepted."""
 STOP: Final = 6
-"""Nothing: no more requests come. The program ends when all are answered."""
+"""No fields: no more requests follow. The application exits once all have their responses."""
 
-# from the program: one of these and …
+# Records from the application. Each docstring describes the payload.
 ANSWER: Final = 16
 """A `STATUS`, header lines and the whole body."""
 BEGIN: Final = 17
-"""A `STATUS`, header lines and the beginning of the body; more of the body follows."""
+"""A `STATUS`, header lines and the start of the body; more follows."""
 READ: Final = 18
-"""Nothing, for no request: the program has read all records, though it has no answer yet."""
+"""Empty, with no request: the application has read all records, but has no response yet."""
 READY: Final = 19
-"""Nothing, for no request: the application has started."""
+"""Empty, with no request: the application has started."""
 FAILED: Final = 20
-"""Nothing: the application has failed, and gives no answer, or no more of it."""
+"""Empty: the application has failed, and the response is missing or incomplete."""
 ACCEPT: Final = 21
-"""A WebSocket's `STATUS` (of which the status is the subprotocol's length), header lines, subprotocol."""
+"""Accepts a WebSocket: a `STATUS` (with the subprotocol's length as status), header lines, subprotocol."""
 TEXT: Final = 22
 """A text message."""
 CLOSE: Final = 23
-"""The code of a WebSocket's end, as a `LENGTH`, and the reason."""
+"""Closes a WebSocket: the close code as a `LENGTH`, and the reason."""
 WHOLE: Final = 24
-"""The last piece of a body."""
+"""The last chunk of a body."""
 TEXT_BEGIN: Final = 25
-"""A piece of a text message; more of the message follows."""
+"""A fragment of a text message; more follows."""
 PART_BEGIN: Final = 26
-"""A piece of a message of bytes; more of the message follows."""
-# `PART` is a further piece of a body; for a WebSocket, a message of bytes
+"""A fragment of a binary message; more follows."""
+# From the application, `PART` is another body chunk or, for a WebSocket, a binary message.
 
 
 def to_program(record: tuple[Any, ...]) -> bytes:
-    """The bytes of a record for the program."""
-    content = marshal.dumps(record, 2)  # later versions share objects, which takes longer to write
+    """Encode a record for the application."""
+    content = marshal.dumps(record, 2)  # later versions track shared objects, which is slower
     return LENGTH.pack(len(content)) + content

@@ -26,7 +26,7 @@ from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.component.program import Call, InstanceProgram
 from wetware.wasm.component.values import decode, encoded_text, list_of, text, tuple_of
-from wetware.wasm.image_memory import CHANGED
+from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.python.bundle import MAIN
 from wetware.wasm.streams.inputs import CLOSED
 from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Node, Space, folder_of, time_zones
@@ -174,7 +174,7 @@ class PythonProgram(InstanceProgram):
 
     def commitment(self, memory: int) -> tuple[int, int]:
         """The memory as for a component, but of the image only the part that a process changes."""
-        own = super().commitment(memory)[1] - (self._image.size - CHANGED)
+        own = super().commitment(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
         return own, own  # no program makes the interpreter's tables grow
 
     def name_of(self, fiber: Caller) -> str:

@@ -1,17 +1,15 @@
-"""The byte stream between a guest and its host, in memory: no socket, no port.
+"""The in-memory byte stream between a guest and its host. It uses no socket or port.
 
-Rules that hold here:
+Invariants:
 
-1. The guest's ends (`Reader`, `Writer`) are an input and an output like any other: nothing there blocks a
-   thread, and None means "not now, the fiber will be woken". The host's end (`Channel`) lives on the event
-   loop.
-2. Each direction holds at most `CHANNEL_BUFFER` bytes before its writer has to wait: the guest's write
-   suspends it (or gives EAGAIN, where it asked for that); the host's `feed` takes everything and says that
-   it should wait.
-3. Bytes that the guest writes while the loop is busy arrive there as one piece, through one wake-up.
-4. Each direction ends once, after the bytes that were written before: the guest's by its close, its shutdown
-   or its own end; the host's by `end` or `close`.
-5. A channel that nobody uses is two empty buffers.
+1. The guest's ends (`Reader`, `Writer`) are ordinary inputs and outputs: they never block a thread, and None
+   means "not now; the fiber will be woken". The host's end (`Channel`) belongs to the event loop.
+2. Each direction buffers `CHANNEL_BUFFER` bytes before applying backpressure. The guest's write then suspends
+   it, or gives EAGAIN if non-blocking. The host's `feed` accepts everything, but returns False.
+3. Bytes that the guest writes while the loop is busy are delivered as one chunk, with one wake-up.
+4. Each direction ends once, after all earlier bytes: the guest's when it closes, shuts down or exits, and the
+   host's on `end` or `close`.
+5. An unused channel costs only two empty buffers.
 """
 
 from __future__ import annotations
@@ -38,23 +36,23 @@ def _broken_pipe() -> BrokenPipeError:
 
 
 class Reader:
-    """The guest's reading end, with the bytes that wait there.
+    """The guest's reading end, and its buffer.
 
     Attributes:
-        emptied: the number of times that the guest has read all waiting bytes.
+        emptied: The number of times that the guest has drained the buffer.
     """
 
     filetype = FILETYPE_SOCKET_STREAM
-    __slots__ = ("_buffer", "_ended", "_gone", "_lock", "_loop", "_relief", "_waiting", "emptied")
+    __slots__ = ("_buffer", "_ended", "_guest_closed", "_lock", "_loop", "_on_space", "_waiting", "emptied")
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._lock = threading.Lock()
         self._loop = loop
         self._buffer = bytearray()
-        self._ended = False  # the host writes no more
-        self._gone = False  # the guest reads no more
+        self._ended = False  # the host has stopped writing
+        self._guest_closed = False  # the guest has stopped reading
         self._waiting: Waker | None = None
-        self._relief: Callable[[], None] | None = None
+        self._on_space: Callable[[], None] | None = None
         self.emptied = 0
 
     # --- the guest's side ---
@@ -62,63 +60,63 @@ class Reader:
         with self._lock:
             buffer = self._buffer
             if not buffer:
-                if self._ended or self._gone:
+                if self._ended or self._guest_closed:
                     return b""
                 self._waiting = waker
                 return None
             if len(buffer) <= limit:
                 self.emptied += 1
-                piece = bytes(buffer)
+                chunk = bytes(buffer)
                 buffer.clear()
             else:
-                piece = bytes(memoryview(buffer)[:limit])
+                chunk = bytes(memoryview(buffer)[:limit])
                 del buffer[:limit]
-            relief = None
-            if self._relief is not None and len(buffer) <= CHANNEL_BUFFER // 2:
-                relief, self._relief = self._relief, None
-        if relief is not None:
-            _call_on_loop(self._loop, relief)
-        return piece
+            callback = None
+            if self._on_space is not None and len(buffer) <= CHANNEL_BUFFER // 2:
+                callback, self._on_space = self._on_space, None
+        if callback is not None:
+            _call_on_loop(self._loop, callback)
+        return chunk
 
     def available(self, waker: Waker) -> int | None:
         with self._lock:
-            if self._buffer or self._ended or self._gone:
+            if self._buffer or self._ended or self._guest_closed:
                 return len(self._buffer)
             self._waiting = waker
             return None
 
     def close(self) -> None:
-        """The guest reads no more: waiting bytes are dropped, and so are later ones."""
+        """Stop reading. Buffered and future bytes are dropped."""
         with self._lock:
-            self._gone = True
+            self._guest_closed = True
             self._buffer.clear()
             self._waiting = None
-            relief, self._relief = self._relief, None
-        if relief is not None:
-            _call_on_loop(self._loop, relief)
+            callback, self._on_space = self._on_space, None
+        if callback is not None:
+            _call_on_loop(self._loop, callback)
 
     # --- the host's side ---
     @property
     def closed(self) -> bool:
-        """Whether the guest reads no more."""
-        return self._gone
+        """Whether the guest has stopped reading."""
+        return self._guest_closed
 
     @property
     def size(self) -> int:
-        """The number of bytes that wait for the guest."""
+        """The number of bytes buffered for the guest."""
         return len(self._buffer)
 
     def put(self, content: bytes | bytearray | memoryview) -> bool:
-        """Add bytes for the guest; True: there is room for more."""
+        """Add bytes for the guest. Return True if there is space for more."""
         with self._lock:
-            if self._gone:
+            if self._guest_closed:
                 return True
             self._buffer += content
             waiting, self._waiting = self._waiting, None
-            roomy = len(self._buffer) < CHANNEL_BUFFER
+            has_space = len(self._buffer) < CHANNEL_BUFFER
         if waiting is not None:
             waiting.wake()
-        return roomy
+        return has_space
 
     def end(self) -> None:
         with self._lock:
@@ -127,24 +125,24 @@ class Reader:
         if waiting is not None:
             waiting.wake()
 
-    def relieve(self, relief: Callable[[], None]) -> bool:
-        """Have `relief` called on the loop once half of the buffer is empty.
+    def notify_on_space(self, callback: Callable[[], None]) -> bool:
+        """Schedule `callback` on the loop for when the buffer is half empty.
 
-        False if there is room already.
+        Returns False, and schedules nothing, if there is already space.
         """
         with self._lock:
-            if self._gone or len(self._buffer) < CHANNEL_BUFFER:
+            if self._guest_closed or len(self._buffer) < CHANNEL_BUFFER:
                 return False
-            self._relief = relief
+            self._on_space = callback
             return True
 
 
 class Writer:
-    """The guest's writing end, with the bytes that the host has not taken yet."""
+    """The guest's writing end, and the bytes that the host has not received yet."""
 
     filetype = FILETYPE_SOCKET_STREAM
     __slots__ = (
-        *("_buffer", "_end_delivered", "_ended", "_held", "_lock", "_loop"),
+        *("_buffer", "_end_delivered", "_ended", "_paused", "_lock", "_loop"),
         *("_notified", "_refusing", "_waiting"),
         *("on_data", "on_end", "unclaimed"),
     )
@@ -153,11 +151,11 @@ class Writer:
         self._lock = threading.Lock()
         self._loop = loop
         self._buffer = bytearray()
-        self._held = True  # nobody receives yet, or the host has paused
+        self._paused = True  # there is no receiver yet, or the host has paused
         self._notified = False
-        self._ended = False  # the guest writes no more
+        self._ended = False  # the guest has stopped writing
         self._end_delivered = False
-        self._refusing = False  # the host takes no more
+        self._refusing = False  # the host accepts no more
         self._waiting: Waker | None = None
         self.on_data: Callable[[bytes], object] | None = None
         self.on_end: Callable[[], object] | None = None
@@ -180,7 +178,7 @@ class Writer:
         return taken
 
     def write_whole(self, waker: Waker, content: bytes) -> bool:
-        """Take all bytes or, where this returns False, none: `write` then tells the reason."""
+        """Write all bytes, or none and return False. In that case `write` gives the reason."""
         with self._lock:
             if self._refusing or self._ended or len(self._buffer) + len(content) > CHANNEL_BUFFER:
                 return False
@@ -191,7 +189,7 @@ class Writer:
         return True
 
     def write_over(self, waker: Waker, content: bytes) -> int | None:
-        """As `write`, but with any room at all it takes all bytes: the caller bounds their number."""
+        """Like `write`, but accept all bytes if there is any space. The caller must bound their number."""
         with self._lock:
             if self._refusing or self._ended:
                 raise _broken_pipe()
@@ -214,28 +212,28 @@ class Writer:
             return False
 
     def suspend(self) -> None:
-        """No effect: written bytes are on their way already."""
+        """Do nothing: written bytes are already on their way."""
 
     def close(self) -> None:
-        """The guest writes no more."""
+        """Stop writing."""
         with self._lock:
             if self._ended:
                 return
             self._ended = True
             self._waiting = None
-            self.unclaimed = None  # the function may hold objects that were meant for the guest
+            self.unclaimed = None  # the callback may keep the guest's capabilities alive
             notify = self._must_notify()
         if notify:
             _call_on_loop(self._loop, self._deliver)
 
     def _pending_callback(self) -> Callable[[], None] | None:
-        """The function that the loop has to call for bytes just written, if any; with the lock held."""
+        """Return the callback that the loop must run for newly written bytes, if any. Requires the lock."""
         claim, self.unclaimed = self.unclaimed, None
         return self._deliver if self._must_notify() else claim
 
     def _must_notify(self) -> bool:
-        """Whether the loop has to call `_deliver` for bytes just added; with the lock held."""
-        if self._held or self._notified:
+        """Return whether `_deliver` must be scheduled for newly added bytes. Requires the lock."""
+        if self._paused or self._notified:
             return False
         self._notified = True
         return True
@@ -243,11 +241,11 @@ class Writer:
     # --- the host's side ---
     @property
     def ended(self) -> bool:
-        """Whether the guest writes no more."""
+        """Whether the guest has stopped writing."""
         return self._ended
 
     def offer(self, claim: Callable[[], None]) -> None:
-        """Have `claim` called when the guest writes; at once if bytes wait already."""
+        """Call `claim` when the guest first writes, or soon if bytes are already buffered."""
         with self._lock:
             written = bool(self._buffer)
             if not written and not self._ended:
@@ -256,20 +254,20 @@ class Writer:
             self._loop.call_soon(claim)
 
     def release(self) -> None:
-        """Deliver the bytes that wait, and those that come."""
+        """Start delivering buffered and future bytes."""
         with self._lock:
-            self._held = False
+            self._paused = False
             notify = (self._ended or len(self._buffer) > 0) and self._must_notify()
         if notify:
             self._loop.call_soon(self._deliver)
 
     def hold(self) -> None:
-        """Deliver no more until `release`."""
+        """Pause delivery until `release`."""
         with self._lock:
-            self._held = True
+            self._paused = True
 
     def refuse(self) -> None:
-        """Take no more bytes: waiting ones are dropped, and writes fail."""
+        """Accept no more bytes: buffered ones are dropped, and writes fail."""
         with self._lock:
             self._refusing = True
             self._buffer.clear()
@@ -280,27 +278,27 @@ class Writer:
     def _deliver(self) -> None:
         with self._lock:
             self._notified = False
-            if self._held:
+            if self._paused:
                 return
             content, self._buffer = self._buffer, bytearray()
             waiting, self._waiting = self._waiting, None
         if waiting is not None:
-            waiting.wake()  # the guest fills the next piece while the host works on this one
+            waiting.wake()  # first, so that the guest can write more while the host handles this
         if content and not self._refusing and self.on_data is not None:
             self.on_data(bytes(content))
-        if self._ended and self._is_over() and self.on_end is not None:
+        if self._ended and self._take_end() and self.on_end is not None:
             self.on_end()
 
-    def _is_over(self) -> bool:
-        """Whether to call `on_end` now."""
+    def _take_end(self) -> bool:
+        """Return True, once, when `on_end` is due."""
         with self._lock:
-            over = self._ended and not (self._held or self._buffer or self._end_delivered)
+            over = self._ended and not (self._paused or self._buffer or self._end_delivered)
             self._end_delivered |= over
             return over
 
 
 class Listener:
-    """The listener that a guest has on descriptor 3, to accept the one connection to its host."""
+    """The listener on a guest's descriptor 3, from which it accepts its one connection to the host."""
 
     filetype = FILETYPE_SOCKET_STREAM
     __slots__ = ("_channel",)
@@ -309,7 +307,7 @@ class Listener:
         self._channel: Channel | None = channel
 
     def accept(self) -> Channel | None:
-        """The connection; None once it was accepted: there is no other."""
+        """Return the connection, or None if it was already accepted."""
         channel, self._channel = self._channel, None
         if channel is not None:
             channel.connected = True
@@ -322,7 +320,7 @@ class Listener:
         return None if self._channel is None else 1
 
     def close(self) -> None:
-        """The guest listens no more; a connection that was accepted goes on."""
+        """Stop listening. An accepted connection stays open."""
         channel, self._channel = self._channel, None
         if channel is not None:
             channel.reader.close()
@@ -330,15 +328,15 @@ class Listener:
 
 
 class Channel:
-    """The host's end of the stream; used from the event loop alone.
+    """The host's end of the stream. Use it only from the event loop.
 
     Args:
-        connected: as the attribute.
-        loop: calls back where there is no event loop (`isolation/worker.py`).
+        connected: The initial value of the attribute.
+        loop: A substitute that schedules callbacks if there is no event loop (`isolation/worker.py`).
 
     Attributes:
-        reader, writer: the guest's ends.
-        connected: whether the guest has its end: from the start for a stream, once accepted for a listener.
+        reader, writer: The guest's ends.
+        connected: Whether the guest has its end: always for a stream, and once accepted for a listener.
     """
 
     __slots__ = ("_closed", "_loop", "connected", "reader", "writer")
@@ -353,49 +351,50 @@ class Channel:
     # --- from the guest ---
     @property
     def claimed(self) -> bool:
-        """Whether the host receives from this channel."""
+        """Whether the channel has a receiver on the host."""
         return self.writer.on_data is not None
 
     def offer(self, claim: Callable[[], None]) -> None:
-        """Have a function called on the loop when the guest writes and nobody receives.
+        """Call `claim` on the loop when the guest writes while there is no receiver.
 
-        The function may call `receive`.
+        The callback may call `receive`.
         """
         self.writer.offer(claim)
 
     def receive(self, on_data: Callable[[bytes], object], on_end: Callable[[], object]) -> None:
-        """Take the guest's bytes, those that wait included.
+        """Start receiving the guest's bytes, including those already buffered.
 
         Args:
-            on_data: called on the loop with all bytes that have come since the last time, not in this call.
-            on_end: called once, after the last bytes: the guest has closed its end, or has ended.
+            on_data: Called on the loop with all bytes written since its last call, but never within this
+                call.
+            on_end: Called once after the last bytes, when the guest has closed its end or exited.
 
         Raises:
-            LocalError: the channel has a receiver already.
+            LocalError: The channel already has a receiver.
         """
         writer = self.writer
         if writer.on_data is not None:
-            raise LocalError("somebody receives from this channel already; there is one receiver")
+            raise LocalError("this channel already has a receiver")
         writer.on_data, writer.on_end = on_data, on_end
         writer.release()
 
     def pause(self) -> None:
-        """Call `on_data` no more until `resume`; the guest is held back once the buffer is full."""
+        """Stop calling `on_data` until `resume`. The guest blocks once the buffer is full."""
         self.writer.hold()
 
     def resume(self) -> None:
-        """Go on after `pause`."""
+        """Resume delivery after `pause`."""
         if not self._closed:
             self.writer.release()
 
     # --- to the guest ---
     def feed(self, content: bytes | bytearray | memoryview) -> bool:
-        """Hand bytes to the guest. All are taken; False says: wait (`drain`) before the next ones.
+        """Send bytes to the guest. All are accepted; False means that the caller should `drain` first.
 
-        Bytes for a guest that has closed its end or has ended are dropped, as a network would.
+        As on a network, bytes for a guest that has closed its end or exited are dropped.
 
         Raises:
-            ClosedError: this side has closed the channel, or said `end`.
+            ClosedError: The host has closed the channel.
         """
         if self._closed:
             raise ClosedError("this channel was closed; nothing can be sent through it any more")
@@ -403,28 +402,28 @@ class Channel:
 
     @property
     def unread(self) -> int:
-        """The number of bytes that wait for the guest."""
+        """The number of bytes buffered for the guest."""
         return self.reader.size
 
     def on_room(self, call: Callable[[], None]) -> bool:
-        """Have a function called once there is room again (half the buffer); False if there is some now."""
-        return self.reader.relieve(call)
+        """Schedule `call` for when the buffer is half empty. Return False if there is space now."""
+        return self.reader.notify_on_space(call)
 
     async def drain(self) -> None:
-        """Wait until there is room for more."""
+        """Wait until the buffer has space."""
         room = self._loop.create_future()
-        if self.reader.relieve(lambda: None if room.done() else room.set_result(None)):
+        if self.reader.notify_on_space(lambda: None if room.done() else room.set_result(None)):
             await room
 
-    # --- the end ---
+    # --- closing ---
     def end(self) -> None:
-        """Say that no more bytes come; the guest reads what is there, then the end."""
+        """Send EOF, which the guest reads after the buffered bytes."""
         self.reader.end()
 
     def close(self) -> None:
-        """End both directions: the guest reads what is there, then the end; its writes fail. Idempotent.
+        """Close both directions: the guest reads the buffered bytes and EOF, and its writes fail.
 
-        Neither `on_data` nor `on_end` is called any more.
+        Neither `on_data` nor `on_end` is called again. Idempotent.
         """
         if self._closed:
             return
@@ -438,5 +437,5 @@ def _call_on_loop(loop: asyncio.AbstractEventLoop, callback: Callable[[], None])
     if asyncio._get_running_loop() is loop:  # noqa: SLF001 - documented
         loop.call_soon(callback)
         return
-    with contextlib.suppress(RuntimeError):  # the loop is closed, and nothing runs there any more
+    with contextlib.suppress(RuntimeError):  # the loop is closed
         loop.call_soon_threadsafe(callback)

@@ -1,11 +1,11 @@
-"""The inputs that a process can have as its stdin.
+"""The kinds of stdin that a process can have.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing here blocks the thread that calls it: `read` answers None for "nothing yet" after noting the fiber,
-   and the fiber is woken when there is something.
-2. The buffer of a piped stdin is bounded: the writer waits while `INPUT_BUFFER` bytes wait for the guest.
-3. This program's own stdin is read only when a guest asks for it.
+1. Nothing here blocks the calling thread. If no data is available, `read` registers the fiber and returns
+   None, and the fiber is woken when data arrives.
+2. A piped stdin is bounded: the writer waits while `INPUT_BUFFER` bytes are buffered.
+3. The host's own stdin is read only when a guest asks for data.
 """
 
 from __future__ import annotations
@@ -36,19 +36,19 @@ class Input(Protocol):
     filetype: int
 
     def read(self, waker: Waker, limit: int) -> bytes | None:
-        """At most `limit` bytes.
+        """Read at most `limit` bytes.
 
-        Empty at the end; None when there are none yet, and the fiber will be woken.
+        Returns b"" at EOF, or None if no data is available yet, in which case the fiber will be woken.
         """
 
     def available(self, waker: Waker) -> int | None:
-        """The number of bytes that can be read at once (0 at the end).
+        """Return the number of bytes that can be read without waiting, or 0 at EOF.
 
-        None when none yet, and the fiber will be woken.
+        Returns None if no data is available yet, in which case the fiber will be woken.
         """
 
     def close(self) -> None:
-        """The process has ended or closed its descriptor."""
+        """Close the stream, because the process has ended or closed its descriptor."""
 
 
 class _ClosedInput:
@@ -65,7 +65,7 @@ class _ClosedInput:
 
 
 CLOSED: Final = _ClosedInput()
-"""The default stdin: at its end from the start."""
+"""The default stdin, which is always at EOF."""
 
 
 class BytesInput:
@@ -79,18 +79,18 @@ class BytesInput:
 
     @property
     def content(self) -> bytes:
-        """The bytes that were not read yet."""
+        """The unread bytes."""
         return bytes(self._content)
 
     def read(self, _waker: Waker, limit: int) -> bytes | None:
-        piece = bytes(self._content[:limit])
+        chunk = bytes(self._content[:limit])
         self._content = self._content[limit:]
-        return piece
+        return chunk
 
     def read_framed(self, limit: int) -> bytes:
-        """The next message, behind its length of four bytes.
+        """Read the next message, which has a four-byte length prefix.
 
-        Empty where it is not complete, or over `limit`.
+        Returns b"" if it is incomplete or larger than `limit`.
         """
         content = self._content
         end = 4 + int.from_bytes(content[:4], "big")
@@ -107,46 +107,46 @@ class BytesInput:
 
 
 class PipeInput:
-    """A stdin that the spawner writes to, from the event loop.
+    """A stdin that the spawner writes to from the event loop.
 
-    At most `INPUT_BUFFER` bytes wait for the guest.
+    At most `INPUT_BUFFER` bytes are buffered.
     """
 
     filetype = FILETYPE_UNKNOWN
-    __slots__ = ("_buffer", "_full", "_gone", "_lock", "_loop", "_room", "_sealed", "_waiting")
+    __slots__ = ("_buffer", "_full", "_guest_closed", "_has_space", "_lock", "_loop", "_sealed", "_waiting")
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._buffer = bytearray()
         self._sealed = False  # the writer has closed its end
-        self._gone = False  # the guest has closed its end
-        self._full = False  # a writer waits for room
+        self._guest_closed = False  # the guest has closed its end
+        self._full = False  # a writer is waiting for space
         self._waiting: Waker | None = None
-        self._room = asyncio.Event()
+        self._has_space = asyncio.Event()
         self._loop = asyncio.get_running_loop()
 
     async def feed(self, content: bytes) -> None:
-        """As `InputWriter.write`."""
+        """See `InputWriter.write`."""
         view = memoryview(content)
         while view:
             with self._lock:
                 if self._sealed:
                     raise ClosedError("this stdin was closed; nothing can be written to it any more")
-                if self._gone:
-                    raise BrokenError("the process has closed its stdin or ended; nobody will read this")
+                if self._guest_closed:
+                    raise BrokenError("cannot write: the process has closed its stdin or ended")
                 room = INPUT_BUFFER - len(self._buffer)
                 self._buffer += view[:room]
                 view = view[max(0, room) :]
                 self._full = bool(view)
-                self._room.clear()
+                self._has_space.clear()
                 waiting, self._waiting = self._waiting, None
             if waiting is not None:
                 waiting.wake()
             if view:
-                await self._room.wait()
+                await self._has_space.wait()
 
     def seal(self) -> None:
-        """As `InputWriter.close`."""
+        """See `InputWriter.close`."""
         with self._lock:
             self._sealed = True
             waiting, self._waiting = self._waiting, None
@@ -160,10 +160,10 @@ class PipeInput:
                     return b""
                 self._waiting = waker
                 return None
-            piece = bytes(memoryview(self._buffer)[:limit])
+            chunk = bytes(memoryview(self._buffer)[:limit])
             del self._buffer[:limit]
-            self._signal_room()
-        return piece
+            self._wake_writer()
+        return chunk
 
     def available(self, waker: Waker) -> int | None:
         with self._lock:
@@ -174,17 +174,17 @@ class PipeInput:
 
     def close(self) -> None:
         with self._lock:
-            self._gone = True
+            self._guest_closed = True
             self._buffer.clear()
             self._waiting = None
-            self._signal_room()
+            self._wake_writer()
 
-    def _signal_room(self) -> None:
-        """Wake the writer that waits for room, if there is one; with the lock held."""
+    def _wake_writer(self) -> None:
+        """Wake the writer if it is waiting for space. Requires the lock."""
         if self._full:
             self._full = False
-            with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
-                self._loop.call_soon_threadsafe(self._room.set)
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self._has_space.set)
 
 
 class InputWriter:
@@ -196,25 +196,25 @@ class InputWriter:
         self._pipe = pipe
 
     async def write(self, content: bytes) -> None:
-        """Hand bytes to the guest, waiting while its buffer is full.
+        """Send bytes to the guest, waiting while its buffer is full.
 
         Raises:
-            ClosedError: this end was closed before.
-            BrokenError: the process has ended or closed its stdin.
+            ClosedError: This end is already closed.
+            BrokenError: The process has ended or closed its stdin.
         """
         await self._pipe.feed(content)
 
     def write_eof(self) -> None:
-        """Say that nothing more comes: the guest reads what is left, then the end. Idempotent."""
+        """Send EOF, which the guest reads after the buffered bytes. Idempotent."""
         self._pipe.seal()
 
     def close(self) -> None:
-        """As `write_eof`."""
+        """Send EOF, like `write_eof`."""
         self._pipe.seal()
 
 
 class InheritedInput:
-    """This program's own stdin, read only when the guest asks, so that nobody else's input is swallowed."""
+    """The host's own stdin. It is read only on demand, so that input meant for others is not consumed."""
 
     __slots__ = ("_descriptor", "_lock", "_loop", "_pollable", "_watching", "closed", "filetype")
 
@@ -225,12 +225,12 @@ class InheritedInput:
         self._watching: Waker | None = None
         self.closed = False
         try:
-            if descriptor == 0 and sys.__stdin__ is None:  # another file may have the number 0 by now
+            if descriptor == 0 and sys.__stdin__ is None:  # another file may have reused descriptor 0
                 raise OSError(errno.EBADF, os.strerror(errno.EBADF))
             mode = os.fstat(descriptor).st_mode
         except OSError:
             raise LocalError(
-                "this program has no stdin to hand on; use another stdin for the process"
+                "this program has no stdin to inherit; use another stdin for the process"
             ) from None
         self._pollable = not stat.S_ISREG(mode)
         self.filetype = FILETYPE_CHARACTER_DEVICE if os.isatty(descriptor) else FILETYPE_UNKNOWN

@@ -1,12 +1,12 @@
-"""The outputs that a process can have as its stdout and stderr; `shared_output` has the inherited ones.
+"""The kinds of stdout and stderr that a process can have. Inherited ones are in `shared_output`.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing here blocks the thread that calls it: `write` answers None for "no room" after noting the fiber,
-   and the fiber is woken when there is some.
-2. Every buffer is bounded: a capture drops its oldest bytes and counts them, a pipe suspends the writers.
-3. Objects here are touched by runner threads and by the event loop; each has a lock, held for no I/O that can
-   block.
+1. Nothing here blocks the calling thread. If there is no space, `write` registers the fiber and returns None,
+   and the fiber is woken when there is.
+2. Every buffer is bounded: a capture drops and counts its oldest bytes, and a pipe suspends its writers.
+3. Both runner threads and the event loop use these objects. Each has a lock, which is never held across
+   blocking I/O.
 """
 
 from __future__ import annotations
@@ -38,19 +38,22 @@ class Output(Protocol):
     filetype: int
 
     def write(self, waker: Waker, content: bytes) -> int | None:
-        """Write bytes; returns how many were taken.
+        """Write bytes, and return how many were accepted. Raises `OSError`.
 
-        None when none can be now, and the fiber will be woken. Raises OSError.
+        Returns None if there is no space, in which case the fiber will be woken.
         """
 
     def writable(self, waker: Waker) -> bool:
-        """Whether `write` would take bytes now; if not, the fiber will be woken. Raises OSError."""
+        """Return whether `write` would accept bytes now.
+
+        If not, the fiber will be woken. Raises `OSError`.
+        """
 
     def suspend(self) -> None:
-        """The process begins to wait: show the output that it has written so far."""
+        """Flush the output written so far, because the process is about to wait."""
 
     def close(self) -> None:
-        """The process has ended or closed its descriptor."""
+        """Close the stream, because the process has ended or closed its descriptor."""
 
 
 class _NullOutput:
@@ -60,7 +63,7 @@ class _NullOutput:
         return len(content)
 
     def add(self, content: bytes) -> None:
-        """Take all bytes at once."""
+        """Accept all bytes without waiting."""
 
     def writable(self, _waker: Waker) -> bool:
         return True
@@ -73,13 +76,13 @@ class _NullOutput:
 
 
 NULL: Final = _NullOutput()
-"""An output that takes all bytes and keeps none."""
+"""An output that discards everything."""
 
 
 class Capture:
-    """Keeps the last bytes of a stream (`capacity` of them) for the program that spawned the process.
+    """Retains the last `capacity` bytes of a stream for the program that spawned the process.
 
-    Reading consumes, looking does not. `dropped` counts the bytes that were lost because nobody read them in
+    `read` consumes bytes, and `look` does not. `dropped` counts the bytes lost because they were not read in
     time.
     """
 
@@ -101,7 +104,7 @@ class Capture:
         return len(content)
 
     def add(self, content: bytes) -> None:
-        """Take all bytes at once."""
+        """Accept all bytes without waiting."""
         with self._lock:
             self._buffer += content
             self._drop_oldest()
@@ -119,7 +122,7 @@ class Capture:
             self._release_readers()
 
     def _drop_oldest(self) -> None:
-        """Drop and count the oldest bytes beyond the capacity; with the lock held."""
+        """Drop and count the oldest bytes beyond the capacity. Requires the lock."""
         excess = len(self._buffer) - self._capacity
         if excess > 0:
             del self._buffer[:excess]
@@ -127,14 +130,14 @@ class Capture:
             self._start += excess
 
     def _release_readers(self) -> None:
-        """Wake each waiting reader once, however much is written before it runs; with the lock held."""
+        """Wake each waiting reader once, however much is written before it runs. Requires the lock."""
         if self._readers:
             readers, self._readers = self._readers, []
-            with contextlib.suppress(RuntimeError):  # the loop is closed: nobody reads any more
+            with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(_set_all, readers)
 
     def read_nowait(self, limit: int = -1) -> bytes:
-        """Take the bytes that are there now, at most `limit` (all for -1)."""
+        """Read the buffered bytes without waiting: at most `limit`, or all for -1."""
         with self._lock:
             if limit < 0 or limit >= len(self._buffer):
                 content, self._buffer = self._buffer, bytearray()
@@ -146,16 +149,16 @@ class Capture:
             return taken
 
     async def look(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
-        """Return the kept bytes from an offset on, without taking them.
+        """Return retained bytes from an offset on, without consuming them.
 
         Args:
-            since: an offset in the whole stream.
-            limit: the most bytes.
-            wait: whether to wait for bytes, where there are none from `since` on.
+            since: An offset in the whole stream.
+            limit: The maximum number of bytes.
+            wait: Whether to wait if there are no bytes from `since` on.
 
         Returns:
-            The offset of the first byte (later than `since` where that byte is kept no more), the bytes, and
-            whether the stream ends with them.
+            The offset of the first byte (later than `since` if that byte was dropped), the bytes, and whether
+                they are the end of the stream.
         """
         while True:
             with self._lock:
@@ -172,9 +175,9 @@ class Capture:
             await waiter
 
     async def read(self, limit: int = -1) -> bytes:
-        """Bytes of the stream.
+        """Read at least one and at most `limit` bytes; with -1, read until EOF.
 
-        For -1 all until its end, else at least one and at most `limit`; empty at the end.
+        Returns b"" at EOF.
         """
         parts: list[bytes] = []
         while limit:
@@ -195,13 +198,13 @@ class Capture:
         return b"".join(parts)
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        """The lines of the stream, each with its line break; the last one perhaps without."""
+        """Yield the lines of the stream, including their line breaks. The last line may have none."""
         async for line in lines(partial(self.read, LINE_BUFFER)):
             yield line
 
 
 class PipeOutput(Capture):
-    """A capture that loses nothing: its writers wait while `capacity` bytes wait for the reader."""
+    """A lossless capture: its writers block while `capacity` bytes are unread."""
 
     __slots__ = ("_waiting",)
 
@@ -221,7 +224,7 @@ class PipeOutput(Capture):
         return len(taken)
 
     def _drop_oldest(self) -> None:
-        """No effect: a pipe loses nothing, even where a process has gathered more than there is room for."""
+        """Do nothing: a pipe loses no data, even if a guest's buffered output exceeds its capacity."""
 
     def writable(self, waker: Waker) -> bool:
         with self._lock:
@@ -242,7 +245,7 @@ class PipeOutput(Capture):
 
 
 class Borrowed:
-    """Another process's output, written to and never closed."""
+    """A view of another process's output, which closing leaves open."""
 
     __slots__ = ("_output", "filetype")
 
@@ -270,10 +273,10 @@ def _set_all(futures: list[asyncio.Future[None]]) -> None:
 
 
 class FileOutput:
-    """A regular file that the process's stream is written to; created if absent, emptied if not.
+    """A regular file that receives a process's stream. It is created or truncated.
 
-    In two steps, so that a spawn that is refused changes no file: `open`, then `begin` once nothing can be
-    refused any more. An output that was opened and never begun leaves no new file behind.
+    This takes two steps, so that a refused spawn changes no file: `open`, and then `begin` once the spawn can
+    no longer be refused. An output that is closed without `begin` removes the file if it created it.
     """
 
     filetype = FILETYPE_REGULAR
@@ -285,26 +288,24 @@ class FileOutput:
         self._created = False
 
     def open(self) -> None:
-        """Open the file. Raises LocalError if it cannot be written to, and for all but regular files."""
-        # appending: stdout and stderr may lead to the same file, and would overwrite each other;
-        # without O_NONBLOCK, a FIFO would hold this thread until it has a reader
+        """Open the file. Raises `LocalError` if it is not a writable regular file."""
+        # O_APPEND, because stdout and stderr may be the same file and would overwrite each other. O_NONBLOCK,
+        # because opening a FIFO would block this thread until it has a reader.
         flags = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC | os.O_NONBLOCK
         try:
             try:
                 self._descriptor = os.open(self._path, flags | os.O_CREAT | os.O_EXCL, 0o666)
                 self._created = True
-            except FileExistsError:  # also as a symbolic link that leads nowhere yet
+            except FileExistsError:  # also raised for a dangling symbolic link
                 self._descriptor = os.open(self._path, flags | os.O_CREAT, 0o666)
         except OSError as error:
             raise self._unwritable(error) from error
         if not stat.S_ISREG(os.fstat(self._descriptor).st_mode):
             self.close()
-            raise LocalError(
-                f"{self._path} is no regular file, and a process's output goes to regular files only"
-            )
+            raise LocalError(f"{self._path} is not a regular file, so it cannot receive a process's output")
 
     def begin(self) -> None:
-        """Empty the file. Raises LocalError where that is not allowed."""
+        """Truncate the file. Raises `LocalError` if that fails."""
         try:
             os.ftruncate(self._descriptor, 0)
         except OSError as error:
@@ -312,7 +313,7 @@ class FileOutput:
         self._created = False
 
     def fileno(self) -> int:
-        """The file's descriptor, once the file is open."""
+        """Return the descriptor of the open file."""
         return self._descriptor
 
     def _unwritable(self, error: OSError) -> LocalError:
@@ -322,7 +323,7 @@ class FileOutput:
         return os.write(self._descriptor, content)
 
     def add(self, content: bytes) -> None:
-        """Write all bytes at once. Raises OSError."""
+        """Write all bytes. Raises `OSError`."""
         while content:
             content = content[os.write(self._descriptor, content) :]
 

@@ -1,13 +1,13 @@
-"""Outputs that many processes inherit, and lines that never mix.
+"""Outputs that many processes inherit, without their lines being interleaved.
 
-Rules that hold here, beside those of `outputs`:
+Invariants, in addition to those of `outputs`:
 
-1. A shared output (a terminal, a pipe) receives whole lines. A line that is not complete is held back until
-   its process suspends, ends, or exceeds `LINE_BUFFER`; and where another process's unfinished line is open,
-   a line break comes first. So one line never carries bytes of two processes.
-2. The queue of a shared output is bounded, and suspends the writers.
-3. A failure (a full disk, a reader that has gone) is an error of the write that brought the bytes, as far as
-   it is known then; `failed` is set whenever bytes were lost.
+1. A shared output (a terminal or pipe) receives whole lines. A partial line is held back until its process
+   waits, ends, or exceeds `LINE_BUFFER`. If another process has left a line unfinished, a line break is
+   written first. So a line never contains bytes from two processes.
+2. The queue of a shared output is bounded, and suspends the writers when it is full.
+3. A failure (a full disk, a closed reader) is raised by the write that caused it if it is known by then.
+   `failed` is set whenever bytes were lost.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ _log = logging.getLogger(__name__)
 
 
 class SharedOutput:
-    """One descriptor of this program that many processes write lines to; it never makes a thread wait.
+    """A host file descriptor to which many processes write lines. It never blocks a thread.
 
     Args:
-        descriptor: the file descriptor, usually 1 or 2.
+        descriptor: The file descriptor, usually 1 or 2.
 
     Attributes:
-        failed: the error for which output of processes was lost; None where none was.
+        failed: The error that caused output to be lost, or None.
     """
 
     __slots__ = (
@@ -56,7 +56,7 @@ class SharedOutput:
         self._loop = asyncio.get_running_loop()
         self._queue: deque[bytes] = deque()
         self._queued = 0
-        self._open_line: object | None = None  # the owner of the unfinished line at the end
+        self._open_line: object | None = None  # the owner of the trailing unfinished line
         self._waiting: set[Waker] = set()
         self._watching = False
         self._drained = asyncio.Event()
@@ -65,18 +65,18 @@ class SharedOutput:
         self.filetype = FILETYPE_CHARACTER_DEVICE if os.isatty(descriptor) else FILETYPE_UNKNOWN
 
     def accepts(self, waker: Waker) -> bool:
-        """Whether the queue has room.
+        """Return whether the queue has space. If not, the fiber will be woken when it does.
 
-        If not, the fiber is woken when there is. Raises OSError once nothing can be written any more.
+        Raises `OSError` once the output is broken.
         """
         with self._lock:
-            self._check()
+            self._raise_if_broken()
             if self._queued < OUTPUT_QUEUE:
                 return True
             self._waiting.add(waker)
             return False
 
-    def _check(self) -> None:
+    def _raise_if_broken(self) -> None:
         if self._broken is not None:
             raise OSError(self._broken.errno, self._broken.strerror)
 
@@ -88,13 +88,13 @@ class SharedOutput:
         with self._lock:
             if self._broken is not None:
                 self.failed = self.failed or self._broken
-            self._check()
+            self._raise_if_broken()
             if self._open_line is not None and self._open_line is not owner:
                 content = b"\n" + content
             self._open_line = None if content.endswith(b"\n") else owner
             if not self._queue:
                 content = content[self._write(content) :]
-            self._check()
+            self._raise_if_broken()
             if content:
                 self._queue.append(content)
                 self._queued += len(content)
@@ -104,7 +104,7 @@ class SharedOutput:
                     self._loop.call_soon_threadsafe(self._loop.add_writer, self._descriptor, self._drain)
 
     def forget(self, owner: object, waiting: Waker | None) -> None:
-        """Forget an owner that has ended: the next writer begins a line of its own."""
+        """Forget an owner that has ended. The next writer starts a new line."""
         with self._lock:
             if self._open_line is owner:
                 self._open_line = self
@@ -145,12 +145,12 @@ class SharedOutput:
             waker.wake()
 
     async def drain(self) -> None:
-        """Wait until all queued bytes have left, however slow the reader is, or writing has failed."""
+        """Wait until the queue is written, however slow the reader is, or until writing fails."""
         while self._watching:
             await self._drained.wait()
 
     async def close(self, grace: float) -> None:
-        """Give queued bytes `grace` seconds to leave, and take no more."""
+        """Give the queued bytes `grace` seconds to be written, and accept no more."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(grace):
                 await self.drain()
@@ -159,21 +159,21 @@ class SharedOutput:
                 self._loop.remove_writer(self._descriptor)
                 self._watching = False
                 self.failed = TimeoutError(errno.ETIMEDOUT, "its reader was too slow")
-                _log.warning("%d bytes of output are lost: nobody read them in time", self._queued)
+                _log.warning("dropped %d bytes of output that were not read in time", self._queued)
             self._broken = OSError(errno.EPIPE, os.strerror(errno.EPIPE))
             self._sink.close()
 
 
 class LineOutput:
-    """One process's stream into a shared output, line by line, through an optional filter of its own.
+    """One process's line-buffered stream into a shared output, with an optional filter.
 
     Args:
-        shared: the shared output.
-        owner: the owner of the lines: one object for both streams of a process.
-        clean: the filter.
+        shared: The shared output.
+        owner: Identifies the writer of a line: one object for both streams of a process.
+        clean: The filter.
     """
 
-    __slots__ = ("_filter", "_held", "_owner", "_shared", "_waiting", "filetype")
+    __slots__ = ("_filter", "_owner", "_partial_line", "_shared", "_waiting", "filetype")
 
     def __init__(
         self, shared: SharedOutput, owner: object, clean: Callable[[bytes], bytes] | None = None
@@ -181,31 +181,31 @@ class LineOutput:
         self._shared = shared
         self._owner = owner
         self._filter = clean
-        self._held = bytearray()
+        self._partial_line = bytearray()
         self._waiting: Waker | None = None
         self.filetype = shared.filetype
 
     def write(self, waker: Waker, content: bytes) -> int | None:
         if not self.writable(waker):
             return None
-        held = self._held
+        held = self._partial_line
         end = content.rfind(b"\n") + 1
         if end or len(held) + len(content) > LINE_BUFFER:
             end = end or len(content)
             self._put(held + content[:end] if held else content[:end])
-            self._held = bytearray(content[end:])
+            self._partial_line = bytearray(content[end:])
         else:
             held += content
         return len(content)
 
     def add(self, content: bytes) -> None:
-        """Take all bytes at once, whether there is room or not."""
+        """Accept all bytes, even if the queue is full."""
         end = content.rfind(b"\n") + 1
-        with contextlib.suppress(OSError):  # as in `suspend`
+        with contextlib.suppress(OSError):  # see `suspend`
             if end:
-                self._put(self._held + content[:end])
-                self._held = bytearray()
-        self._held += content[end:]
+                self._put(self._partial_line + content[:end])
+                self._partial_line = bytearray()
+        self._partial_line += content[end:]
 
     def writable(self, waker: Waker) -> bool:
         accepts = self._shared.accepts(waker)
@@ -220,9 +220,9 @@ class LineOutput:
             self._shared.put(self._owner, content)
 
     def suspend(self) -> None:
-        if self._held:
-            held, self._held = self._held, bytearray()
-            with contextlib.suppress(OSError):  # the next write raises it, and `failed` has it
+        if self._partial_line:
+            held, self._partial_line = self._partial_line, bytearray()
+            with contextlib.suppress(OSError):  # recorded in `failed`, and raised by the next write
                 self._put(held)
 
     def close(self) -> None:

@@ -1,18 +1,17 @@
-"""Writing to a descriptor of this program without ever waiting for its reader.
+"""Writes to an inherited file descriptor without ever blocking on its reader.
 
-A terminal or pipe that this program inherits is usually in blocking mode, and that mode belongs to everybody
-who has it open: switching it off would break the shell, or the program at the other end. To ask whether it is
-writable is not enough: a terminal says yes with room for one byte, and a write of more than that waits for as
-long as nobody reads; so does a write to a pipe that somebody else has filled in between.
+An inherited terminal or pipe is usually in blocking mode. That mode is shared by every process that has it
+open, so changing it would break the shell or the program at the other end. Polling for writability is not
+enough either: a terminal reports writable with space for one byte, and a longer write then blocks. So does a
+write to a pipe that another process has filled in the meantime.
 
-Rules that hold here:
+Invariants:
 
-1. A terminal or pipe is opened once more, through `/proc`, which makes an open file description of our own:
-   in non-blocking mode, and nobody else's business. A socket, which cannot be opened, is written to with a
-   flag for the single call.
-2. Where that is refused (another user's terminal, no `/proc`), the descriptor itself is asked first and then
-   given one piece that a pipe takes whole.
-3. A regular file never makes its writer wait for a reader, and is written to directly.
+1. A terminal or pipe is reopened through `/proc`, which creates a private open file description that can be
+   non-blocking. A socket cannot be reopened, so it is written with `MSG_DONTWAIT`.
+2. If reopening fails (another user's terminal, no `/proc`), the descriptor is polled first, and then given
+   one chunk that a pipe accepts whole.
+3. A regular file never waits for a reader, so it is written directly.
 """
 
 from __future__ import annotations
@@ -25,45 +24,45 @@ from typing import Final, Protocol
 
 __all__ = ["Sink", "sink_of"]
 
-PIECE: Final = 4096
-"""POSIX's PIPE_BUF on Linux: a pipe that is writable takes this many bytes without blocking."""
-MOST: Final = 64 * 1024
+PIPE_BUF_BYTES: Final = 4096
+"""POSIX's PIPE_BUF on Linux: a writable pipe accepts this many bytes without blocking."""
+MAX_WRITE_BYTES: Final = 64 * 1024
 
 
 class Sink(Protocol):
-    """A descriptor that takes bytes without blocking.
+    """A descriptor that accepts bytes without blocking.
 
     Attributes:
-        descriptor: the descriptor that an event loop watches to learn when there is room again.
+        descriptor: The descriptor that an event loop watches for writability.
     """
 
     descriptor: int
 
     def write(self, content: bytes) -> int:
-        """Write bytes.
+        """Write bytes, and return how many were accepted: 0 if there is no space.
 
-        Returns how many were taken, 0 when there is no room. Raises OSError once there is no reader.
+        Raises `OSError` if the reader is gone.
         """
 
     def close(self) -> None:
-        """Close the descriptor that was opened for this sink; the one that it was made from stays open."""
+        """Close the descriptor that was opened for this sink. The original stays open."""
 
 
 def sink_of(descriptor: int) -> Sink:
-    """The sink for a descriptor, by its type. Raises OSError for one that is not open."""
+    """Create the sink that suits a descriptor's type. Raises `OSError` if it is not open."""
     mode = os.fstat(descriptor).st_mode
     if stat.S_ISSOCK(mode):
-        return _Socket(descriptor)
+        return _SocketSink(descriptor)
     if stat.S_ISFIFO(mode) or stat.S_ISCHR(mode):
         try:
             flags = os.O_WRONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
-            return _Own(os.open(f"/proc/self/fd/{descriptor}", flags))
+            return _ReopenedSink(os.open(f"/proc/self/fd/{descriptor}", flags))
         except OSError:
-            return _Asked(descriptor)
-    return _File(descriptor)
+            return _PolledSink(descriptor)
+    return _FileSink(descriptor)
 
 
-class _Own:
+class _ReopenedSink:
     __slots__ = ("descriptor",)
 
     def __init__(self, descriptor: int) -> None:
@@ -71,7 +70,7 @@ class _Own:
 
     def write(self, content: bytes) -> int:
         try:
-            return os.write(self.descriptor, content[:MOST])
+            return os.write(self.descriptor, content[:MAX_WRITE_BYTES])
         except BlockingIOError:
             return 0
 
@@ -79,7 +78,7 @@ class _Own:
         os.close(self.descriptor)
 
 
-class _Socket:
+class _SocketSink:
     __slots__ = ("_socket", "descriptor")
 
     def __init__(self, descriptor: int) -> None:
@@ -88,7 +87,7 @@ class _Socket:
 
     def write(self, content: bytes) -> int:
         try:
-            return self._socket.send(content[:MOST], socket.MSG_DONTWAIT)
+            return self._socket.send(content[:MAX_WRITE_BYTES], socket.MSG_DONTWAIT)
         except BlockingIOError:
             return 0
 
@@ -96,7 +95,7 @@ class _Socket:
         self._socket.close()
 
 
-class _Asked:
+class _PolledSink:
     __slots__ = ("_poll", "descriptor")
 
     def __init__(self, descriptor: int) -> None:
@@ -106,7 +105,7 @@ class _Asked:
 
     def write(self, content: bytes) -> int:
         try:
-            return os.write(self.descriptor, content[:PIECE]) if self._poll.poll(0) else 0
+            return os.write(self.descriptor, content[:PIPE_BUF_BYTES]) if self._poll.poll(0) else 0
         except BlockingIOError:
             return 0
 
@@ -114,7 +113,7 @@ class _Asked:
         pass
 
 
-class _File:
+class _FileSink:
     __slots__ = ("descriptor",)
 
     def __init__(self, descriptor: int) -> None:

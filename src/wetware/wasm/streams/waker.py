@@ -11,10 +11,10 @@ __all__ = ["Waker"]
 
 
 class Waker(Protocol):
-    """Resumes one process that waits."""
+    """Resumes one waiting process."""
 
     def wake(self) -> None:
-        """Resume the process: the event that it waits for may have come. May be called from any thread."""
+        """Resume the process, because the event that it waits for may have occurred. Thread-safe."""
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
-        """Have a function called on the event loop, soon. For the thread that polls the process."""
+        """Schedule a callback on the event loop. Called by the thread that polls the process."""

@@ -156,7 +156,7 @@ def _prints(caller: Caller, descriptor: int, content: str) -> Any:
     if taken is None:
         return BLOCKED
     if gathered is None:
-        caller.wrote_shortly()
+        caller.count_short_write()
     else:
         gathered.allow(descriptor, output)
     return taken
@@ -262,7 +262,7 @@ def _disk_space(caller: Caller, path: str) -> str:
         space = None
     if space is None:
         return "null"
-    free = max(0, caller.most_memory - caller.memory_bytes) if space.writable else 0
+    free = max(0, caller.max_memory - caller.memory_bytes) if space.writable else 0
     if space.size is not None:
         free = min(free, space.size - space.used)
     return json.dumps([space.used + free, free])

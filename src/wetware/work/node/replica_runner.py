@@ -26,7 +26,7 @@ from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
-from wetware.serving.settings import GRACE, Serve
+from wetware.serving.settings import DRAIN_GRACE_SECONDS, Serve
 from wetware.work.core.replicas import (
     COPY,
     PLACEMENT,
@@ -407,5 +407,5 @@ async def _drain(process: RemoteProcess) -> None:
     """Let a replica finish its requests in progress. The caller then kills it."""
     if process.site is not None:
         with contextlib.suppress(WetwareError, TimeoutError):
-            async with asyncio.timeout(GRACE + 1):
+            async with asyncio.timeout(DRAIN_GRACE_SECONDS + 1):
                 await process.site.drain()

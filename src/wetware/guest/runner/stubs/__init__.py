@@ -1,14 +1,13 @@
-"""Modules of the standard library that this interpreter was built without: importable, and failing when used.
+"""Stubs for standard modules that this interpreter lacks. They can be imported, but fail when used.
 
-Rules that hold here:
+Invariants:
 
-1. A module is here only where popular packages import it whether they use it or not. All others (`fcntl`,
-   `pwd`, `resource`, accelerators) raise `ImportError`, by which packages choose what they do without them.
-2. Where Python has the module in two layers, the layer in C is here, and the one in Python is its own: `ssl`
-   on `_ssl`.
-3. What fails says what is missing and what to do, in the error that the real module raises where it cannot do
-   a thing: callers are prepared for that one. `guest/runner/hints.py` adds nothing to it.
-4. What needs no machine works: `ctypes.c_int32(x).value`, a history in `readline`.
+1. A module has a stub only if popular packages import it unconditionally. All others (`fcntl`, `pwd`,
+   `resource`, C accelerators) raise `ImportError`, which lets packages choose a fallback.
+2. If a module has a C layer and a Python layer, only the C layer is stubbed: the real `ssl` runs on `_ssl`.
+3. A failure says what is missing and what to do. It uses the exception type that the real module raises,
+   because callers already handle that. `guest/runner/hints.py` adds nothing to it.
+4. Features that need no operating system work: `ctypes.c_int32(x).value`, or the history in `readline`.
 
-The interpreter imports a file of this folder by its own name (`guest/runner/app.py`).
+The interpreter imports each file in this folder as a top-level module (`guest/runner/app.py`).
 """

@@ -1,8 +1,8 @@
-"""The layer in C of `bz2`."""
+"""A stub for the C layer of `bz2`."""
 
 from __future__ import annotations
 
-from io import UnsupportedOperation  # an OSError, as damaged data is
+from io import UnsupportedOperation  # an OSError, like the error for corrupt data
 
 __all__ = ["BZ2Compressor", "BZ2Decompressor"]
 
@@ -10,14 +10,14 @@ _MISSING = "a guest has no bzip2: use gzip or zlib, or do this outside of it"
 
 
 class BZ2Compressor:
-    """Fails when it is made, so that nothing is written before."""
+    """Fails on creation, before anything is written."""
 
     def __init__(self, _compresslevel: int = 9) -> None:
         raise UnsupportedOperation(_MISSING)
 
 
 class BZ2Decompressor:
-    """Fails at the first data."""
+    """Fails when it first receives data."""
 
     eof = False
     needs_input = True

@@ -1,12 +1,12 @@
-"""The layer in C of `ctypes`: simple values work, and nothing that needs an address.
+"""A stub for the C layer of `ctypes`: simple values work, but nothing that needs an address does.
 
-Attributes and their meaning are those that `ctypes/__init__.py` of Python 3.14 imports.
+It defines the names that `ctypes/__init__.py` of Python 3.14 imports.
 """
 
 from __future__ import annotations
 
 import struct
-from io import UnsupportedOperation  # an OSError, as a library that is not found is
+from io import UnsupportedOperation  # an OSError, like the error for a missing library
 from typing import Any, ClassVar
 
 __version__ = "1.1.0"
@@ -36,7 +36,7 @@ def _refuse(*_arguments: Any, **_options: Any) -> Any:
 
 
 class _Type(type):
-    """The type of all of them: `c_char * 8` is an array."""
+    """The metaclass of C types, which makes `c_char * 8` an array type."""
 
     def __mul__(cls, length: int) -> type:
         return _Type(f"{cls.__name__}_Array_{length}", (Array,), {"_type_": cls, "_length_": length})
@@ -45,7 +45,7 @@ class _Type(type):
 
 
 class _Data(metaclass=_Type):
-    """A value in C's memory, which cannot be made."""
+    """The base class of values in C memory, which cannot be instantiated."""
 
     _type_: ClassVar[Any]
     _length_: ClassVar[int]
@@ -61,11 +61,11 @@ class Array(_Data):
 
 
 class Structure(_Data):
-    """A structure, whose fields are only noted."""
+    """A structure type. It can be declared, but not instantiated."""
 
 
 class Union(_Data):
-    """A union, likewise."""
+    """A union type. It can be declared, but not instantiated."""
 
 
 class _Pointer(_Data):
@@ -73,7 +73,7 @@ class _Pointer(_Data):
 
 
 class CFuncPtr(_Data):
-    """A function of C, which fails when it is called."""
+    """A C function pointer, which fails when it is called."""
 
     def __init__(self, *_arguments: Any, **_options: Any) -> None:
         pass
@@ -83,11 +83,11 @@ class CFuncPtr(_Data):
 
 
 class _SimpleCData(_Data):
-    """A number, a character or a truth value."""
+    """A number, a character or a boolean."""
 
     def __init_subclass__(cls) -> None:
         if "_type_" in vars(cls) and cls._type_ not in f"{_INTEGERS}fd?{''.join(_SIZES)}":
-            raise AttributeError(f"{cls._type_!r} is no type of this interpreter")
+            raise AttributeError(f"{cls._type_!r} is not a supported C type")
 
     def __init__(self, value: Any = None) -> None:
         code = self._type_
@@ -101,7 +101,7 @@ class _SimpleCData(_Data):
 
     @property
     def value(self) -> Any:
-        """As C has it: integers wrap around."""
+        """The value, with C semantics: integers wrap around."""
         return self._value
 
     @value.setter
@@ -130,7 +130,7 @@ class _SimpleCData(_Data):
 
 
 def sizeof(kind: Any) -> int:
-    """The bytes of a type or value."""
+    """Return the size of a type or value in bytes."""
     kind = kind if isinstance(kind, type) else type(kind)
     if issubclass(kind, Array):
         return int(sizeof(kind._type_) * kind._length_)
@@ -145,14 +145,14 @@ alignment = sizeof
 
 
 def dlopen(name: str | None, _mode: int = 0) -> int:
-    """The program itself, or an error: there are no libraries."""
+    """Return a handle for the program itself. Loading any library fails."""
     if name is not None:
         raise UnsupportedOperation(f"{name} cannot be loaded: {_MISSING}")
     return 0
 
 
 def get_errno() -> int:
-    """No function of C has set one."""
+    """Return 0: no C function has been called."""
     return 0
 
 

@@ -1,4 +1,4 @@
-"""The layer in C of `lzma`. The numbers are those of liblzma."""
+"""A stub for the C layer of `lzma`. The constants are those of liblzma."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ class LZMAError(Exception):
 
 
 class LZMACompressor:
-    """Fails when it is made, so that nothing is written before."""
+    """Fails on creation, before anything is written."""
 
     def __init__(self, *_arguments: Any, **_options: Any) -> None:
         raise LZMAError(_MISSING)
 
 
 class LZMADecompressor:
-    """Fails at the first data."""
+    """Fails when it first receives data."""
 
     check = CHECK_UNKNOWN
     eof = False
@@ -42,7 +42,7 @@ class LZMADecompressor:
 
 
 def is_check_supported(_check: int) -> bool:
-    """None is."""
+    """Return False: no integrity check is supported."""
     return False
 
 

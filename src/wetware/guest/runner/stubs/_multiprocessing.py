@@ -1,14 +1,14 @@
-"""The layer in C of `multiprocessing`: its locks between processes, of which a guest starts none."""
+"""A stub for the C layer of `multiprocessing`. A guest cannot fork, so it has no inter-process locks."""
 
 from __future__ import annotations
 
 __all__ = ["SemLock", "sem_unlink"]
 
-_MISSING = "a guest starts no processes of the machine, and has no locks between them: use asyncio's"
+_MISSING = "a guest has no operating-system processes or inter-process locks: use asyncio's locks"
 
 
 class SemLock:
-    """Fails when it is made."""
+    """Fails on creation."""
 
     SEM_VALUE_MAX = 0x7FFF_FFFF
 
@@ -17,5 +17,5 @@ class SemLock:
 
 
 def sem_unlink(_name: str) -> None:
-    """Fails: there is none."""
+    """Fail, because there are no semaphores."""
     raise OSError(_MISSING)

@@ -1,9 +1,9 @@
-"""The layer in C of `ssl`: TLS ends in the host, for connections to HTTP that it serves.
+"""A replacement for the C layer of `ssl`: the host terminates TLS for the HTTP connections that it proxies.
 
-A guest's sockets reach HTTP through a proxy in its host (`services/http/proxy.py`). What stands for the
-handshake is a request to upgrade to TLS: the proxy agrees, and goes by `https:` for what it is told in plain
-text from then on. So `http.client`, requests, httpx and aiohttp work as they are. The host says which
-certificates it trusts. The numbers are OpenSSL's.
+A guest's sockets reach HTTP servers through a proxy in the host (`services/http/proxy.py`). Instead of a TLS
+handshake, this module sends a request to upgrade to TLS. The proxy agrees, and forwards the following
+plaintext requests over `https:`. So `http.client`, requests, httpx and aiohttp work unchanged. The host
+decides which certificates to trust. The constants are OpenSSL's.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ import weakref
 from collections.abc import Callable
 from typing import Any, Final, Self
 
-_MISSING = "a guest has no TLS of its own: the host does it for https: alone"
+_MISSING = "a guest has no TLS of its own: the host provides it only for https:"
 _UPGRADE: Final = b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
 _UPGRADED: Final = b"HTTP/1.1 101 "
-_MOST: Final = 16 << 10
-_LATER: Final = "the operation did not complete"
+_READ_CHUNK_BYTES: Final = 16 << 10
+_WOULD_BLOCK: Final = "the operation did not complete"
 
 _NUMBERS: Final = {
     "SSL_ERROR_": "SSL=1 WANT_READ=2 WANT_WRITE=3 WANT_X509_LOOKUP=4 SYSCALL=5 ZERO_RETURN=6 WANT_CONNECT=7 "
@@ -37,7 +37,7 @@ _NUMBERS: Final = {
     "HOSTFLAG_": "ALWAYS_CHECK_SUBJECT=1 NO_WILDCARDS=2 NEVER_CHECK_SUBJECT=32",
     "ENCODING_": "PEM=1 DER=2",
 }
-for _prefix, _values in _NUMBERS.items():  # `ssl` makes its enumerations of these names
+for _prefix, _values in _NUMBERS.items():  # `ssl` builds its enums from these names
     for _name, _, _value in (_each.partition("=") for _each in _values.split()):
         globals()[_prefix + _name] = int(_value)
 _TLS_CLIENT: Final = 16
@@ -64,27 +64,27 @@ class SSLError(OSError):
 
 
 class SSLZeroReturnError(SSLError):
-    """Of `ssl`."""
+    """The TLS connection was closed cleanly."""
 
 
 class SSLWantReadError(SSLError):
-    """Of `ssl`."""
+    """More data must be received before the operation can complete."""
 
 
 class SSLWantWriteError(SSLError):
-    """Of `ssl`."""
+    """More data must be sent before the operation can complete."""
 
 
 class SSLSyscallError(SSLError):
-    """Of `ssl`."""
+    """A system call failed."""
 
 
 class SSLEOFError(SSLError):
-    """Of `ssl`."""
+    """The connection ended unexpectedly."""
 
 
 class SSLCertVerificationError(SSLError, ValueError):
-    """Of `ssl`."""
+    """Certificate verification failed."""
 
 
 for _error in (
@@ -103,12 +103,12 @@ def _refuse(*_arguments: Any, **_options: Any) -> Any:
     raise SSLError(_MISSING)
 
 
-def _nothing(*_arguments: Any, **_options: Any) -> None:
-    """Take what is meant for connections, of which there are none."""
+def _ignore(*_arguments: Any, **_options: Any) -> None:
+    """Accept and ignore a call that only matters for real TLS."""
 
 
 class MemoryBIO:
-    """A buffer between `ssl` and whoever carries the bytes."""
+    """A buffer between `ssl` and the transport that carries the bytes."""
 
     def __init__(self) -> None:
         self._content = bytearray()
@@ -116,41 +116,41 @@ class MemoryBIO:
 
     @property
     def pending(self) -> int:
-        """The number of bytes."""
+        """The number of buffered bytes."""
         return len(self._content)
 
     @property
     def eof(self) -> bool:
-        """True if nothing is left, nor comes."""
+        """Whether the buffer is empty and closed for writing."""
         return self._ended and not self._content
 
     def read(self, size: int = -1) -> bytes:
-        """Take bytes; none where there are none."""
+        """Remove and return up to `size` bytes, or b"" if the buffer is empty."""
         taken = bytes(self._content if size < 0 else self._content[:size])
         del self._content[: len(taken)]
         return taken
 
     def write(self, content: Any) -> int:
-        """Add bytes."""
+        """Append bytes."""
         if self._ended:
             raise SSLError("cannot write() after write_eof()")
         self._content += content
         return len(content)
 
     def write_eof(self) -> None:
-        """Nothing more comes."""
+        """Close the buffer for writing."""
         self._ended = True
 
 
 class _Wrapped:
-    """A connection in TLS that ends in the host: `_SSLSocket`, for sockets and for buffers.
+    """The replacement for `_SSLSocket`, over a socket or buffers, with TLS terminated by the host.
 
     Args:
-        context: whose settings it has.
-        take: gives bytes of the peer, none at its end; `SSLWantReadError` where they have yet to come.
-        give: takes bytes for it, and tells how many.
-        hostname: whom it is to.
-        owner: what `ssl` shows of it.
+        context: The SSL context.
+        take: Reads from the peer. Returns b"" at EOF, and raises `SSLWantReadError` if no data is available.
+        give: Writes to the peer, and returns the number of bytes written.
+        hostname: The server's host name.
+        owner: The `ssl` object that wraps this one.
     """
 
     session = None
@@ -167,25 +167,25 @@ class _Wrapped:
         self.context = context
         self.server_hostname = hostname
         self.server_side = False
-        self._owner = weakref.ref(owner)  # which has this
+        self._owner = weakref.ref(owner)  # weak, because the owner refers to this object
         self._take = take
         self._give = give
-        self._asked = 0
-        self._waiting = bytearray()  # read, and not yet taken
+        self._upgrade_bytes_sent = 0
+        self._waiting = bytearray()  # received but not yet consumed
 
     def do_handshake(self) -> None:
-        """Ask the host, and wait for its answer."""
-        while self._asked < len(_UPGRADE):
-            self._asked += self._give(_UPGRADE[self._asked :])
+        """Send the upgrade request to the host, and wait for its response."""
+        while self._upgrade_bytes_sent < len(_UPGRADE):
+            self._upgrade_bytes_sent += self._give(_UPGRADE[self._upgrade_bytes_sent :])
         while (end := self._waiting.find(b"\r\n\r\n")) < 0:
-            more = self._take(_MOST)
+            more = self._take(_READ_CHUNK_BYTES)
             self._waiting += more
             if not more or not _UPGRADED.startswith(self._waiting[: len(_UPGRADED)]):
-                raise SSLError(_MISSING)  # what is at the other end is not the host
+                raise SSLError(_MISSING)  # the peer is not the host's proxy
         del self._waiting[: end + 4]
 
     def read(self, size: int, buffer: Any = None) -> Any:
-        """Read into a buffer, or give bytes; none at the end."""
+        """Read into `buffer` and return the count, or return the bytes. Nothing is read at EOF."""
         if buffer is not None:
             size = min(size, len(buffer)) if size > 0 else len(buffer)
         if self._waiting:
@@ -199,39 +199,39 @@ class _Wrapped:
         return len(content)
 
     def write(self, content: Any) -> int:
-        """Write; how many bytes have left."""
+        """Write, and return the number of bytes sent."""
         return self._give(content)
 
     def pending(self) -> int:
-        """The number of bytes that can be read at once."""
+        """Return the number of bytes that can be read without waiting."""
         return len(self._waiting)
 
     def shutdown(self) -> Any:
-        """End TLS, of which the peer sees nothing."""
+        """Unwrap the socket. Nothing is sent to the peer."""
         owner = self._owner()
         return owner if isinstance(owner, socket.socket) else None
 
     def getpeercert(self, binary: bool = False) -> Any:
-        """None: the host has checked it."""
+        """Return an empty certificate: the host has verified the real one."""
         return None if binary else {}
 
     def version(self) -> str:
-        """At least this one."""
+        """Return the minimum TLS version that the host uses."""
         return "TLSv1.2"
 
-    selected_alpn_protocol = cipher = shared_ciphers = compression = get_channel_binding = _nothing
+    selected_alpn_protocol = cipher = shared_ciphers = compression = get_channel_binding = _ignore
 
 
 class SSLSession:
-    """A session, of which there is none."""
+    """A placeholder: TLS sessions do not exist in a guest."""
 
 
 class Certificate:
-    """A certificate, of which there is none."""
+    """A placeholder: certificates do not exist in a guest."""
 
 
 class _SSLContext:
-    """Settings. `ssl.SSLContext` reads and sets them by their descriptors here."""
+    """The TLS settings, which `ssl.SSLContext` reads and writes through this class's descriptors."""
 
     __slots__ = (
         *("_host_flags", "_msg_callback", "check_hostname", "keylog_filename", "maximum_version"),
@@ -262,29 +262,29 @@ class _SSLContext:
             getattr(_SSLContext, name).__set__(self, value)
         return self
 
-    set_ciphers = set_default_verify_paths = load_verify_locations = load_dh_params = _nothing
-    set_ecdh_curve = _set_alpn_protocols = set_psk_client_callback = set_psk_server_callback = _nothing
+    set_ciphers = set_default_verify_paths = load_verify_locations = load_dh_params = _ignore
+    set_ecdh_curve = _set_alpn_protocols = set_psk_client_callback = set_psk_server_callback = _ignore
     load_cert_chain = _refuse
 
     def _wrap_socket(
         self, sock: Any, server_side: bool, server_hostname: str | None = None, *, owner: Any, session: Any
     ) -> _Wrapped:
-        del session  # there is none to go on with
+        del session  # sessions cannot be resumed
         if server_side:
             _refuse()
-        held = weakref.ref(sock)  # which has what is made here
+        held = weakref.ref(sock)  # weak, because the socket refers to the result
 
         def take(size: int) -> bytes:
             try:
-                return socket.socket.recv(held(), size)  # type: ignore[arg-type]  # it is there while it calls
+                return socket.socket.recv(held(), size)  # type: ignore[arg-type]  # alive during the call
             except BlockingIOError:
-                raise SSLWantReadError(2, _LATER) from None
+                raise SSLWantReadError(2, _WOULD_BLOCK) from None
 
         def give(content: Any) -> int:
             try:
-                return socket.socket.send(held(), content)  # type: ignore[arg-type]  # as above
+                return socket.socket.send(held(), content)  # type: ignore[arg-type]  # likewise
             except BlockingIOError:
-                raise SSLWantWriteError(3, _LATER) from None
+                raise SSLWantWriteError(3, _WOULD_BLOCK) from None
 
         return _Wrapped(self, take, give, server_hostname, owner)
 
@@ -304,31 +304,31 @@ class _SSLContext:
 
         def take(size: int) -> bytes:
             if not incoming.pending and not incoming.eof:
-                raise SSLWantReadError(2, _LATER)
+                raise SSLWantReadError(2, _WOULD_BLOCK)
             return incoming.read(size)
 
         return _Wrapped(self, take, outgoing.write, server_hostname, owner)
 
     def get_ciphers(self) -> list[Any]:
-        """None."""
+        """Return no ciphers."""
         return []
 
     def get_ca_certs(self, binary_form: bool = False) -> list[Any]:
-        """None: the host knows which it trusts."""
+        """Return no certificates: the trust store is the host's."""
         del binary_form
         return []
 
     def cert_store_stats(self) -> dict[str, int]:
-        """None."""
+        """Return the statistics of an empty certificate store."""
         return {"x509": 0, "crl": 0, "x509_ca": 0}
 
     def session_stats(self) -> dict[str, int]:
-        """None."""
+        """Return empty statistics."""
         return {}
 
 
 def txt2obj(txt: str, name: bool = False) -> tuple[int, str, str, str]:
-    """The purpose of a certificate, by its number or name."""
+    """Look up a certificate purpose by its OID or name."""
     for found in _OBJECTS:
         if txt == found[3] or (name and txt in found):
             return found
@@ -336,19 +336,19 @@ def txt2obj(txt: str, name: bool = False) -> tuple[int, str, str, str]:
 
 
 def nid2obj(nid: int) -> tuple[int, str, str, str]:
-    """The purpose of a certificate, by OpenSSL's number."""
+    """Look up a certificate purpose by OpenSSL's numeric id."""
     return txt2obj(next((found[3] for found in _OBJECTS if found[0] == nid), str(nid)))
 
 
 def get_default_verify_paths() -> tuple[str, str, str, str]:
-    """The places where certificates would be."""
+    """Return the conventional certificate locations."""
     return "SSL_CERT_FILE", "/etc/ssl/cert.pem", "SSL_CERT_DIR", "/etc/ssl/certs"
 
 
 def RAND_status() -> bool:  # noqa: N802 - its name in `ssl`
-    """True: there is randomness, which the host has."""
+    """Return True: the host supplies randomness."""
     return True
 
 
-RAND_add = _nothing
+RAND_add = _ignore
 RAND_bytes = os.urandom

@@ -1,4 +1,4 @@
-"""`mmap`, which a guest's memory does not have. The numbers are Linux's."""
+"""A stub for `mmap`, which WebAssembly memory does not support. The constants are Linux's."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ error = OSError
 
 
 class mmap:  # noqa: N801 - its name in Python
-    """Fails when it is made."""
+    """Fails on creation."""
 
     def __init__(self, *_arguments: Any, **_options: Any) -> None:
         raise UnsupportedOperation("a guest cannot map files into its memory: read the file")

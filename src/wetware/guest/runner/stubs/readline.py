@@ -1,4 +1,4 @@
-"""`readline`, without a terminal: `input()` reads lines as they come, and there is a history to look into."""
+"""A `readline` without a terminal: `input()` reads plain lines, and the history functions work."""
 
 from __future__ import annotations
 
@@ -20,27 +20,27 @@ def add_history(line: str) -> None:
 
 
 def clear_history() -> None:
-    """Forget all lines."""
+    """Clear the history."""
     _history.clear()
 
 
 def get_current_history_length() -> int:
-    """The number of lines."""
+    """Return the number of lines in the history."""
     return len(_history)
 
 
 def get_history_item(index: int) -> str | None:
-    """A line, counted from 1."""
+    """Return a history line, counting from 1."""
     return _history[index - 1] if 0 < index <= len(_history) else None
 
 
 def remove_history_item(position: int) -> None:
-    """Forget a line, counted from 0."""
+    """Remove a history line, counting from 0."""
     del _history[position]
 
 
 def replace_history_item(position: int, line: str) -> None:
-    """Change a line, counted from 0."""
+    """Replace a history line, counting from 0."""
     _history[position] = line
 
 
@@ -62,43 +62,43 @@ def append_history_file(count: int, filename: Any = "~/.history") -> None:
 
 
 def get_history_length() -> int:
-    """The number of lines that are written to a file; -1 for all."""
+    """Return the maximum number of lines written to a history file; -1 for all."""
     return _length[0]
 
 
 def set_history_length(length: int) -> None:
-    """Write no more lines than this."""
+    """Set the maximum number of lines written to a history file."""
     _length[0] = length
 
 
 def get_completer() -> Callable[[str, int], str | None] | None:
-    """The function that was set."""
+    """Return the completer function."""
     found: Callable[[str, int], str | None] | None = _completer[0]
     return found
 
 
 def set_completer(function: Callable[[str, int], str | None] | None = None) -> None:
-    """Keep a function, which nothing calls."""
+    """Store a completer function, which is never called."""
     _completer[0] = function
 
 
 def get_completer_delims() -> str:
-    """The characters that were set."""
+    """Return the word delimiters for completion."""
     return _delimiters[0]
 
 
 def set_completer_delims(characters: str) -> None:
-    """Keep the characters."""
+    """Store the word delimiters for completion."""
     _delimiters[0] = characters
 
 
 def get_line_buffer() -> str:
-    """The line that is edited: there is none."""
+    """Return an empty string: no line is being edited."""
     return ""
 
 
 def get_begidx() -> int:
-    """The beginning of the word that is completed."""
+    """Return 0: no word is being completed."""
     return 0
 
 
@@ -106,7 +106,7 @@ get_endidx = get_completion_type = get_begidx
 
 
 def _nothing(*_arguments: Any) -> None:
-    """Without effect, since no line is edited."""
+    """Do nothing, because there is no line editing."""
 
 
 parse_and_bind = read_init_file = insert_text = redisplay = set_auto_history = _nothing

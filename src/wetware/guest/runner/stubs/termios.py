@@ -1,4 +1,4 @@
-"""`termios`, for a program that has no terminal. The numbers are Linux's."""
+"""A stub for `termios`: a guest has no terminal. The constants are Linux's."""
 
 from __future__ import annotations
 
