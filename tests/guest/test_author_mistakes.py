@@ -93,18 +93,15 @@ def test_native_code_is_refused_at_build_time(tmp_path):
 def test_native_code_gets_a_hint_at_run_time(python):
     assert python(
         {"__main__.py": "import fast._c", "fast/__init__.py": "", "fast/_c.cpython-314.so": ""}
-    ) == (
-        "hint: fast/_c.cpython-314.so was compiled for a machine, and a guest loads no native code: use pure "
-        "Python"
-    )
+    ) == ("hint: fast/_c.cpython-314.so is native machine code, which a guest cannot load: use pure Python")
     assert python("import fcntl") == (
-        "hint: the interpreter of guests has no fcntl: what it does needs a machine, or code of one"
+        "hint: fcntl is not available in a guest: it needs an operating system or native code"
     )
 
 
 # --- 3: the network ---
 NETWORK = (
-    "hint: a guest connects to what it was granted, and listens nowhere: --http HOST gives it HTTP, "
+    "hint: a guest can connect only to granted hosts, and cannot listen: --http HOST gives it HTTP, "
     "--connect HOST:PORT any other connection"
 )
 
@@ -124,7 +121,7 @@ def test_network_use_without_a_grant_gets_a_hint(python, source):
 
 def test_loading_a_tls_certificate_explains_the_limitation(python):
     assert python("import ssl; ssl.create_default_context().load_cert_chain('x')") == (
-        "ssl.SSLError: a guest has no TLS of its own: the host does it for https: alone"
+        "ssl.SSLError: a guest has no TLS of its own: the host provides it only for https:"
     )
 
 
@@ -154,7 +151,7 @@ def test_starting_a_thread_gets_a_hint(python, source):
 )
 def test_starting_a_subprocess_gets_a_hint(python, source):
     assert python(source) == (
-        "hint: a guest starts no programs of the machine: spawn WebAssembly or Python programs with the "
+        "hint: a guest cannot start native programs: spawn WebAssembly or Python programs with the "
         "executor of its session (--grant executor)"
     )
 
@@ -166,8 +163,8 @@ def test_scrypt_hint_suggests_pbkdf2(python):
 
 def test_signal_alarm_hint_suggests_a_timeout(python):
     assert python("import signal; signal.alarm(1)") == (
-        "hint: a guest gets no signals and has no alarm: asyncio.timeout() ends what takes too long, and "
-        "--deadline the program"
+        "hint: a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
+        "--deadline to limit the program"
     )
 
 
@@ -190,7 +187,7 @@ def test_missing_executor_hint_names_the_grant_option(python, call):
 @pytest.mark.parametrize("call", ["host.capability('ledger')", "await host.session.view.iter()"])
 def test_missing_capability_hint_names_the_spawn_argument(python, call):
     assert python(GUEST.format(call)) == (
-        "hint: whoever spawns this program names what its session holds: Node.spawn(capabilities={…}), or "
+        "hint: the spawner of this program must grant the capability: Node.spawn(capabilities={…}), or "
         "host.spawn(capabilities={…}) in a guest"
     )
 
@@ -258,11 +255,11 @@ def test_grant_to_a_program_without_io_imports_is_refused(wat_program):
 # --- 6: files ---
 def test_missing_or_read_only_file_gets_a_hint(python, tmp_path):
     assert python("open('notes.txt')") == (
-        "hint: a guest sees the files of granted directories alone, and has no current directory: --dir "
+        "hint: a guest sees only the files of granted directories, and has no current directory: --dir "
         "HOST:/data gives it one, in which the file is /data/notes.txt"
     )
     assert python("open('/data/notes.txt')") == (
-        "hint: a guest sees the files of granted directories alone: --dir HOST:GUEST gives it one"
+        "hint: a guest sees only the files of granted directories: --dir HOST:GUEST gives it one"
     )
     assert python("open('/data/notes.txt', 'w')", "--dir", f"{tmp_path}:/data") == (
         "hint: a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
@@ -276,7 +273,7 @@ def test_missing_or_read_only_file_gets_a_hint(python, tmp_path):
         "hint: a program's own files cannot be changed: --dir HOST:/data:rw gives it a directory to write to"
     )
     lost = (
-        "hint: a program writes to granted directories, and to /tmp, which ends with it: --dir HOST:/data:rw "
+        "hint: a program can write only to granted directories and a temporary /tmp: --dir HOST:/data:rw "
         "gives it one"
     )
     assert python("open('notes.txt', 'w')") == lost
@@ -289,7 +286,7 @@ def test_missing_or_read_only_file_gets_a_hint(python, tmp_path):
 # --- 7: awaiting ---
 @pytest.mark.parametrize("call", ["host.executor.ps().procs", "list(host.executor.ps())", "host.spawn().pid"])
 def test_unawaited_call_result_gets_a_hint(python, call):
-    hint = "hint: the answer of a call is there once it is awaited: (await client.method()).field"
+    hint = "hint: await a call to get its result: (await client.method()).field"
     said = python(GUEST.format(call), "--grant", "executor")
     if call.startswith("host.spawn"):  # the warning of the coroutine that was dropped may come after it
         assert "awaited" in said
@@ -309,7 +306,7 @@ def test_unknown_error_has_no_hint(python):
     assert python("raise ValueError('mine')") == "ValueError: mine"
     assert python("raise ExceptionGroup('several', [ValueError(1)])").endswith("-" * 36)
     assert python("raise ExceptionGroup('several', [ValueError(1), FileNotFoundError(44, 'no', '/x')])") == (
-        "hint: a guest sees the files of granted directories alone: --dir HOST:GUEST gives it one"
+        "hint: a guest sees only the files of granted directories: --dir HOST:GUEST gives it one"
     )
 
 
@@ -361,7 +358,7 @@ WRONG = {
     ),
     # features that guests do not have
     '(module (memory (export "memory") 1 2 shared) (func (export "_start")))': (
-        "the program uses threads, of which a guest has one: build it without (threads must be enabled for "
+        "the program uses threads, but a guest has only one: build it without (threads must be enabled for "
         "shared memories"
     ),
     '(module (import "env" "memory" (memory 1 2 shared)) (func (export "_start")))': (
@@ -369,7 +366,7 @@ WRONG = {
         "which a guest has one: build it without (no -pthread)"
     ),
     '(module (type (struct)) (func (export "_start") (drop (struct.new 0))))': (
-        "the program keeps its objects in WebAssembly's garbage collector, which guests do not have: build "
+        "the program needs WebAssembly's garbage collector, which guests do not have: build "
         "it for WASI, without WasmGC"
     ),
 }

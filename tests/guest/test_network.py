@@ -99,7 +99,7 @@ async def test_tls_wrapped_socket_works_only_for_https(node, web, echo, tmp_path
     assert lines == [
         "hello TLSv1.2",
         "hello",
-        "a guest has no TLS of its own: the host does it for https: alone",
+        "a guest has no TLS of its own: the host provides it only for https:",
     ]
 
 

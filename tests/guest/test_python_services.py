@@ -32,7 +32,7 @@ async def test_a_guest_uses_the_store(node):
         "True ['echo']",
         "child live",
         "child lost",
-        "no capability store was granted; whoever spawns this program has to hand it on",
+        "no capability store was granted; the spawner of this program must grant one",
     ]
     assert {entry.state for entry in await node.cap_store.list()} == {"lost"}
 

@@ -95,7 +95,7 @@ async def test_sdk_supports_streams_limits_links_and_grant_errors(node):
         "no capability 'store' was granted; granted by name: none",
         (
             r"[b'args ech\xc3\xb6\n', b'env a child\n', b'no executor was granted; "
-            r"whoever spawns this program has to grant one\n'] exited with code 3 3 False"
+            r"the spawner of this program must grant one\n'] exited with code 3 3 False"
         ),
         r"[b'one\n', b'two']",
         "b'th' b'ree' exited with code 0",

@@ -44,12 +44,12 @@ async def test_stubs_import_and_absent_modules_do_not(run_python):
         ("import mmap; mmap.mmap(-1, 10)", "a guest cannot map files into its memory: read the file"),
         (
             "import multiprocessing; multiprocessing.Lock()",
-            "a guest starts no processes of the machine, and has no locks between them: use asyncio's",
+            "a guest has no operating-system processes or inter-process locks: use asyncio's locks",
         ),
         ("import termios; termios.tcgetattr(0)", "a guest has no terminal: it reads standard input by lines"),
         (
             "import ssl; ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain('x')",
-            "SSLError: a guest has no TLS of its own: the host does it for https: alone",
+            "SSLError: a guest has no TLS of its own: the host provides it only for https:",
         ),
     ],
 )

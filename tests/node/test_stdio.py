@@ -150,7 +150,7 @@ def test_stalled_reader_blocks_only_its_writers(kind):
                     _, errors = program.end()
                 said, lost = errors.splitlines()
                 assert said == "killed all"
-                assert "of output are lost" in lost
+                assert "not read in time" in lost
         finally:
             for end in ends:
                 if isinstance(end, int):

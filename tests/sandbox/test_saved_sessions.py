@@ -129,7 +129,7 @@ async def test_unsavable_open_file_is_named_in_the_error(node, tmp_path):
         async with fork:
             result = await fork.run("new = open('/data/a.csv')\nfor line in file: pass")
             assert (
-                "OSError: /data/a.csv was open when this session was saved, and did not go along"
+                "OSError: /data/a.csv was open when this session was saved, and could not be restored"
                 in result.stderr
             )
             assert (await fork.run("new.readline()")).value == "a,b\n"
@@ -224,7 +224,7 @@ async def test_tasks_waiting_on_a_connection_get_an_error(node):
             )
             assert len(result.value) == 3, result.stderr
             for told in result.value:
-                assert "was open when the session was saved, and did not go along: connect again" in told
+                assert "did not survive saving the session: connect again" in told
             result = await fork.run(
                 "reader, writer = await asyncio.open_connection('127.0.0.1', port)\n"
                 "writer.write(b'!')\nawait reader.read(10)"

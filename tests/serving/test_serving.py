@@ -319,7 +319,7 @@ async def test_startup_failure_ends_the_site(node):
     ("app", "said"),
     [
         ("application", b"served_app.py has no ASGI application 'application'\n"),
-        ("state", b"'state' of served_app.py is no ASGI application: it cannot be called\n"),
+        ("state", b"'state' of served_app.py is not an ASGI application: it cannot be called\n"),
     ],
 )
 async def test_missing_application_is_reported(node, app, said):
@@ -338,7 +338,7 @@ async def test_address_in_use_is_reported(node, url):
 async def test_invalid_serve_arguments_are_rejected(node):
     with pytest.raises(LocalError, match="only Python programs can serve"):
         await node.spawn(b'(module (func (export "_start")))', serve="127.0.0.1:0")
-    with pytest.raises(LocalError, match="has no stdin"):
+    with pytest.raises(LocalError, match="cannot have stdin"):
         await node.spawn(APP, serve="127.0.0.1:0", stdin="pipe")
     for wrong in ("8080", "127.0.0.1:x"):
         with pytest.raises(LocalError, match="invalid address"):
@@ -402,7 +402,7 @@ async def test_https_is_served(node):
 
 async def test_mismatched_or_invalid_key_is_rejected(node):
     (certificate, _), (_, key) = make_certificate(), make_certificate()
-    with pytest.raises(LocalError, match="cannot be used: the key belongs to another one"):
+    with pytest.raises(LocalError, match="cannot be used: the key does not match"):
         await node.spawn(APP, serve=Serve("127.0.0.1:0", certificate=certificate, key=key))
     with pytest.raises(LocalError, match="the key for https is not in PEM form"):
         Serve("127.0.0.1:0", certificate=certificate, key=b"no key")

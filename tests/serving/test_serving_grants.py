@@ -107,7 +107,7 @@ async def test_writable_directory_requires_a_single_process(tmp_path):
     async with at(tmp_path, **options) as (node, there):
         files = there.volume("files")
         spec = {"dirs": {"/files": files}}
-        with pytest.raises(RemoteError, match="one process at a time may write"):
+        with pytest.raises(RemoteError, match="a writable directory cannot be shared"):
             await there.spawn(tmp_path / "app.py", serve=Serve("127.0.0.1:0", processes=2), **spec)
         assert node.ps() == []
         process = await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0", **spec)
