@@ -7,10 +7,10 @@ from wetware.base.private_directory import cache_root
 from wetware.process.reasons import Exited
 from wetware.wasm.component.index_spaces import IndexSpaces
 from wetware.wasm.python import runner
-from wetware.wasm.python.program import MANY
+from wetware.wasm.python.program import LOADS_BEFORE_SNAPSHOT
 
 pytestmark = PYTHON_GUESTS
-TIMES = MANY + 3
+TIMES = LOADS_BEFORE_SNAPSHOT + 3
 
 
 async def test_each_process_has_its_own_arguments_and_environment(run_python):

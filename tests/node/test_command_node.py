@@ -79,7 +79,7 @@ async def test_isolated_component_runs(tmp_path):
 @pytest.mark.timeout(900)
 async def test_python_runs_and_resumes_sessions_on_unchecked_code(tmp_path, monkeypatch):
     """Sessions of before go on, and are saved, beside those of the quicker interpreter."""
-    monkeypatch.setattr("wetware.wasm.python.interpreters.LATER", 3600)
+    monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 3600)
     where = {"command": True, "cache_dir": tmp_path / "cache", "blob_dir": tmp_path / "blobs"}
     async with Node(**where) as node, node.interpreter() as before:
         await before.run("x = 6")

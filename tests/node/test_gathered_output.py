@@ -10,7 +10,7 @@ from guests import build
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.gathering import ROOM, WRITTEN, gather
+from wetware.wasm.loading.gathering import BUFFER_BYTES, WRITTEN, gather
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.streams.outputs import FileOutput
 
@@ -166,7 +166,7 @@ async def test_guest_tampering_with_the_buffer_cannot_exceed_its_size(node):
         assert binary.count(MEMORIES) == 1
         process = await node.spawn(binary.replace(MEMORIES, b"\5\3\1\0\1"), stdout="capture")
         assert await process.monitor() == Exited(0)
-        assert len(await process.stdout.read()) <= 5 * 9 + ROOM
+        assert len(await process.stdout.read()) <= 5 * 9 + BUFFER_BYTES
 
 
 async def test_c_program_with_directories_has_the_same_output(node, tmp_path):

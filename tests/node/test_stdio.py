@@ -266,7 +266,7 @@ async def test_non_regular_output_file_is_refused(node, tmp_path):
         with pytest.raises(LocalError, match=str(tmp_path)):
             await node.spawn(saying("x"), stdout=tmp_path / path)
     reader = os.open(tmp_path / "fifo", os.O_RDONLY | os.O_NONBLOCK)
-    with pytest.raises(LocalError, match=r"no regular file"):
+    with pytest.raises(LocalError, match=r"not a regular file"):
         await node.spawn(saying("x"), stdout=tmp_path / "fifo")
     os.close(reader)
     assert node.ps() == []
@@ -305,7 +305,7 @@ async def test_dangling_symlink_is_written_through(node, tmp_path):
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full device")
 async def test_device_is_refused_as_output(node):
-    with pytest.raises(LocalError, match=r"no regular file"):
+    with pytest.raises(LocalError, match=r"not a regular file"):
         await node.spawn(saying("x"), stdout=Path("/dev/full"))
 
 

@@ -14,7 +14,7 @@ from node_guests import EMPTY, SLEEPING, SPIN, exiting, settled, until
 from wetware import Limits
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.wasm.isolation.messages import ENDED, HOLDS, LOOK, READ, WRITE, message
+from wetware.wasm.isolation.messages import ENDED, HOLDS, POLL_INPUT, READ, WRITE, message
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.streams.inputs import CLOSED, BytesInput
 from wetware.wasm.streams.outputs import Capture
@@ -175,7 +175,7 @@ async def test_unread_replies_to_a_worker_are_bounded():
         worker.setblocking(False)
         with contextlib.suppress(BlockingIOError):
             for _ in range(20_000):
-                worker.send(message(READ, b"\xff\xff\xff\xff") + message(LOOK))
+                worker.send(message(READ, b"\xff\xff\xff\xff") + message(POLL_INPUT))
                 await asyncio.sleep(0)
         assert not heard.done()
         assert len(server._unsent) <= 1 << 20

@@ -109,7 +109,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             assert result.value == [name != "holds", seen, ["a"]], result.stderr
 
     async def test_number_of_cached_import_images_is_limited(self, node, kept, monkeypatch):
-        monkeypatch.setattr(preloading, "MOST", 2)
+        monkeypatch.setattr(preloading, "MAX_IMAGES", 2)
         for name in ("decimal", "sqlite3", "xml"):
             await node.prepare(imports=[name])
         assert len(list(kept.iterdir())) == 2

@@ -11,7 +11,7 @@ from compile_bombs import loops_over_many_variables, nested_loops
 from wetware import Node
 from wetware.wasm.loading import compiler as compiler_module
 from wetware.wasm.loading import compiling
-from wetware.wasm.loading.compiler import HERE_BYTES, HERE_CODE
+from wetware.wasm.loading.compiler import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES
 from wetware.wasm.loading.compiling import Allowance, CompileLimitError
 from wetware.wasm.loading.loader import NotRunnableError
 
@@ -158,12 +158,18 @@ async def test_only_tiny_programs_compile_in_process(node, bomb, monkeypatch):
         raise NotRunnableError([ValueError("enough seen")])
 
     monkeypatch.setattr(compiling.CompileProcesses, "compile", compile_)
-    await node.load(bomb(HERE_CODE - 80))
+    await node.load(bomb(MAX_INLINE_CODE_BYTES - 80))
     assert asked == []
     with pytest.raises(NotRunnableError, match="enough seen"):
-        await node.load(bomb(HERE_CODE + 80))
-    padding = b"\0" + bytes([0x80 | HERE_BYTES & 0x7F, 0x80 | HERE_BYTES >> 7 & 0x7F, HERE_BYTES >> 14])
-    padded = bomb(100) + padding + b"\1x" + bytes(HERE_BYTES - 2)
+        await node.load(bomb(MAX_INLINE_CODE_BYTES + 80))
+    padding = b"\0" + bytes(
+        [
+            0x80 | MAX_INLINE_MODULE_BYTES & 0x7F,
+            0x80 | MAX_INLINE_MODULE_BYTES >> 7 & 0x7F,
+            MAX_INLINE_MODULE_BYTES >> 14,
+        ]
+    )
+    padded = bomb(100) + padding + b"\1x" + bytes(MAX_INLINE_MODULE_BYTES - 2)
     with pytest.raises(NotRunnableError, match="enough seen"):
         await node.load(padded)
     assert len(asked) == 2

@@ -224,7 +224,7 @@ async def test_child_killed_while_idle_is_replaced(output, processes):
 
 
 async def test_idle_child_exits(output, processes, monkeypatch):
-    monkeypatch.setattr(compiling, "IDLE", 0.01)
+    monkeypatch.setattr(compiling, "IDLE_SECONDS", 0.01)
     first = await whose(output, processes)
     await until(lambda: gone(first))
     assert await whose(output, processes) != first
@@ -232,7 +232,7 @@ async def test_idle_child_exits(output, processes, monkeypatch):
 
 async def test_child_is_not_reused_after_a_large_module(output, processes, monkeypatch):
     """What it took stays with its process."""
-    monkeypatch.setattr(compiling, "ORDINARY", 10)
+    monkeypatch.setattr(compiling, "MAX_REUSE_MODULE_BYTES", 10)
     first = await whose(output, processes)
     await run(output, "reverse", b"x" * 11, processes=processes)
     assert gone(first)

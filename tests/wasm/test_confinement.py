@@ -96,8 +96,8 @@ from types import SimpleNamespace
 from wetware.wasm.isolation import confinement
 from wetware.wasm.limits import Limits
 
-confinement._CPU_GRACE = 1
-confinement._bound(SimpleNamespace(limits=Limits(cpu=0)))
+confinement._CPU_GRACE_SECONDS = 1
+confinement._set_rlimits(SimpleNamespace(limits=Limits(cpu=0)))
 while True:
     pass
 """

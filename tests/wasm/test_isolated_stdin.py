@@ -13,7 +13,7 @@ class QuickLink:
         self.stdin = NodeInput(self, 0)
 
     def send(self, kind, _content, _waker):
-        if kind == messages.LOOK:
+        if kind == messages.POLL_INPUT:
             self.stdin.answered(messages.AVAILABLE, U32.pack(len(self.content)))
         else:
             self.stdin.answered(messages.INPUT, self.content)

@@ -30,7 +30,7 @@ async def test_file_rewritten_within_one_clock_tick_is_reloaded(tmp_path):
 async def test_unchanged_old_file_is_not_reread(tmp_path, monkeypatch):
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
-    monkeypatch.setattr(loader, "SETTLED", -3600.0)
+    monkeypatch.setattr(loader, "MTIME_GRANULARITY_SECONDS", -3600.0)
     async with Node(runners=1, cache=False) as node:
         program = await node.load(path)
 
@@ -49,7 +49,7 @@ async def test_file_with_a_backdated_mtime_is_reloaded(tmp_path, monkeypatch):
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
     os.utime(path, (1, 1))
-    monkeypatch.setattr(loader, "SETTLED", -3600.0)
+    monkeypatch.setattr(loader, "MTIME_GRANULARITY_SECONDS", -3600.0)
     async with Node(runners=1, cache=False) as node:
         first = await node.load(path)
         before = path.stat().st_ctime_ns

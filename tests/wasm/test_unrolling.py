@@ -8,7 +8,7 @@ from wasmtime import Engine, Instance, Module, Store
 from wetware import Node
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading import unrolling
-from wetware.wasm.loading.unrolling import LONGEST, SMALL, unroll
+from wetware.wasm.loading.unrolling import MAX_BODY_BYTES, SMALL_MODULE_BYTES, unroll
 
 FUNCTIONS = 12
 """Generated functions of one module."""
@@ -134,7 +134,7 @@ LOOP = """(loop $again (i32.store (i32.const 0) (i32.add (i32.load (i32.const 0)
     (br_if $again (i32.lt_u (i32.load (i32.const 0)) (i32.const 1000))))"""
 
 
-def with_code(body, size=SMALL):
+def with_code(body, size=SMALL_MODULE_BYTES):
     return wat_to_wasm(f'(module (memory 1) (func (export "_start") {body} {"(nop)" * size}))'.encode())
 
 
@@ -143,7 +143,7 @@ def with_code(body, size=SMALL):
     [
         "",
         LOOP.replace("(loop $again", "(loop $again (memory.fill (i32.const 0) (i32.const 0) (i32.const 9))"),
-        LOOP.replace("(loop $again", "(loop $again" + "(nop)" * LONGEST),
+        LOOP.replace("(loop $again", "(loop $again" + "(nop)" * MAX_BODY_BYTES),
         "(drop (loop (result i32) (i32.const 1)))",
     ],
     ids=["no loop", "one that fills memory", "a long one", "one with a result"],
@@ -160,7 +160,7 @@ def test_small_module_is_unchanged():
 
 async def test_unrolled_loop_can_be_preempted_and_killed():
     source = with_code("(loop $again (br $again))")
-    assert len(unroll(source)) > len(source) + 2 * unrolling.COPIES
+    assert len(unroll(source)) > len(source) + 2 * unrolling.MIN_COPIES
     async with Node(runners=1, cache=False) as node:
         process = await node.spawn(source)
         process.pause()

@@ -19,7 +19,7 @@ import contextlib
 import ctypes
 from typing import TYPE_CHECKING, Any, Protocol
 
-from wetware.wasm.loading.gathering import ALLOWED, CONTENT, ROOM, STREAM
+from wetware.wasm.loading.gathering import ALLOWED, BUFFER_BYTES, CONTENT, STREAM
 
 if TYPE_CHECKING:
     import threading
@@ -97,7 +97,7 @@ class GatheredOutput:
         """Write the buffered output, and empty the buffer. The process must be in a host call."""
         if self._header[0]:
             with self._lock:
-                self._write(min(self._header[0], ROOM))
+                self._write(min(self._header[0], BUFFER_BYTES))
                 self._header[0] = self._flushed_bytes = 0
 
     def take(self) -> None:
@@ -107,13 +107,13 @@ class GatheredOutput:
         """
         if self._header[0] > self._flushed_bytes:
             with self._lock:
-                size = min(self._header[0], ROOM)
+                size = min(self._header[0], BUFFER_BYTES)
                 self._write(size)
                 self._flushed_bytes = size
 
     def _is_below_limit(self) -> bool:
         limit = self._caller.limits.output
-        return limit is None or self._caller.output_used + ROOM <= limit
+        return limit is None or self._caller.output_used + BUFFER_BYTES <= limit
 
     def close(self) -> None:
         """Stop reading the memory, which is about to be freed."""
@@ -131,7 +131,7 @@ class GatheredOutput:
                 return False
             if last:
                 self.forbid()
-            size, seen = min(self._header[0], ROOM), self._last_seen_bytes
+            size, seen = min(self._header[0], BUFFER_BYTES), self._last_seen_bytes
             self._last_seen_bytes = size
             if size == seen and size > self._flushed_bytes:
                 self._write(size)

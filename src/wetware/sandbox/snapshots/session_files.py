@@ -27,7 +27,7 @@ _REQUIRED_FILES: Final = {
     layout.DESCRIPTION: layout.MAX_DESCRIPTION,
     layout.PROGRAM: 1 << 30,
     layout.COMPONENT: 1 << 30,
-    layout.IMAGE: layout.MOST_MEMORY,
+    layout.IMAGE: layout.MAX_MEMORY_BYTES,
     layout.FILES: layout.MAX_CONTENT,
 }
 """The files that every session must have, with the maximum size of each in bytes."""

@@ -1,1 +1,1 @@
-"""Guests in operating-system processes of their own (`isolation="process"`): workers."""
+"""Process isolation (`isolation="process"`): each guest runs in its own OS process, called a worker."""

@@ -1,6 +1,6 @@
-"""The channel of a guest in a worker: the guest's ends are in the node, and their bytes cross a socket.
+"""Relays an isolated guest's channel: the guest's ends stay in the node, and their bytes cross a socket.
 
-The host's side of the channel is as for any guest. Used from the event loop alone, but for `wake`.
+The host's side of the channel is the same as for any guest. Only `wake` may be called off the event loop.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
 
 __all__ = ["ChannelSocket"]
 
-_PIECE: Final = 64 * 1024
+_CHUNK_BYTES: Final = 64 * 1024
 
 
 class ChannelSocket:
-    """Carries bytes between the guest's ends of a channel and its worker.
+    """Relays bytes between the guest's ends of a channel and its worker.
 
     Args:
-        connection: the socket to the worker.
-        channel: the channel.
-        ended: called once the guest writes no more, and all its bytes are in the channel.
+        connection: The socket to the worker.
+        channel: The channel.
+        ended: Called once the guest has stopped writing, and all its bytes are in the channel.
     """
 
     def __init__(self, connection: socket.socket, channel: Channel, ended: Callable[[], None]) -> None:
@@ -36,10 +36,10 @@ class ChannelSocket:
         self._channel = channel
         self._reader, self._writer = channel.reader, channel.writer
         self._loop = asyncio.get_running_loop()
-        self._received = b""  # bytes of the guest that the host has no room for
-        self._unsent = b""  # bytes for the guest that the socket has no room for
+        self._received = b""  # bytes from the guest that the channel has no space for
+        self._unsent = b""  # bytes for the guest that the socket has no space for
         self._reads = True  # the worker may send more
-        self._writes = True  # the worker takes more
+        self._writes = True  # the worker still accepts data
         self._woken = False
         self._closed = False
         self._ended = ended
@@ -48,16 +48,16 @@ class ChannelSocket:
 
     # --- a stream's `Waker` ---
     def wake(self) -> None:
-        """There may be room for the guest's bytes, or bytes for the guest. May be called from any thread."""
+        """Retry pending transfers in both directions. Thread-safe."""
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self._again)
+                self._loop.call_soon_threadsafe(self._retry)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         self._loop.call_soon(callback)
 
-    def _again(self) -> None:
+    def _retry(self) -> None:
         self._woken = False
         if self._closed:
             return
@@ -70,7 +70,7 @@ class ChannelSocket:
     # --- from the guest ---
     def _readable(self) -> None:
         try:
-            self._received = self._socket.recv(_PIECE)
+            self._received = self._socket.recv(_CHUNK_BYTES)
         except BlockingIOError:
             return
         except OSError:
@@ -79,19 +79,19 @@ class ChannelSocket:
             if _is_shut(self._socket):
                 self._reader.close()
             self._writer.close()
-            self._read_no_more()
+            self._stop_reading()
             return
         self._channel.connected = True
         self._give()
-        if self._received:  # the next bytes would take their place, and they would be lost
+        if self._received:  # reading more would overwrite them
             self._loop.remove_reader(self._socket)
 
     @property
     def over(self) -> bool:
-        """Whether the guest writes no more to this channel."""
+        """Whether the guest has stopped writing to this channel."""
         return not self._reads
 
-    def _read_no_more(self) -> None:
+    def _stop_reading(self) -> None:
         self._reads = False
         self._loop.remove_reader(self._socket)
         self._ended()
@@ -105,7 +105,7 @@ class ChannelSocket:
                 self._received = self._received[taken:]
         except OSError:  # the host has closed the channel: the guest's next write fails, too
             self._received = b""
-            self._read_no_more()
+            self._stop_reading()
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RD)
 
@@ -113,7 +113,7 @@ class ChannelSocket:
     def _send(self) -> None:
         while self._writes:
             if not self._unsent:
-                content = self._reader.read(self, _PIECE)
+                content = self._reader.read(self, _CHUNK_BYTES)
                 if content is None:
                     break
                 if not content:
@@ -145,7 +145,7 @@ class ChannelSocket:
 
 
 def _is_shut(connection: socket.socket) -> bool:
-    """Whether the other end neither sends nor reads any more."""
+    """Return whether the other end has shut down both directions."""
     poller = select.poll()
     poller.register(connection, 0)
     return any(events & select.POLLHUP for _, events in poller.poll(0))

@@ -1,4 +1,4 @@
-"""Programs compiled for workers, kept open for all their spawns."""
+"""Native code compiled for workers, in files that stay open across spawns."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ __all__ = ["WorkerCode", "WorkerCodes"]
 
 _log = logging.getLogger(__name__)
 
-KEPT: Final = 64
-"""Programs whose code is kept open."""
+MAX_OPEN_PROGRAMS: Final = 64
+"""The maximum number of programs whose code files stay open."""
 
 
 class WorkerCode:
-    """One program's native code, for workers.
+    """One program's native code for workers.
 
     Args:
-        file: the file with the code.
-        recipe: gives the recipe for making the program of its code, for a limit on memory.
-        image: the image that the program's memory begins with; None for a memory of zeros.
-        modules: files with the code of core modules that the program imports.
+        file: The file with the code.
+        recipe: Returns the recipe that rebuilds the program in a worker, given a memory limit.
+        image: The program's initial memory image; None for zeroed memory.
+        modules: The code files of the core modules that the program imports.
 
     Attributes:
-        files: the descriptors of code, image and modules, open for as long as this object lives.
+        files: The descriptors of the code, image and modules, open for this object's lifetime.
     """
 
     __slots__ = ("files", "recipe")
@@ -84,13 +84,13 @@ class WorkerCodes:
         self._later: dict[Cid, asyncio.Task[None]] = {}
 
     async def of(self, program: Program) -> WorkerCode:
-        """A program's code for workers.
+        """Return a program's code for workers, compiling it if necessary.
 
         Raises:
-            LocalError: the program is of a kind that workers do not run, or its source is gone.
-            LimitError: compiling the program takes more than it may.
+            LocalError: Workers cannot run this kind of program, or its source is no longer cached.
+            LimitError: Compilation exceeded its limits.
         """
-        state: State | None = getattr(program, "state", None)  # of a `ResumedProgram`
+        state: State | None = getattr(program, "state", None)  # set on a `ResumedProgram`
         if state is not None:
             return _resumed(await self.of(state.program), state)
         made = self._made.get(program.cid)
@@ -106,7 +106,7 @@ class WorkerCodes:
     async def _make(self, program: Program) -> WorkerCode:
         made = await (self._core(program) if isinstance(program, CoreProgram) else self._component(program))
         self._made[program.cid] = made
-        while len(self._made) > KEPT:
+        while len(self._made) > MAX_OPEN_PROGRAMS:
             self._made.popitem(last=False)
         return made
 
@@ -156,7 +156,7 @@ class WorkerCodes:
         raise LocalError("programs of this kind do not run in processes of their own")
 
     async def _compiled_for_workers(self, codes: Mapping[Cid, Component | Module]) -> list[IO[bytes]]:
-        """The native code that is kept for workers, in open files; none unless it is all there."""
+        """Open the cached native code for workers. Return an empty list unless all of it is cached."""
         files: list[IO[bytes]] = []
         for cid, code in codes.items():
             file = await self._compiler.kept_for_workers(cid, core=isinstance(code, Module))
@@ -168,7 +168,7 @@ class WorkerCodes:
         return files
 
     def _compile_later(self, runner: Runner) -> None:
-        """Have an interpreter compiled for workers, which takes seconds; later processes run on that code."""
+        """Compile an interpreter for workers in the background, for use by later processes."""
         from wetware.wasm.python.runner import kept_sources
 
         cid = runner.parts.code
@@ -200,11 +200,11 @@ class WorkerCodes:
 
 
 def _resumed(code: WorkerCode, state: State) -> WorkerCode:
-    """The code of a program for processes that go on from a state."""
+    """Return a program's code for processes that resume from a snapshot."""
     image = state.image
     whole = MemoryImage(image.file).after(image.size, image.parts())
     runs = [(run.begin, run.size, run.offset) for run in whole.runs]
-    pages = whole.runs[0].file  # a process has written to its memory before it rests
+    pages = whole.runs[0].file  # a snapshot always has dirty pages
     details = runs, image.size, state.name, state.files, state.clock, state.cpu_ns
 
     def recipe(memory: int) -> Recipe:

@@ -1,15 +1,14 @@
-"""The confinement of a worker before its guest runs: the second wall.
+"""Confines a worker before its guest runs. This is the second isolation layer, after the engine.
 
-The first wall is the engine. An attacker who finds a hole in that stands in a process that has no network,
-reaches no file but below the guest's own directories, starts nothing, and can neither signal nor look at
-another process.
+An attacker who escapes the engine ends up in a process that has no network, can reach only the guest's own
+directories, cannot start programs, and can neither signal nor inspect other processes.
 
-Rules that hold here:
+Invariants:
 
-1. All files and modules that the worker still needs are open and loaded before.
-2. A worker has one thread when it gives its files up: Landlock binds that one, and those that it makes later.
-   Any other could go on to open all that the node's user can.
-3. A wall that the system does not have is left out, and `ww doctor` says so: the guest runs all the same.
+1. Every file and module that the worker still needs is opened and loaded first.
+2. The worker has a single thread when it restricts its files. Landlock applies to the calling thread and
+   those that it creates later, so any other thread could still open everything that the node's user can.
+3. A layer that the system lacks is skipped, and `ww doctor` reports that. The guest still runs.
 """
 
 from __future__ import annotations
@@ -34,16 +33,16 @@ if TYPE_CHECKING:
 __all__ = ["confine", "missing_walls"]
 
 _PR_SET_NO_NEW_PRIVS: Final = 38
-_OWN_MEMORY: Final = 1024 * 1024 * 1024
-"""Bytes that the worker may have beside the guest's memory: for its interpreter, and stacks of threads."""
-_MOST: Final = 1 << 60
-"""The number from which on a limit is not set: the system counts in 64 bits."""
-_CPU_GRACE: Final = 2
-"""Seconds beyond the guest's limit after which the system ends a guest that its node has not ended."""
+_WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
+"""The memory that a worker may use besides the guest's, for its interpreter and thread stacks."""
+_MAX_RLIMIT: Final = 1 << 60
+"""The value from which a resource limit is not set, because the kernel's limits have 64 bits."""
+_CPU_GRACE_SECONDS: Final = 2
+"""The seconds beyond the guest's CPU limit after which the kernel kills it, if its node has not."""
 
 
 def missing_walls() -> list[str]:
-    """The walls around workers that this system does not have, by name; empty where it has all."""
+    """Return the names of the isolation layers that this system lacks."""
     missing = []
     if not landlock_version():
         missing.append("Landlock")
@@ -53,36 +52,35 @@ def missing_walls() -> list[str]:
 
 
 def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> None:
-    """Take all rights from this process that a task does not need, before the guest's first instruction.
+    """Drop every privilege that the task does not need, before the guest's first instruction.
 
-    `make_threads` makes the threads that the worker itself needs, which are confined, too.
+    `make_threads` starts the worker's own threads, which are confined too.
     """
-    _bound(task)
-    os.dup2(0, 2)  # the messages of a failing engine would reach the node's terminal
+    _set_rlimits(task)
+    os.dup2(0, 2)  # keep a crashing engine's messages off the node's terminal
     ctypes.CDLL(None).prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     if (threads := len(os.listdir("/proc/self/task"))) > 1:  # noqa: PTH208 - a count is all that is wanted
         raise InternalError(f"a worker has {threads} threads, of which all but one would keep their files")
-    # in this order: threads that were made before would keep their files, and none can be made after
+    # The order matters: earlier threads would keep their file access, and later none can be created.
     restrict_files(task.directories)
     make_threads()
     restrict_calls(files=bool(task.directories))
 
 
-def _bound(task: Task) -> None:
-    """Limits of the system behind those of the engine and the node."""
+def _set_rlimits(task: Task) -> None:
+    """Set kernel resource limits as a backstop to those of the engine and the node."""
     limits = task.limits
     wanted = {resource.RLIMIT_CORE: 0}
-    if limits.memory < _MOST:
-        wanted[resource.RLIMIT_DATA] = _OWN_MEMORY + 2 * limits.memory
-    if limits.cpu is not None and limits.cpu < _MOST:
-        wanted[resource.RLIMIT_CPU] = math.ceil(limits.cpu) + _CPU_GRACE
+    if limits.memory < _MAX_RLIMIT:
+        wanted[resource.RLIMIT_DATA] = _WORKER_OVERHEAD_BYTES + 2 * limits.memory
+    if limits.cpu is not None and limits.cpu < _MAX_RLIMIT:
+        wanted[resource.RLIMIT_CPU] = math.ceil(limits.cpu) + _CPU_GRACE_SECONDS
     for what, most in wanted.items():
         _, hard = resource.getrlimit(what)
         least = most if hard == resource.RLIM_INFINITY else min(most, hard)
-        # a process that has used up its time gets SIGXCPU at the first number, by which the node knows the
-        # cause, and SIGKILL at the second
+        # The soft limit sends SIGXCPU, from which the node learns the cause. The hard limit sends SIGKILL.
         last = least + 1 if what == resource.RLIMIT_CPU and least != hard else least
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(what, (least, last))
-    with contextlib.suppress(OSError):  # where memory runs out, the system ends guests before their node
+    with contextlib.suppress(OSError):  # make the OOM killer prefer guests to their node
         Path("/proc/self/oom_score_adj").write_text("500", encoding="ascii")

@@ -1,11 +1,10 @@
-"""Landlock for workers: the files that a worker can still reach, whatever code runs there.
+"""Landlock rules for workers, which restrict file access whatever code runs there.
 
-Rules that hold here:
+Invariants:
 
-1. Only files below a granted directory can be opened, and written to only where that was granted. No
-   address can be bound or connected to, and no process outside be signalled, where the kernel knows these
-   rules.
-2. Nothing can be executed, and no device, socket or FIFO be made.
+1. Only files below a granted directory can be opened, and written only if it is writable. On kernels that
+   support it, binding, connecting, and signalling outside processes are denied too.
+2. Nothing can be executed, and no device, socket or FIFO can be created.
 """
 
 from __future__ import annotations
@@ -22,11 +21,11 @@ if TYPE_CHECKING:
 
 __all__ = ["landlock_version", "restrict_files"]
 
-_CREATE, _ADD, _RESTRICT = 444, 445, 446  # the numbers of these calls, on every machine
+_CREATE, _ADD, _RESTRICT = 444, 445, 446  # the system call numbers, on every architecture
 _CREATE_VERSION: Final = 1
 _PATH_BENEATH: Final = 1
 
-# rights on files, by bit
+# File access rights, by bit.
 _WRITE_FILE, _READ_FILE, _READ_DIR = 1 << 1, 1 << 2, 1 << 3
 _REMOVE_DIR, _REMOVE_FILE, _MAKE_DIR, _MAKE_REG, _MAKE_SYM = 1 << 4, 1 << 5, 1 << 7, 1 << 8, 1 << 12
 _REFER, _TRUNCATE = 1 << 13, 1 << 14
@@ -35,7 +34,7 @@ _WRITING: Final = (
     _WRITE_FILE | _REMOVE_DIR | _REMOVE_FILE | _MAKE_DIR | _MAKE_REG | _MAKE_SYM | _REFER | _TRUNCATE
 )
 _KNOWN: Final = {1: 13, 2: 14, 3: 15, 4: 15}
-"""The number of bits that each version of the interface knows; 16 from version 5 on."""
+"""The number of access bits in each Landlock ABI version; 16 from version 5 on."""
 _NETWORK: Final = 0b11  # to bind TCP and to connect, from version 4 on
 _SCOPES: Final = 0b11  # abstract sockets and signals, from version 6 on
 
@@ -45,15 +44,15 @@ def _call(number: int, *arguments: object) -> int:
 
 
 def landlock_version() -> int:
-    """The version of the interface that this kernel has; 0 for none."""
+    """Return this kernel's Landlock ABI version, or 0 if it has none."""
     return max(0, _call(_CREATE, None, ctypes.c_size_t(0), ctypes.c_uint32(_CREATE_VERSION)))
 
 
 def restrict_files(directories: Sequence[Directory]) -> bool:
-    """Restrict this thread, and those that it makes, to some directories; False where the system cannot.
+    """Restrict this thread and its future threads to some directories. Return False if unsupported.
 
-    The process must have given up new privileges before, or the system refuses. Raises OSError for a
-    directory that is gone.
+    The process must have set `no_new_privs` first, or the kernel refuses. Raises `OSError` for a missing
+    directory.
     """
     version = landlock_version()
     if not version:

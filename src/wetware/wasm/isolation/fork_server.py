@@ -1,16 +1,16 @@
-"""The program that workers are forked from: it has loaded the engine, and runs nothing itself.
+"""The fork server, from which workers are forked. It has loaded the engine, but runs no guest itself.
 
-A fresh Python takes 20 ms to start and 200 ms to load the engine; a fork of a process that has done both
-takes 1 ms. A node itself cannot be forked: it has threads, and secrets.
+A new Python takes 20 ms to start and 200 ms to load the engine, whereas a fork takes 1 ms. The node itself
+cannot be forked, because it has threads and secrets.
 
-Rules that hold here:
+Invariants:
 
-1. The server has one thread, and its memory holds nothing but code: a worker inherits no secret.
-2. Each byte that the server receives asks for one worker. From the first byte of 1 on, workers begin with
-   the engine of components. The answer is a record (`RECORD`) with two descriptors: the node's end of the
-   worker's socket, and a pidfd. Another record tells how each worker has ended.
-3. The server ends when the node's end of its socket is closed, and ends its workers; where the server is
-   killed itself, the system ends them.
+1. The server has one thread, and only code in its memory, so a worker inherits no secret.
+2. Each byte received requests one worker. After the first byte with the value 1, workers start with the
+   component engine ready. The response is a `RECORD` with two descriptors: the node's end of the worker's
+   socket, and a pidfd. Another record reports each worker's exit.
+3. When the node closes its socket, the server kills its workers and exits. If the server itself is killed,
+   the kernel kills them.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def main() -> None:
     os.set_blocking(writes, False)
     signal.set_wakeup_fd(writes, warn_on_full_buffer=False)
     signal.signal(signal.SIGCHLD, lambda *_: None)
-    _settle()
+    _freeze_heap()
     numbers: dict[int, int] = {}
     count, complete = 0, False
     poller = select.poll()
@@ -62,14 +62,14 @@ def main() -> None:
             asked = node.recv(64, socket.MSG_DONTWAIT)
         except BlockingIOError:
             continue
-        except ConnectionResetError:  # the node is gone, and has not read all records
+        except ConnectionResetError:  # the node exited with unread records
             break
         if not asked:
             break
         for kind in asked:
             if kind and not complete:
                 engines.components()
-                _settle()
+                _freeze_heap()
                 complete = True
             count += 1
             theirs, own = socket.socketpair()
@@ -78,7 +78,7 @@ def main() -> None:
             if not pid:
                 for ours in (node.detach(), theirs.detach(), reads, writes):
                     os.close(ours)
-                _begin(engines, own, server)
+                _become_worker(engines, own, server)
             own.close()
             numbers[pid] = count
             with contextlib.suppress(OSError), theirs:
@@ -89,17 +89,17 @@ def main() -> None:
         os.kill(pid, signal.SIGKILL)
     for pid in numbers:
         os.waitpid(pid, 0)
-    os._exit(0)  # nothing is left to be closed, which would take longer than all else
+    os._exit(0)  # skip interpreter shutdown, which is slow and has nothing to close
 
 
-def _settle() -> None:
-    """Exempt all present objects from garbage collection, which would copy every page in each worker."""
+def _freeze_heap() -> None:
+    """Freeze all current objects, or garbage collection would dirty every page in each worker."""
     gc.collect()
     gc.freeze()
 
 
 def _reap(node: socket.socket, reads: int, numbers: dict[int, int]) -> None:
-    """Tell the node of the workers that have ended."""
+    """Reap the workers that have exited, and report them to the node."""
     if select.select([reads], [], [], 0)[0]:
         os.read(reads, 4096)
     while numbers:
@@ -110,8 +110,8 @@ def _reap(node: socket.socket, reads: int, numbers: dict[int, int]) -> None:
             node.send(RECORD.pack(numbers.pop(pid), pid, os.waitstatus_to_exitcode(status)))
 
 
-def _begin(engines: Engines, own: socket.socket, server: int) -> None:
-    """Become a worker; this does not return. `server` is the process that has forked it."""
+def _become_worker(engines: Engines, own: socket.socket, server: int) -> None:
+    """Become a worker, and never return. `server` is the pid of the fork server."""
     from wetware.wasm.isolation import worker
 
     status = 1
@@ -119,7 +119,7 @@ def _begin(engines: Engines, own: socket.socket, server: int) -> None:
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-        # a server that was gone before the line above sends no signal: this worker would stay for ever
+        # If the server died before the line above, no signal will come, and this worker would never exit.
         if os.getppid() == server:
             worker.run(engines, own, *worker.receive_task(own))
             status = 0

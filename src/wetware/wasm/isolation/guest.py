@@ -1,11 +1,11 @@
-"""The node's half of a guest that runs in a worker: the executor uses it like a `Fiber`.
+"""The node's side of a guest that runs in a worker. The executor uses it like a `Fiber`.
 
-Rules that hold here:
+Invariants:
 
-1. Killing, pausing and counting need nothing of the worker: they are signals and clocks of the system.
-2. The end is reported once: when the worker has told it, and all bytes of the guest have arrived; or when it
-   is known how the worker was lost.
-3. The node checks the limits of a guest by itself, too, since the guest may have taken its worker over.
+1. Killing, pausing and accounting need no cooperation from the worker: they use signals and kernel clocks.
+2. The exit is reported once: when the worker has sent its exit reason and all the guest's bytes have arrived,
+   or when it is known how the worker died.
+3. The node also enforces the guest's limits itself, because the guest may have compromised its worker.
 """
 
 from __future__ import annotations
@@ -51,19 +51,19 @@ __all__ = ["IsolatedGuest", "Worker"]
 
 _STATES: Final[dict[bytes, Literal["running", "parked"]]] = {b"R": "running", b"T": "parked"}
 _PAGE: Final = os.sysconf("SC_PAGE_SIZE")
-SLACK: Final = 16 * 1024 * 1024
-"""Bytes of memory that a worker may grow by without its guest."""
-_FOREVER: Final = 1e9
-"""Seconds: a deadline beyond this is no deadline in the life of a node."""
+MEMORY_SLACK_BYTES: Final = 16 * 1024 * 1024
+"""How much a worker's resident memory may grow without being charged to its guest."""
+_MAX_DEADLINE_SECONDS: Final = 1e9
+"""The cap on deadlines, which is longer than any node runs."""
 
 
 class Worker:
-    """One worker, as the node knows it.
+    """The node's handle to one worker.
 
     Attributes:
-        number: the worker's name between the node and the fork server.
-        pid: the worker's process id.
-        connection: the socket to the worker.
+        number: The worker's id between the node and the fork server.
+        pid: The worker's process id.
+        connection: The socket to the worker.
     """
 
     __slots__ = ("_clock", "_pidfd", "_statm", "connection", "number", "pid")
@@ -73,7 +73,7 @@ class Worker:
         self.pid = pid
         self.connection = connection
         self._pidfd = pidfd
-        # the clock of the processor time of all its threads, as `clock_getcpuclockid` gives it
+        # The CPU clock of all its threads, as `clock_getcpuclockid` would return it.
         self._clock = (~pid << 3) | 2
         self._statm = f"/proc/{pid}/statm"
 
@@ -82,14 +82,14 @@ class Worker:
             pidfd_send_signal(self._pidfd, number)
 
     def cpu_ns(self) -> int:
-        """The worker's processor time in nanoseconds; 0 where the worker is gone."""
+        """Return the worker's CPU time in nanoseconds, or 0 if it is gone."""
         try:
             return time.clock_gettime_ns(self._clock)
         except OSError:
             return 0
 
     def resident(self) -> int:
-        """Bytes of memory that the worker holds, without pages of files; 0 where the worker is gone."""
+        """Return the worker's resident memory in bytes, without file pages, or 0 if it is gone."""
         try:
             with open(self._statm, "rb") as file:  # noqa: PTH123 - many times a second
                 fields = file.read().split()
@@ -98,7 +98,7 @@ class Worker:
             return 0
 
     def state(self) -> Literal["running", "waiting", "parked"]:
-        """The state of the worker's thread: it runs or could run, waits, or is stopped."""
+        """Return whether the worker's thread is runnable, waiting or stopped."""
         try:
             with open(f"/proc/{self.pid}/stat", "rb") as file:  # noqa: PTH123 - as above
                 letter = file.read().rpartition(b")")[2].split()[0]
@@ -107,36 +107,36 @@ class Worker:
         return _STATES.get(letter, "waiting")
 
     def close(self) -> None:
-        """Kill the worker, and close the descriptors that lead to it."""
+        """Kill the worker, and close its descriptors."""
         self.signal(signal.SIGKILL)
         self.connection.close()
         os.close(self._pidfd)
 
 
 class IsolatedGuest:
-    """One guest, from its spawn to its end. Used from the event loop alone.
+    """One isolated guest, from its spawn to its exit. Use it only from the event loop.
 
     Args:
-        program: the program to run.
-        code: the program's code, compiled for workers.
-        limits: the limits of the process.
-        stdin: the input behind descriptor 0.
-        stdout: the output behind descriptor 1.
-        stderr: the output behind descriptor 2.
-        wasi: arguments, environment and directories; None where the program imports no function for these.
-        owner: the process that the guest belongs to; opaque here.
-        memory: the node's count of memory, to which the guest's growth is added.
+        program: The program to run.
+        code: The program's code, compiled for workers.
+        limits: The process's limits.
+        stdin: The input for descriptor 0.
+        stdout: The output for descriptor 1.
+        stderr: The output for descriptor 2.
+        wasi: The arguments, environment and directories; None if the program imports no function for them.
+        owner: The process that the guest belongs to; opaque here.
+        memory: The node's memory account, to which the guest's growth is charged.
 
     Attributes:
-        worker: the worker that the guest runs in; None before and after that.
-        number: the worker's number; 0 before there is one.
-        deadline: the limit of time of a process that may wait for people.
-        ending: the exit reason, once the node has decided to end the guest.
-        suspended: whether the guest is paused.
-        charged: nanoseconds of processor time that the budgets have been charged with.
+        worker: The worker while the guest runs, otherwise None.
+        number: The worker's id; 0 until one is assigned.
+        deadline: The time limit, if approval waits can extend it.
+        ending: The exit reason, once the node has decided to end the guest.
+        suspended: Whether the guest is paused.
+        charged: The CPU time charged to the budgets so far, in nanoseconds.
     """
 
-    maps = 0  # memory maps that the guest takes from the node's own process
+    maps = 0  # it uses no memory maps in the node's own process
 
     def __init__(
         self,
@@ -173,10 +173,10 @@ class IsolatedGuest:
         self._over = False
         self._channel: tuple[Channel, bool, bool] | None = None
         self._requests: tuple[Channel, str] | None = None
-        self._carriers: list[ChannelSocket] = []  # of the channel and of the requests
+        self._carriers: list[ChannelSocket] = []  # for the channel and the request stream
         self._server: StreamServer | None = None
-        self._said: ExitReason | None = None  # the exit reason that the worker has told
-        self._silent = False  # the worker has closed the socket without telling one
+        self._reported_reason: ExitReason | None = None  # the exit reason that the worker reported
+        self._closed_silently = False  # the worker closed the socket without reporting one
         self._status: tuple[int | None] | None = None  # the exit status of the worker, once it has ended
         self._output_said = 0
         self._cpu_ns = 0
@@ -186,30 +186,30 @@ class IsolatedGuest:
         self._rest: tuple[HeldFile, Callable[[RestedGuest | Exception], object]] | None = None
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
-        """As `Fiber.connect`."""
+        """See `Fiber.connect`."""
         self._channel = channel, listening, late
 
     def serve(self, requests: Channel, application: str) -> None:
-        """As `Fiber.serve`."""
+        """See `Fiber.serve`."""
         self._requests = requests, application
 
     # --- used time, output and memory ---
     @property
     def cpu_ns(self) -> int:
-        """Nanoseconds of processor time that the guest has used."""
+        """The CPU time that the guest has used, in nanoseconds."""
         if self.worker is not None:
             self._cpu_ns = max(self._cpu_ns, self.worker.cpu_ns() - self._cpu_before)
         return self._cpu_ns + (0 if self._server is None else self._server.cpu_ns)
 
     @property
     def output_used(self) -> int:
-        """Bytes that the guest has printed; those that its worker writes to files count at the end."""
+        """The bytes that the guest has printed. Output written directly to files is counted at exit."""
         return max(self._output_said, 0 if self._server is None else self._server.written)
 
     def held(self) -> int:
-        """Bytes of the guest's memory: as the worker said last, or more, if the worker has grown by more."""
+        """Return the guest's memory size as last reported, or more if the worker has grown by more."""
         if self.worker is not None:
-            self.size = max(self.size, self.worker.resident() - self._resident_before - SLACK)
+            self.size = max(self.size, self.worker.resident() - self._resident_before - MEMORY_SLACK_BYTES)
         return self.size
 
     @property
@@ -219,13 +219,13 @@ class IsolatedGuest:
             return "ended"
         return "ready" if self.worker is None else self.worker.state()
 
-    # --- its life ---
+    # --- lifecycle ---
     def start(self, ended: Callable[[ExitReason], None]) -> None:
-        """Begin to count the deadline; `ended` is called once, with the exit reason."""
+        """Start the deadline timer. `ended` is called once, with the exit reason."""
         self._ended = ended
         deadline = self.limits.deadline
         if deadline is not None:
-            self._call_later("deadline", min(deadline, _FOREVER), self._expire)
+            self._call_later("deadline", min(deadline, _MAX_DEADLINE_SECONDS), self._expire)
 
     def _expire(self) -> None:
         if self.deadline is not None and (left := self.deadline.left(self.cpu_ns / 1e9)):
@@ -242,7 +242,7 @@ class IsolatedGuest:
         passed: list[socket.socket] = []
         task, files = self._task(passed)
         content, sent = message(messages.TASK, pickle.dumps(task)), 0
-        with contextlib.suppress(OSError):  # the worker is lost already: `lost` will be called
+        with contextlib.suppress(OSError):  # the worker is already dead, so `lost` will be called
             sent = socket.send_fds(worker.connection, [content], files)
         for connection in passed:
             connection.close()
@@ -253,7 +253,7 @@ class IsolatedGuest:
             self._watch_cpu(self.limits.cpu)
 
     def _carry(self, channel: Channel, files: list[int], passed: list[socket.socket]) -> None:
-        """Have a channel's bytes cross a socket, whose other end goes with the task."""
+        """Relay a channel over a socket, whose other end is sent with the task."""
         own, other = socket.socketpair()
         other.setblocking(False)
         self._carriers.append(ChannelSocket(own, channel, self._finish))
@@ -261,7 +261,7 @@ class IsolatedGuest:
         passed.append(other)
 
     def _task(self, passed: list[socket.socket]) -> tuple[Task, list[int]]:
-        """The task, and the files that go with it; `passed` gets the sockets to be closed here afterwards."""
+        """Return the task and its descriptors. `passed` collects the sockets to close after sending."""
         program, wasi = self.program, self.wasi
         files = list(self._code.files)
         channel = application = None
@@ -296,9 +296,9 @@ class IsolatedGuest:
         self._timers[what] = asyncio.get_running_loop().call_later(seconds, call)
 
     def _watch_cpu(self, allowed: float) -> None:
-        """End the guest when its processor time is used up.
+        """End the guest when its CPU time is used up.
 
-        The next look comes after as much time as is left: one thread cannot use it up before.
+        The next check is after the remaining time, because one thread cannot use it up any sooner.
         """
         left = allowed - self.cpu_ns / 1e9
         if left < 0:
@@ -307,12 +307,12 @@ class IsolatedGuest:
             self._call_later("cpu", max(left, 0.001), partial(self._watch_cpu, allowed))
 
     def end(self, reason: ExitReason) -> None:
-        """Kill the guest; the first reason stands."""
+        """Kill the guest. The first reason wins."""
         if self.ending is not None:
             return
         self.ending = reason
         if self.worker is not None and self._server is not None:
-            self.cpu_ns, self.held()  # for the last time
+            self.cpu_ns, self.held()  # take a last sample while the worker exists
             self.worker.signal(signal.SIGKILL)
             self._server.discard()
         else:
@@ -331,18 +331,18 @@ class IsolatedGuest:
 
     # --- messages of the worker ---
     def module_code(self, asker: StreamServer, path: str) -> bytes | None:
-        """The compiled code of one of the program's Python files."""
+        """Return the compiled code of one of the program's Python files."""
         return self.program.module_code(asker, path)
 
-    def take_at_rest(self, told: Callable[[RestedGuest | Exception], object]) -> None:
-        """As `resumed.take_at_rest`; `told` is called on the event loop."""
+    def take_at_rest(self, callback: Callable[[RestedGuest | Exception], object]) -> None:
+        """Like `resumed.take_at_rest`, but `callback` is called on the event loop."""
         from wetware.wasm.isolation.rested import new_file
 
         if self._server is None:
-            told(LocalError("this session has not begun yet, or has ended"))
+            callback(LocalError("this session has not begun yet, or has ended"))
             return
         file = new_file(self.limits)
-        self._rest = file, told
+        self._rest = file, callback
         self._server.ask_to_rest(os.fdopen(os.dup(file.descriptor), "wb"))
 
     def rested(self, content: bytes) -> None:
@@ -350,57 +350,57 @@ class IsolatedGuest:
 
         if self._rest is None:
             raise MessageError("a state that nobody has asked for")
-        (file, told), self._rest = self._rest, None
+        (file, callback), self._rest = self._rest, None
         program: Any = self.program
         try:
-            told(RestedGuest(program, file, content))
+            callback(RestedGuest(program, file, content))
         except LocalError as error:
-            told(error)
+            callback(error)
 
     def holds(self, count: int) -> None:
-        """Note the new size of the guest's memory, and end the guest where that passes a limit."""
+        """Record the guest's new memory size, and end the guest if that exceeds a limit."""
         self.size = count
         over = self._memory.cover(self)
         if over is not None:
             self.end(over)
 
-    def ended(self, said: Any) -> None:
+    def ended(self, reported: Any) -> None:
         try:
-            self._said = reason_of(said)
-            self._output_said, self.memory_bytes = int(said["output"]), int(said["memory"])
+            self._reported_reason = reason_of(reported)
+            self._output_said, self.memory_bytes = int(reported["output"]), int(reported["memory"])
         except (MessageError, KeyError, TypeError, ValueError) as error:
             self.refused(error)
         else:
             self._finish()
 
     def refused(self, error: Exception) -> None:
-        """End the guest: its worker has sent a message that no sound worker sends."""
-        self._said = Trapped(f"its worker was taken over, or is broken: {error}")
-        self.end(self._said)
+        """End the guest, because its worker has violated the protocol."""
+        self._reported_reason = Trapped(f"its worker was taken over, or is broken: {error}")
+        self.end(self._reported_reason)
         self._finish()
 
     def lost(self) -> None:
-        """Note that the worker has closed its socket without telling an exit reason."""
-        self._silent = True
+        """Record that the worker closed its socket without reporting an exit reason."""
+        self._closed_silently = True
         self._explain()
 
     def worker_ended(self, status: int | None) -> None:
-        """Note the worker's exit status, as `os.waitstatus_to_exitcode` gives it; None for an unknown one."""
+        """Record the worker's exit status, as from `os.waitstatus_to_exitcode`; None if it is unknown."""
         self._status = (status,)
         if status != 0 and self._server is not None:
             self._server.discard()
         self._explain()
 
     def _explain(self) -> None:
-        if self._silent and self.ending is not None:
+        if self._closed_silently and self.ending is not None:
             self._finish()
-        elif self._silent and self._status is not None and self._said is None:
+        elif self._closed_silently and self._status is not None and self._reported_reason is None:
             self.ending = _crash(self._status[0], self.limits)
             self._finish()
 
     def _finish(self) -> None:
         """Report the end, once the reason is known and the channels have delivered the guest's bytes."""
-        reason = self.ending or self._said
+        reason = self.ending or self._reported_reason
         if reason is None or self._ended is None:
             return
         if self.ending is None and not all(carrier.over for carrier in self._carriers):
@@ -426,18 +426,18 @@ class IsolatedGuest:
         for carrier in self._carriers:
             carrier.close()
         for carried in (self._channel, self._requests):
-            if carried is not None:  # so that its host learns of the end
+            if carried is not None:  # so that the host sees the channel close
                 carried[0].reader.close()
                 carried[0].writer.close()
         for streams in (self.inputs, self.outputs):
             for stream in streams.values():
-                with contextlib.suppress(Exception):  # no stream's fault is another's
+                with contextlib.suppress(Exception):  # one failure must not keep the others open
                     stream.close()
             streams.clear()
 
 
 def _stream(stream: Input | Output, files: list[int]) -> Stream:
-    """The description of a stream for a worker; `files` gets the descriptor of a file."""
+    """Describe a stream for a worker. A file's descriptor is appended to `files`."""
     if stream is CLOSED or stream is NULL:
         return Stream("null", stream.filetype)
     if isinstance(stream, BytesInput):
@@ -449,7 +449,7 @@ def _stream(stream: Input | Output, files: list[int]) -> Stream:
 
 
 def _crash(status: int | None, limits: Limits) -> ExitReason:
-    """The exit reason for a worker that was lost without being ended by the node."""
+    """Return the exit reason for a worker that died without being killed by the node."""
     if status is None:
         return Trapped("its worker was lost with the server that workers are forked from")
     if status == -signal.SIGXCPU:

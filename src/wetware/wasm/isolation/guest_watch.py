@@ -1,15 +1,15 @@
-"""A second thread of a worker, which looks every few milliseconds after a guest that computes.
+"""A worker's second thread, which checks on a computing guest every few milliseconds.
 
-In a node the end of each slice does that. A worker's guest has no slices, and its thread no moment for
-anything else.
+In a node, this work happens at the end of each time slice. A worker's guest has no slices, so its own thread
+never gets the chance.
 
-Rules that hold here:
+Invariants:
 
-1. The thread is made before the process gives up the right to make some, and is behind the same walls
+1. The thread is created before the process loses the right to create threads, and is confined in the same way
    (`confinement.py`).
-2. The thread shows gathered output that has not changed for a tick: the guest may be writing more at the
-   same time, since it asks nobody.
-3. Once nothing has come for `PATIENCE` ticks, the thread rests until it is roused.
+2. It flushes buffered output only once that is unchanged for a tick, because the guest writes to the buffer
+   without synchronisation.
+3. After `MAX_IDLE_TICKS` ticks without activity, the thread sleeps until it is woken.
 """
 
 from __future__ import annotations
@@ -23,33 +23,33 @@ if TYPE_CHECKING:
 
 __all__ = ["GuestWatch", "Signals", "Slices"]
 
-TICK: Final = 0.01
-PATIENCE: Final = 50
+TICK_SECONDS: Final = 0.01
+MAX_IDLE_TICKS: Final = 50
 
 
 class Watched(Protocol):
-    """An object that the thread looks after."""
+    """An object that the watch thread polls."""
 
     def show(self, *, last: bool = False) -> bool:
-        """Show new output; `last`: before the thread rests. Returns whether there was anything to do."""
+        """Flush new output, and return True if there was any activity. `last` is set before sleeping."""
 
 
 class GuestWatch:
-    """The watching thread.
+    """The watch thread.
 
     Attributes:
-        lock: held while gathered output is taken: two threads would write the same bytes.
+        lock: Held while buffered output is flushed, so that two threads do not write the same bytes.
     """
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
         self._watched: Watched | None = None
         self._news = threading.Event()
-        self._never = threading.Event()  # waiting for it is a pause, by system calls that workers may make
+        self._never = threading.Event()  # never set: a sleep that uses only permitted system calls
         threading.Thread(target=self._run, name="ww-watch", daemon=True).start()
 
     def rouse(self, watched: Watched) -> None:
-        """Have the thread look after an object from now on."""
+        """Start polling an object."""
         if not self._news.is_set():
             self._watched = watched
             self._news.set()
@@ -59,22 +59,22 @@ class GuestWatch:
             watched = self._watched
             assert watched is not None
             idle = 0
-            while idle < PATIENCE:
-                self._never.wait(TICK)
+            while idle < MAX_IDLE_TICKS:
+                self._never.wait(TICK_SECONDS)
                 idle = 0 if watched.show() else idle + 1
             self._news.clear()
             for _ in range(3):  # the guest may be about to write, or to compute
                 watched.show(last=True)
-                self._never.wait(TICK)
+                self._never.wait(TICK_SECONDS)
 
 
 class Slices:
-    """Slices for a Python guest that is looked after: its stdin interrupts it, or it gathers what it prints.
+    """Time slices for a Python guest that can be interrupted through stdin, or that buffers its output.
 
-    For native code with epochs, which the watch ends.
+    This is for native code with epochs, which the watch thread advances.
 
     Attributes:
-        lock: the lock of the watch.
+        lock: The watch's lock.
     """
 
     def __init__(self, fiber: Fiber, watch: GuestWatch) -> None:
@@ -84,21 +84,21 @@ class Slices:
         self.lock = watch.lock
 
     def rouse(self, _output: object = None) -> None:
-        """Have the watch end the slices of the guest, which computes."""
+        """Make the watch start ending the guest's slices."""
         self._computes = True
         self._watch.rouse(self)
 
     def begin(self) -> None:
-        """Note that the guest begins to compute."""
+        """Record that the guest has started computing."""
         if self._fiber.interrupt is not None or self._fiber.gathered is not None:
             self.rouse()
 
     def end(self) -> None:
-        """Note that the guest has stopped computing."""
+        """Record that the guest has stopped computing."""
         self._computes = False
 
     def show(self, *, last: bool = False) -> bool:
-        """End the slice of a guest that computes; returns whether the guest does."""
+        """End the current slice if the guest is computing, and return whether it is."""
         if self._computes:
             self._fiber.program.engine.tick()
             if last:
@@ -107,12 +107,12 @@ class Slices:
 
 
 class Signals(Slices):
-    """The same for native code without epochs: the guest computes on, and is signalled where news has come.
+    """The equivalent for native code without epochs: the running guest is signalled when the node sends data.
 
-    Its handler then asks the host whether the news is a request to stop (`guest/interruption.py`).
+    Its handler then asks the host whether that is an interrupt request (`guest/interruption.py`).
 
     Args:
-        news: the descriptor that can be read when the node has sent something.
+        news: The descriptor that becomes readable when the node sends data.
     """
 
     def __init__(self, fiber: Fiber, watch: GuestWatch, news: int) -> None:
@@ -122,18 +122,18 @@ class Signals(Slices):
         self._poller.register(news, select.POLLIN)
 
     def begin(self) -> None:
-        """As `Slices.begin`; the guest is signalled until it has read its stdin, if there is something."""
+        """Like `Slices.begin`. If stdin has data, the guest is signalled until it has read it."""
         fiber = self._fiber
         self._asked = fiber.interrupt is not None and fiber.inputs[0].available(fiber) is not None
         super().begin()
 
     def end(self) -> None:
-        """As `Slices.end`. The memory may be freed next, to which a signal would be written."""
+        """Like `Slices.end`. No signal may be written after this, because the memory may be freed."""
         with self.lock:
             super().end()
 
     def show(self, *, last: bool = False) -> bool:
-        """Signal a guest that computes, and show what it has printed; returns whether it computes."""
+        """Signal the guest and flush its output if it is computing, and return whether it is."""
         with self.lock:
             interrupt = self._fiber.interrupt
             if self._computes and interrupt is not None and (self._asked or self._poller.poll(0)):

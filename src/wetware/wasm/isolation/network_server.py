@@ -1,9 +1,9 @@
-"""The sockets of a guest in a worker, on the node's side.
+"""The node's side of an isolated guest's sockets.
 
-Rules that hold here:
+Invariants:
 
-1. The guest's `Network` decides which addresses the guest reaches, as for any other guest.
-2. At most `MOST` connections are begun or open at a time.
+1. As for any guest, its `Network` decides which addresses it can reach.
+2. At most `MAX_CONNECTIONS` connections are pending or open at a time.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ if TYPE_CHECKING:
 
 __all__ = ["NetworkServer"]
 
-MOST: Final = 256
-_MOST_NAME: Final = 1024
+MAX_CONNECTIONS: Final = 256
+_MAX_NAME_BYTES: Final = 1024
 
 
 class NetworkServer:
-    """Makes the connections of one guest.
+    """Opens connections on behalf of one guest.
 
     Args:
-        network: the network that the guest reaches.
-        send: sends the worker a message, with the end of a socket pair or without.
+        network: The network that the guest can reach.
+        send: Sends the worker a message, optionally with one end of a socket pair.
     """
 
     def __init__(self, network: Network, send: Callable[[int, bytes, socket.socket | None], None]) -> None:
@@ -45,9 +45,9 @@ class NetworkServer:
         self._open: dict[int, tuple[Connecting, ChannelSocket]] = {}
 
     def ask(self, kind: int, content: bytes) -> None:
-        """Carry out a request of the worker. Raises `MessageError`."""
+        """Handle a request from the worker. Raises `MessageError`."""
         if kind == messages.LOOKUP:
-            found = self._network.lookup(content[:_MOST_NAME].decode(errors="replace"))
+            found = self._network.lookup(content[:_MAX_NAME_BYTES].decode(errors="replace"))
             self._send(messages.ADDRESSES, json.dumps(found).encode(), None)
             return
         if kind == messages.HANG_UP and len(content) == U32.size:
@@ -58,14 +58,14 @@ class NetworkServer:
         number, port = U32.unpack_from(content)[0], U32.unpack_from(content, U32.size)[0]
         if number in self._begun or number in self._open or not 0 < port < 1 << 16:
             raise MessageError("a connection that cannot be")
-        if len(self._begun) + len(self._open) >= MOST:
+        if len(self._begun) + len(self._open) >= MAX_CONNECTIONS:
             self._send(messages.CONNECTED, U32.pack(number) + b"new-socket-limit", None)
             return
-        address = content[2 * U32.size :][:_MOST_NAME].decode(errors="replace")
+        address = content[2 * U32.size :][:_MAX_NAME_BYTES].decode(errors="replace")
         self._begun[number] = self._network.connect(address, port)
 
     def look(self, waker: Waker) -> None:
-        """Tell the worker of connections that were made or have failed."""
+        """Report the connections that have succeeded or failed to the worker."""
         for number, connecting in list(self._begun.items()):
             if not connecting.ready(waker):
                 continue
@@ -75,20 +75,20 @@ class NetworkServer:
                 continue
             own, theirs = socket.socketpair()
             theirs.setblocking(False)
-            carrier = ChannelSocket(own, connecting.channel, partial(self._look_at, number))
+            carrier = ChannelSocket(own, connecting.channel, partial(self._close_if_drained, number))
             self._open[number] = connecting, carrier
             self._send(messages.CONNECTED, U32.pack(number), theirs)
 
     def _hang_up(self, number: int) -> None:
-        """Close a connection whose socket the guest has closed; bytes written before still leave."""
+        """Close a connection whose socket the guest has closed, after sending the bytes already written."""
         begun = self._begun.pop(number, None)
         if begun is not None:
             begun.close()
         elif number in self._open:
             self._hung_up.add(number)
-            self._look_at(number)
+            self._close_if_drained(number)
 
-    def _look_at(self, number: int) -> None:
+    def _close_if_drained(self, number: int) -> None:
         """End a connection once the guest has closed its socket and all its bytes have arrived."""
         connecting, carrier = self._open[number]
         if carrier.over and number in self._hung_up:

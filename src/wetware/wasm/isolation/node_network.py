@@ -1,7 +1,7 @@
-"""The network of a guest in a worker: the node makes the connections, and passes them on as sockets.
+"""The worker's side of an isolated guest's network: the node opens connections, and passes them as sockets.
 
-The worker can open no connection itself. It asks for an address and a port, and is given one end of a socket
-pair. The node carries the bytes between the other end and the connection.
+A worker cannot open connections itself. It requests an address and port, and receives one end of a socket
+pair. The node relays the bytes between the other end and the real connection.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ __all__ = ["NodeNetwork", "socket_of"]
 
 
 def socket_of(descriptor: int) -> socket.socket:
-    """A socket that was passed on; its kind is stated, since workers may not ask the system for it."""
+    """Wrap a received descriptor as a socket. The type is explicit, because workers may not query it."""
     return socket.socket(socket.AF_UNIX, socket.SOCK_STREAM, 0, descriptor)
 
 
 class _Connecting:
-    """One connection; `wasi2.network.Connecting`."""
+    """One connection attempt. Implements `wasi2.network.Connecting`."""
 
     __slots__ = ("_hang_up", "channel", "problem")
 
@@ -63,11 +63,11 @@ class NodeNetwork:
         self._carry = carry
         self._connecting: dict[int, _Connecting] = {}
         self._count = 0
-        self._found: list[list[str]] = []  # the answer, once it has come
+        self._found: list[list[str]] = []  # the response, once it has arrived
         self.news = False
 
     def lookup(self, name: str) -> list[str]:
-        """The addresses of a name. This thread waits for the answer, as the guest does."""
+        """Resolve a name. This blocks the thread, as the guest is waiting anyway."""
         self._found.clear()
         self._ask(messages.LOOKUP, name.encode(errors="replace"))
         while not self._found:
@@ -93,7 +93,7 @@ class NodeNetwork:
         self._link.drain()
 
     def answered(self, kind: int, content: bytes, files: list[int]) -> None:
-        """Take an answer of the node."""
+        """Handle a response from the node."""
         if kind == messages.ADDRESSES:
             self._found.append(json.loads(content))
             return

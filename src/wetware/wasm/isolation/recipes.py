@@ -1,11 +1,11 @@
-"""The recipes by which workers make programs from native code, one for each kind of program.
+"""Recipes by which workers rebuild programs from native code, one for each kind of program.
 
-Rules that hold here:
+Invariants:
 
-1. A recipe is pickled, and made of plain data alone. `files` is the number of files that come with it.
-2. Programs run on the engine of workers. Until the interpreter of Python programs is compiled for that, it
-   runs on one in the node's configuration, with the very code that the node has; so do other components.
-3. No recipe makes threads: a worker gives its files up thread by thread (`confinement.py`).
+1. A recipe is pickled, and contains only plain data. `files` is the number of descriptors attached to it.
+2. Programs run on the worker engine. Until the Python interpreter has been compiled for it, the interpreter
+   runs on an engine with the node's configuration and the node's own code, as other components do.
+3. No recipe starts threads, because Landlock restricts files per thread (`confinement.py`).
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ __all__ = ["ComponentRecipe", "CoreRecipe", "Engines", "PythonRecipe", "Recipe",
 
 
 class Engines:
-    """The engines of a worker, made before the fork where that is known to pay."""
+    """A worker's engines, which are created before the fork if that is known to pay off."""
 
     def __init__(self, *, interpreted: bool) -> None:
         from wetware.wasm.linkage import Linkage
@@ -51,9 +51,9 @@ class Engines:
         self._components: dict[bool, tuple[Engine, ComponentLinkage]] = {}
 
     def interpreters(self, *, worker: bool, command: bool) -> ComponentLinkage:
-        """The linkage of interpreters of Python programs, whose memories begin with an image.
+        """Return the linkage for Python interpreters, whose memories start from an image.
 
-        With `worker`, it takes code that was compiled for workers, and else the node's, as `components` does.
+        With `worker`, it runs code compiled for workers; otherwise the node's code, as `components` does.
         """
         from wetware.wasm.component.linkage import ComponentLinkage
         from wetware.wasm.image_memory import ImageMemories
@@ -64,7 +64,7 @@ class Engines:
         return ComponentLinkage(other, for_files)
 
     def components(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
-        """The engine of components, and their linkage; `command`: for the code of a command's node."""
+        """Return the engine and linkage for components. `command` selects a command node's configuration."""
         if command not in self._components:
             import wetware.wasm.isolation.rested
             import wetware.wasm.python.program
@@ -72,7 +72,7 @@ class Engines:
             from wetware.wasm.component.linkage import ComponentLinkage
             from wetware.wasm.wasi2.file_nodes import TIME_ZONES
 
-            TIME_ZONES.read()  # workers cannot read these files
+            TIME_ZONES.read()  # a confined worker cannot read these files
             engine = Engine(interpreted=self._interpreted, command=command, threads=False)
             self._components[command] = engine, ComponentLinkage(engine)
         return self._components[command]
@@ -112,7 +112,7 @@ class ComponentRecipe:
     files: ClassVar[int] = 1
 
     def make(self, engines: Engines, cid: Cid, size: int, code: str) -> Program:
-        """As `CoreRecipe.make`."""
+        """See `CoreRecipe.make`."""
         from wetware.wasm.component.program import ComponentProgram
 
         engine, linkage = engines.components(command=self.command)
@@ -151,7 +151,7 @@ class PythonRecipe:
     def make(
         self, engines: Engines, cid: Cid, size: int, code: str, image: str, *modules: str
     ) -> PythonProgram:
-        """As `CoreRecipe.make`; `image` is the file with the image that the memory begins with."""
+        """Like `CoreRecipe.make`. `image` is the file with the initial memory image."""
         import wetware.wasm.isolation.rested  # noqa: F401 - nothing can be imported behind the walls
         from wetware.wasm.image_memory import MemoryImage
         from wetware.wasm.python.interpreter_files import Parts
@@ -170,13 +170,13 @@ class PythonRecipe:
 
 @dataclass(frozen=True, slots=True)
 class ResumedRecipe:
-    """The recipe of a Python program whose processes go on from a state.
+    """The recipe for a Python program whose processes resume from a snapshot.
 
     Attributes:
-        python: the recipe of the program.
-        runs: the pages that lie over the image: begin and size in the memory, and the offset in their file.
-        memory: bytes of the memory.
-        name, files, clock, cpu_ns: as in `State`.
+        python: The program's own recipe.
+        runs: The overlay pages, each as (memory offset, size, file offset).
+        memory: The memory size in bytes.
+        name, files, clock, cpu_ns: See `State`.
     """
 
     python: PythonRecipe
@@ -193,7 +193,7 @@ class ResumedRecipe:
         return self.python.files + 1
 
     def make(self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str) -> Program:
-        """As `PythonRecipe.make`; the last file has the changed pages."""
+        """Like `PythonRecipe.make`. The last file has the changed pages."""
         from wetware.wasm.memory_image import MemoryImage, Run
         from wetware.wasm.python.resumed import ResumedProgram, State
         from wetware.wasm.written_pages import HeldFile

@@ -1,4 +1,4 @@
-"""The records by which the fork server tells its node of workers."""
+"""The records in which the fork server reports workers to its node."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ from typing import Final
 __all__ = ["LIVES", "RECORD"]
 
 RECORD: Final = struct.Struct("<IIi")
-"""A worker's number, its pid, and how it has ended, as `os.waitstatus_to_exitcode` has it; `LIVES` before."""
+"""A worker's id, its pid, and its exit status as from `os.waitstatus_to_exitcode`, or `LIVES`."""
 LIVES: Final = -(1 << 31)

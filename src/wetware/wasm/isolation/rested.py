@@ -1,14 +1,13 @@
-"""The state of a guest in a worker, on its way to the node.
+"""Transfers the snapshot of an isolated guest from its worker to the node.
 
-A worker may neither make files nor send any. So the node gives it one, into which the worker writes the pages
-that the guest has changed, the description of the rest (`wasm/python/session_format.py`), and the content of
-the guest's files.
+A worker can neither create nor send files. So the node gives it one, into which it writes the guest's dirty
+pages, the description (`wasm/python/session_format.py`), and the content of the guest's files.
 
-Rules that hold here:
+Invariants:
 
-1. The file has its size from the beginning, and is sealed: a guest that has taken its worker over can write
-   to it, but not cut it under a node that reads it.
-2. The node takes a copy, and checks the description as one that anybody may have sent.
+1. The file's size is fixed and sealed. A compromised worker can write to it, but cannot truncate it while the
+   node reads it.
+2. The node makes a copy, and validates the description as untrusted input.
 """
 
 from __future__ import annotations
@@ -33,13 +32,13 @@ if TYPE_CHECKING:
 
 __all__ = ["RestedGuest", "Writing", "new_file"]
 
-_MOST: Final = layout.MAX_DESCRIPTION + layout.MAX_CONTENT
-"""The most bytes besides the pages."""
+_MAX_EXTRA_BYTES: Final = layout.MAX_DESCRIPTION + layout.MAX_CONTENT
+"""The maximum size of a snapshot other than its pages."""
 
 
 # --- in the worker
 class Writing:
-    """Writes the state of a guest that rests to a file of its node, and tells the node (`RESTED`)."""
+    """Writes an idle guest's snapshot to the node's file, and notifies the node (`RESTED`)."""
 
     def __init__(self, link: Link, file: int) -> None:
         self._link = link
@@ -50,14 +49,14 @@ class Writing:
         try:
             told = b"".join(map(U64.pack, _write(fiber, self._file)))
         except (OSError, WetwareError) as error:
-            told = str(error).encode()[: messages.PIECE]
+            told = str(error).encode()[: messages.MAX_CHUNK_BYTES]
         os.close(self._file)
         while not self._link.send(messages.RESTED, told):
             self._link.drain()
 
 
 def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
-    """Write a guest's state; returns the bytes of its pages, its description and its files."""
+    """Write a guest's snapshot, and return the sizes of its pages, its description and its files."""
     program: Any = fiber.program
     size, runs = program.engine.memories.write_changes(fiber, file)
     pages = sum(count for _, count in runs)
@@ -81,21 +80,21 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
 
 # --- in the node
 def new_file(limits: Limits) -> HeldFile:
-    """The file for the state of a guest with these limits. Raises `OSError`."""
+    """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = HeldFile(file)
-    os.ftruncate(file, min(limits.memory, layout.MOST_MEMORY) + _MOST)
+    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_EXTRA_BYTES)
     seal_size(file)
     return held
 
 
 class RestedGuest:
-    """A guest whose worker has written its state to a file.
+    """A snapshot that a worker has written to a file.
 
     Args:
-        program: the guest's program.
-        file: the file.
-        told: the worker's message.
+        program: The guest's program.
+        file: The file.
+        told: The worker's `RESTED` message.
     """
 
     def __init__(self, program: PythonProgram, file: HeldFile, told: bytes) -> None:
@@ -104,11 +103,11 @@ class RestedGuest:
         self._program = program
         self._file = file
         self._sizes = [U64.unpack_from(told, at * U64.size)[0] for at in range(3)]
-        if sum(self._sizes) > os.fstat(file.descriptor).st_size or sum(self._sizes[1:]) > _MOST:
+        if sum(self._sizes) > os.fstat(file.descriptor).st_size or sum(self._sizes[1:]) > _MAX_EXTRA_BYTES:
             raise MessageError("a state that does not fit its file")
 
     def state(self) -> State:
-        """The state, copied from the worker's file. Raises `InvalidSessionError`."""
+        """Copy the state out of the worker's file. Raises `InvalidSessionError`."""
         pages, described, contents = self._sizes
         start = self._program.state if isinstance(self._program, ResumedProgram) else None
         image = self._program.runner.parts.image if start is None else start.image

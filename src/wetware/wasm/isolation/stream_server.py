@@ -1,12 +1,11 @@
-"""The standard streams of a guest in a worker, on the node's side, which serves them to the worker.
+"""The node's side of an isolated guest's standard streams.
 
-Rules that hold here:
+Invariants:
 
-1. The worker's messages are carried out in order, and only as fast as the guest's outputs have room: later
-   messages wait in the socket, and the guest with them.
-2. A worker can ask only for the things that its guest could do: write on its own outputs, read its own stdin,
-   end.
-3. Used from the event loop alone, but for `wake`.
+1. The worker's messages are handled in order, and only as fast as the guest's outputs accept data. Later
+   messages stay in the socket, which applies backpressure to the guest.
+2. A worker can request only what its guest could do: write to its own outputs, read its own stdin, and exit.
+3. Only `wake` may be called off the event loop.
 """
 
 from __future__ import annotations
@@ -33,8 +32,8 @@ if TYPE_CHECKING:
 
 __all__ = ["StreamServer"]
 
-_RECEIVED: Final = 256 * 1024
-_MOST_READ: Final = 256 * 1024
+_RECEIVE_BYTES: Final = 256 * 1024
+_MAX_READ_BYTES: Final = 256 * 1024
 
 
 class Listener(Protocol):
@@ -44,22 +43,22 @@ class Listener(Protocol):
     """
 
     def holds(self, count: int) -> None:
-        """Note the size of the guest's memory, in bytes."""
+        """Record the size of the guest's memory, in bytes."""
 
     def module_code(self, asker: StreamServer, path: str) -> bytes | None:
-        """As `Program.module_code`."""
+        """See `Program.module_code`."""
 
     def rested(self, told: bytes) -> None:
-        """The worker has written the guest's state, or says why not. Raises `MessageError`."""
+        """Handle the worker's report of a snapshot, or of its failure. Raises `MessageError`."""
 
-    def ended(self, said: Any) -> None:
-        """Take the last message, which tells how the guest has ended."""
+    def ended(self, reported: Any) -> None:
+        """Handle the final message, which has the guest's exit reason."""
 
     def lost(self) -> None:
-        """The worker's end of the socket was closed without a last message."""
+        """Handle the worker's socket closing without a final message."""
 
     def refused(self, error: Exception) -> None:
-        """The worker has sent a message that no sound worker sends."""
+        """Handle a protocol violation by the worker."""
 
 
 class StreamServer:
@@ -94,8 +93,8 @@ class StreamServer:
         self._listener = listener
         self._loop = asyncio.get_running_loop()
         self._received = Messages()
-        self._pending: tuple[int, bytes] | None = None  # the message that waits for an output's room
-        self._asked: tuple[int, int] | None = None  # the guest's request for stdin: kind and limit
+        self._pending: tuple[int, bytes] | None = None  # the message that is waiting for output space
+        self._stdin_request: tuple[int, int] | None = None  # the guest's request for stdin: kind and limit
         self._wanted: str | None = None  # the module whose code the guest waits for
         self._unsent = b""
         self._passing: deque[tuple[bytes, socket.socket | IO[bytes] | None]] = deque()
@@ -106,25 +105,25 @@ class StreamServer:
         self._woken = False
 
     def begin(self, content: bytes) -> None:
-        """Send the rest of the first message, and serve."""
+        """Send the rest of the task message, and start serving."""
         self._unsent = content
         self._flush()
         self._read(on=True)
 
     def _is_over(self) -> bool:
-        """Whether `close` was called; a callee may have done that."""
+        """Return whether `close` has been called, possibly by a callee."""
         return self._closed
 
     def discard(self) -> None:
-        """Drop output that has no room now: the guest was killed, and nobody waits for the rest."""
+        """Drop output that would have to wait, because the guest was killed."""
         self._discarding = True
         self._work()
 
     def close(self) -> None:
-        """Serve no more."""
+        """Stop serving."""
         if not self._closed:
             self._closed = True
-            network, self._network = self._network, None  # it may hold objects that only their release closes
+            network, self._network = self._network, None  # it may hold objects that close only when released
             if network is not None:
                 network.close()
             self._loop.remove_reader(self._socket)
@@ -132,16 +131,16 @@ class StreamServer:
 
     # --- a stream's `Waker` ---
     def wake(self) -> None:
-        """Go on with waiting messages: a stream may have bytes or room. May be called from any thread."""
+        """Retry waiting messages, because a stream may have data or space. Thread-safe."""
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self._again)
+                self._loop.call_soon_threadsafe(self._retry)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         self._loop.call_soon(callback)
 
-    def _again(self) -> None:
+    def _retry(self) -> None:
         self._woken = False
         self._work()
 
@@ -156,7 +155,7 @@ class StreamServer:
 
     def _readable(self) -> None:
         try:
-            content = self._socket.recv(_RECEIVED)
+            content = self._socket.recv(_RECEIVE_BYTES)
         except BlockingIOError:
             return
         except OSError:
@@ -169,7 +168,7 @@ class StreamServer:
             self._listener.lost()
 
     def ask_to_rest(self, file: IO[bytes]) -> None:
-        """Have the worker write the guest's state to a file when the guest rests next."""
+        """Ask the worker to write a snapshot to a file when the guest is next idle."""
         self._send(messages.REST, b"", file)
 
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
@@ -180,7 +179,7 @@ class StreamServer:
         self._flush()
 
     def _pass(self) -> None:
-        """Send the next message that comes with a file, or after one; nothing else waits to be sent."""
+        """Send the next message from the queue for attached files. Nothing else may be waiting to be sent."""
         content, file = self._passing[0]
         sent = socket.send_fds(self._socket, [content], [] if file is None else [file.fileno()])
         self._passing.popleft()
@@ -211,18 +210,18 @@ class StreamServer:
 
     # --- messages of the worker ---
     def _work(self) -> None:
-        """Carry out the received messages, as far as the streams have room now."""
+        """Handle the received messages, as far as the streams have space."""
         if self._is_over():
             return
         try:
             if self._network is not None:
                 self._network.look(self)
             self._give_code()
-            if self._asked is not None:
-                self._answer(*self._asked)
+            if self._stdin_request is not None:
+                self._answer(*self._stdin_request)
             while (following := self._pending or next(iter(self._received), None)) is not None:
                 self._pending = following
-                if not self._carry_out(*following):
+                if not self._handle_message(*following):
                     self._read(on=False)
                     return
                 self._pending = None
@@ -234,15 +233,15 @@ class StreamServer:
             return
         self._read(on=True)
 
-    def _carry_out(self, kind: int, content: bytes) -> bool:
-        """Carry a message out; False where it has to wait for a stream, which will call `wake`."""
+    def _handle_message(self, kind: int, content: bytes) -> bool:
+        """Handle one message. Return False if it must wait for a stream, which will call `wake`."""
         if kind == messages.WRITE and content:
             return self._write(content[0], content[1:])
         if kind in {messages.SHOW, messages.CLOSE} and len(content) == 1:
             self._on_stream(kind, content[0])
         elif kind == messages.READ and len(content) == U32.size:
             self._answer(kind, U32.unpack(content)[0])
-        elif kind == messages.LOOK:
+        elif kind == messages.POLL_INPUT:
             self._answer(kind, 0)
         elif kind in {messages.LOOKUP, messages.CONNECT, messages.HANG_UP} and self._network is not None:
             self._network.ask(kind, content)
@@ -286,30 +285,31 @@ class StreamServer:
                 stream.close()
 
     def _answer(self, kind: int, limit: int) -> None:
-        """Answer the guest's request for stdin, or keep the request until there are bytes."""
-        self._asked = kind, limit
+        """Respond to the guest's stdin request, or hold it until there is data."""
+        self._stdin_request = kind, limit
         source = self._inputs.get(0)
-        if self._unsent:  # the worker reads no answers: more would pile up here
+        if self._unsent:  # the worker is not reading, so more responses would pile up
             return
         content: bytes | None = b""
         available: int | None = 0
-        with contextlib.suppress(OSError):  # an input that cannot be read is at its end
+        with contextlib.suppress(OSError):  # an unreadable input counts as EOF
             if kind == messages.READ:
-                # an inherited input has other readers, whose bytes would be gone; others may be read ahead
-                most = min(limit, _MOST_READ) if isinstance(source, InheritedInput) else _MOST_READ
+                # Read ahead, except on an inherited input, where that would take bytes from its other
+                # readers.
+                most = min(limit, _MAX_READ_BYTES) if isinstance(source, InheritedInput) else _MAX_READ_BYTES
                 content = b"" if source is None else source.read(self, most)
             else:
                 available = 0 if source is None else source.available(self)
         if content is None or available is None:
             return
-        self._asked = None
+        self._stdin_request = None
         if kind == messages.READ:
             self._send(messages.INPUT, content)
         else:
-            self._send(messages.AVAILABLE, U32.pack(min(available, _MOST_READ)))
+            self._send(messages.AVAILABLE, U32.pack(min(available, _MAX_READ_BYTES)))
 
     def _give_code(self) -> None:
-        """Give the guest the compiled code that it asks for, once it is there."""
+        """Send the guest the compiled code that it requested, once that is available."""
         if self._wanted is not None and not self._unsent:
             code = self._listener.module_code(self, self._wanted)
             if code is not None:
@@ -318,8 +318,8 @@ class StreamServer:
 
     def _end(self, content: bytes) -> None:
         try:
-            said = json.loads(content)
+            reported = json.loads(content)
         except (ValueError, RecursionError):
             raise MessageError("an end that is no JSON") from None
         self.close()
-        self._listener.ended(said)
+        self._listener.ended(reported)

@@ -1,12 +1,12 @@
-"""The standard streams of a guest, on the worker's side of the socket to its node.
+"""The worker's side of an isolated guest's standard streams.
 
-Rules that hold here:
+Invariants:
 
-1. As everywhere, nothing blocks: a stream answers None where the guest has to wait, and the worker waits in
-   one place (`worker.py`).
-2. Between guest and node, only the socket's own buffer holds output. A guest that writes more waits until the
-   node has taken some, which the node does as the guest's output has room.
-3. stdin is asked for when the guest asks, so that nobody else's input is swallowed.
+1. As elsewhere, nothing blocks: a stream returns None if the guest must wait, and the worker waits in one
+   place (`worker.py`).
+2. Only the socket's own buffer holds output between guest and node. A guest that writes more waits until the
+   node has read some, which it does as the guest's output has space.
+3. stdin is requested only when the guest reads, so that input meant for others is not consumed.
 """
 
 from __future__ import annotations
@@ -28,22 +28,22 @@ if TYPE_CHECKING:
 
 __all__ = ["FileOutput", "Link", "NodeCode", "NodeInput", "NodeOutput"]
 
-_RECEIVED: Final = 256 * 1024
-_LISTEN: Final = 64
-"""Sent messages after which the node's messages are taken, even if the guest never waits."""
+_RECEIVE_BYTES: Final = 256 * 1024
+_SENDS_BETWEEN_POLLS: Final = 64
+"""The number of sent messages after which the node's messages are read, even if the guest never waits."""
 
 
 class Link:
     """The worker's end of the socket to its node.
 
     Attributes:
-        outputs: the outputs that the node writes, by descriptor.
-        stdin: the stdin that the node reads; None where the worker has it.
-        code: the node's compiled code of Python modules.
-        network: the network that the guest's sockets reach, if there is one.
-        rest: takes the file for the guest's state.
-        waiting: the guest whose message was not taken, woken once all bytes are sent; None without one.
-        asking: the guest that waits for an answer, woken when messages have come; None without one.
+        outputs: The outputs that go through the node, by descriptor.
+        stdin: The stdin that comes through the node; None if the worker has it locally.
+        code: The node's compiled code for Python modules.
+        network: The guest's network, if it has one.
+        rest: Receives the file for the guest's snapshot.
+        waiting: The guest to wake once all bytes are sent, if its message was not accepted.
+        asking: The guest to wake when messages arrive, if it is waiting for a response.
     """
 
     def __init__(self, connection: socket.socket) -> None:
@@ -70,25 +70,25 @@ class Link:
         return bool(self._rest)
 
     def send(self, kind: int, content: bytes = b"", waker: Waker | None = None) -> bool:
-        """Send a message, at least in part; False where it is not taken: `waker` is woken when it can be."""
+        """Send a message, at least in part. If that is not possible, return False and wake `waker` later."""
         if self._rest and not self.flush():
             self.waiting = waker or self.waiting
             return False
         self._rest = message(kind, content)
         self.flush()
         self._sent += 1
-        if not self._sent % _LISTEN:
+        if not self._sent % _SENDS_BETWEEN_POLLS:
             self.receive()
         return True
 
     def flush(self) -> bool:
-        """Send the bytes that wait; returns whether all are sent."""
+        """Send the buffered bytes. Return True if all were sent."""
         try:
             while self._rest:
                 self._rest = self._rest[self._socket.send(self._rest) :]
         except BlockingIOError:
             return False
-        except OSError:  # the node is gone, and this process with it
+        except OSError:  # the node is gone, so this process is about to be killed
             os._exit(1)
         waiting, self.waiting = self.waiting, None
         if waiting is not None:
@@ -101,9 +101,9 @@ class Link:
             select.select([], [self._socket], [])
 
     def receive(self) -> bool:
-        """Take the messages of the node; returns whether anything had come."""
+        """Handle the node's messages. Return True if any had arrived."""
         try:
-            content, files, _, _ = socket.recv_fds(self._socket, _RECEIVED, 16)
+            content, files, _, _ = socket.recv_fds(self._socket, _RECEIVE_BYTES, 16)
             self._files += files
         except BlockingIOError:
             return False
@@ -143,11 +143,11 @@ class NodeCode:
         self._answer: bytes | None = None
 
     def answered(self, content: bytes) -> None:
-        """Take the node's answer."""
+        """Handle the node's response."""
         self._answer = content
 
     def take(self, waker: Waker, path: str) -> bytes | None:
-        """As `ModuleCode.take`. A guest asks for one module after the other."""
+        """See `ModuleCode.take`. A guest requests one module at a time."""
         answer, self._answer = self._answer, None
         if answer is not None:
             self._asked = False
@@ -171,7 +171,7 @@ class NodeInput:
         self.filetype = filetype
 
     def answered(self, kind: int, content: bytes) -> None:
-        """Take the node's answer."""
+        """Handle the node's response."""
         self._asked = 0
         if kind == messages.INPUT:
             self._answer = memoryview(content)
@@ -181,7 +181,7 @@ class NodeInput:
     def _ask(self, waker: Waker, kind: int, content: bytes = b"") -> None:
         self._link.asking = waker
         if not self._asked:
-            self._asked = kind  # before it is sent: `send` may receive the answer
+            self._asked = kind  # set first, because `send` may already receive the response
             if not self._link.send(kind, content, waker):
                 self._asked = 0
 
@@ -198,7 +198,7 @@ class NodeInput:
         if self._answer is not None:
             return len(self._answer)
         if self._available is None:
-            self._ask(waker, messages.LOOK)
+            self._ask(waker, messages.POLL_INPUT)
         return self._available
 
     def close(self) -> None:
@@ -206,10 +206,10 @@ class NodeInput:
 
 
 class NodeOutput:
-    """A stdout or stderr that the node writes on.
+    """A stdout or stderr that goes through the node.
 
     Attributes:
-        broken: the errno with which writes fail; 0 while the output works.
+        broken: The errno with which writes fail; 0 while the output works.
     """
 
     __slots__ = ("_descriptor", "_link", "_partial", "broken", "filetype")
@@ -227,17 +227,17 @@ class NodeOutput:
 
     def write(self, waker: Waker, content: bytes) -> int | None:
         self._check()
-        piece = content[: messages.PIECE]
+        piece = content[: messages.MAX_CHUNK_BYTES]
         if not self._link.send(messages.WRITE, self._descriptor + piece, waker):
             return None
         self._partial = not piece.endswith(b"\n")
         return len(piece)
 
     def add(self, content: bytes) -> None:
-        """Write all bytes at once, however long the node takes. Raises OSError."""
+        """Write all bytes, blocking as long as the node takes. Raises `OSError`."""
         while content:
             self._check()
-            piece, content = content[: messages.PIECE], content[messages.PIECE :]
+            piece, content = content[: messages.MAX_CHUNK_BYTES], content[messages.MAX_CHUNK_BYTES :]
             while not self._link.send(messages.WRITE, self._descriptor + piece):
                 self._link.drain()
             self._partial = not piece.endswith(b"\n")
@@ -279,7 +279,7 @@ class FileOutput:
         return True
 
     def suspend(self) -> None:
-        """No effect: written bytes are in the file already."""
+        """Do nothing: written bytes are already in the file."""
 
     def close(self) -> None:
         with contextlib.suppress(OSError):

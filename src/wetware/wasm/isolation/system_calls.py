@@ -1,13 +1,12 @@
-"""A seccomp filter for workers: the system calls of Linux that they may still make.
+"""The seccomp filter for workers: an allowlist of Linux system calls.
 
-Rules that hold here:
+Invariants:
 
-1. Calls that are not listed are refused with EPERM, which the engine takes as any other error.
-2. No memory becomes executable any more: an attacker in a worker has no code but the loaded one.
-3. No process can be made, and threads only by guests with directories: wasmtime does file operations in some.
-4. The calls that open and change files are there for such guests alone; which files, Landlock says
-   (`files.py`).
-5. No call gives memory that the limits of the system do not count.
+1. Unlisted calls fail with EPERM, which the engine handles like any other error.
+2. No more memory can become executable, so an attacker in a worker is limited to the loaded code.
+3. No process can be created. Only guests with directories can create threads, which wasmtime uses for files.
+4. Only such guests can open and modify files, and Landlock decides which (`files.py`).
+5. No permitted call allocates memory that the kernel's resource limits do not count.
 """
 
 from __future__ import annotations
@@ -20,11 +19,11 @@ from typing import Final
 
 __all__ = ["filter_program", "filters_calls", "restrict_calls"]
 
-# numbers on x86_64 and on aarch64, None where there is no such call; the most frequent ones come first
+# The numbers on x86_64 and aarch64, or None if the call does not exist. The most frequent come first.
 _ALWAYS: Final = {
     "sendto": (44, 206),
     "recvfrom": (45, 207),
-    "recvmsg": (47, 212),  # with which the node passes sockets on
+    "recvmsg": (47, 212),  # for receiving sockets from the node
     "futex": (202, 98),
     "clock_gettime": (228, 113),
     "poll": (7, None),
@@ -93,7 +92,7 @@ _FILES: Final = {
     "preadv": (295, 69),
     "pwritev": (296, 70),
     "preadv2": (327, 286),
-    "pwritev2": (328, 287),  # with which wasmtime appends
+    "pwritev2": (328, 287),  # wasmtime uses it to append
     "faccessat": (269, 48),
     "faccessat2": (439, 439),
 }
@@ -106,7 +105,7 @@ _FCNTL: Final = (72, 25)
 
 _MACHINES: Final = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
-# instructions of the filter's machine, and its answers
+# BPF instructions and seccomp return values.
 _LOAD, _EQUAL, _GREATER, _ANY_BIT, _RETURN = 0x20, 0x15, 0x25, 0x45, 0x06
 _ALLOW, _KILL, _ERROR = 0x7FFF0000, 0x80000000, 0x00050000
 _EPERM, _ENOSYS = 1, 38
@@ -123,15 +122,15 @@ _SECCOMP_FILTER_FLAG_TSYNC: Final = 1
 
 
 def filter_program(machine: str, pid: int, *, files: bool) -> bytes:
-    """The filter, for a machine and a process. Raises `KeyError` for a machine that is not known."""
+    """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _MACHINES[machine]
     allowed = [numbers[column] for numbers in (_ALWAYS | (_FILES if files else {})).values()]
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _ERROR | _EPERM)
-    # calls whose arguments are checked: their numbers, and the instructions that answer them
+    # The calls whose arguments are checked: their numbers, and the instructions that decide them.
     closer = [
         ((_MMAP, _MPROTECT), [(_LOAD, 0, 0, _ARGUMENTS[2]), (_ANY_BIT, 0, 1, _PROT_EXEC), refuse, allow]),
         ((_TGKILL,), [(_LOAD, 0, 0, _ARGUMENTS[0]), (_EQUAL, 0, 1, pid), allow, refuse]),
-        (  # without the commands that have signals sent
+        (  # except the commands that cause signals to be sent
             (_FCNTL,),
             [
                 (_LOAD, 0, 0, _ARGUMENTS[1]),
@@ -150,7 +149,7 @@ def filter_program(machine: str, pid: int, *, files: bool) -> bytes:
         (_EQUAL, 1, 0, audit),
         (_RETURN, 0, 0, _KILL),
         (_LOAD, 0, 0, _NUMBER),
-        (_EQUAL, 0, 1, _CLONE3[column]),  # whose flags cannot be looked at: the C library then takes `clone`
+        (_EQUAL, 0, 1, _CLONE3[column]),  # its flags cannot be inspected; libc falls back to `clone`
         (_RETURN, 0, 0, _ERROR | _ENOSYS),
     ]
     for calls, answer in closer:
@@ -162,14 +161,14 @@ def filter_program(machine: str, pid: int, *, files: bool) -> bytes:
 
 
 def filters_calls() -> bool:
-    """Whether there is a filter for this machine."""
+    """Return whether there is a filter for this architecture."""
     return platform.machine() in _MACHINES
 
 
 def restrict_calls(*, files: bool) -> bool:
-    """Allow this process, with all its threads, only the listed calls; False where the system cannot.
+    """Restrict all threads of this process to the listed calls. Return False if unsupported.
 
-    `files` says whether files may be opened and changed. The process must have given up new privileges.
+    `files` permits opening and modifying files. The process must have set `no_new_privs` first.
     """
     try:
         program = filter_program(platform.machine(), os.getpid(), files=files)

@@ -1,14 +1,14 @@
-"""The worker: it runs one guest, and waits where the guest waits.
+"""The worker's main loop, which runs one guest and blocks whenever the guest waits.
 
-A worker has the fibers, host functions and programs of a node (`fiber.py`), so that a guest finds the same
-there. Only the scheduler differs: there is one fiber, which shares its thread with no other. Killing and
-pausing are signals, and need nothing here.
+A worker uses the same fibers, host functions and programs as a node (`fiber.py`), so a guest sees no
+difference. Only the scheduler differs: the single fiber has the thread to itself. Killing and pausing use
+signals, and need no code here.
 
-Rules that hold here:
+Invariants:
 
 1. The thread blocks in one place, `_wait`, and only while the guest waits.
-2. Bytes that the guest writes on its channel are on their way before the host call returns.
-3. The last message tells the guest's end. A worker that has not sent it was killed, or has crashed.
+2. Bytes that the guest writes to its channel are sent before the host call returns.
+3. The final message reports the guest's exit. A worker that has not sent it was killed or has crashed.
 """
 
 from __future__ import annotations
@@ -48,13 +48,13 @@ if TYPE_CHECKING:
 
 __all__ = ["run"]
 
-_RECEIVED: Final = 64 * 1024
-_MOST_FILES: Final = 253
-"""The most descriptors that a message can carry; an interpreter with native modules has one for each."""
+_RECEIVE_BYTES: Final = 64 * 1024
+_MAX_DESCRIPTORS: Final = 253
+"""The maximum number of descriptors in a message. An interpreter needs one per native module."""
 
 
 class Alone:
-    """The scheduler of a single fiber; also its clock, its event loop, and the loop's thread."""
+    """The scheduler for a single fiber. It also stands in for the clock, the event loop and its thread."""
 
     def __init__(self, link: Link) -> None:
         self._link = link
@@ -75,13 +75,13 @@ class Alone:
         self._wake_at = deadline if self._wake_at is None else min(self._wake_at, deadline)
 
     def cover(self, _fiber: Fiber) -> None:
-        """No limit here: the node counts the guest's memory (`IsolatedGuest.held`)."""
+        """Apply no limit here: the node accounts for the guest's memory (`IsolatedGuest.held`)."""
 
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
         callback()
 
     def run_callbacks(self, fiber: Fiber) -> bool:
-        """Take messages and bytes that have come meanwhile; returns whether any had."""
+        """Handle the messages and bytes that have arrived. Return True if there were any."""
         came = self._turn()
         fiber.woken = fiber.woken or came
         return came
@@ -97,13 +97,13 @@ class Alone:
 
     # --- the worker's own ---
     def carry(self, connection: socket.socket, *, connected: bool = True) -> Channel:
-        """A channel for the guest, whose bytes are those of a socket."""
+        """Return a channel for the guest that is backed by a socket."""
         channel = Channel(connected=connected, loop=cast("asyncio.AbstractEventLoop", self))
         self._carriers.append(_ChannelSocket(connection, channel))
         return channel
 
     def open_network(self) -> NodeNetwork:
-        """The network that the guest's sockets reach."""
+        """Return the network for the guest's sockets."""
         self._network = self._link.network = NodeNetwork(self._link, self.carry)
         return self._network
 
@@ -113,7 +113,7 @@ class Alone:
             carrier.finish()
 
     def _turn(self) -> bool:
-        """Take messages, and move bytes, as far as that needs no waiting; returns whether anything came."""
+        """Handle messages and transfer bytes without blocking. Return True if anything arrived."""
         came = self._link.receive()
         for carrier in list(self._carriers):
             if carrier.turn():
@@ -126,7 +126,7 @@ class Alone:
         return came
 
     def run(self, fiber: Fiber) -> ExitReason:
-        """Run a fiber to its end; returns the exit reason."""
+        """Run a fiber to completion, and return its exit reason."""
         while True:
             try:
                 self._woken = False
@@ -140,12 +140,12 @@ class Alone:
                     if (held := fiber.held()) != self._held:
                         self._held = held
                         self._link.send(messages.HOLDS, U64.pack(held))
-                    if not self._woken:  # else the event came after the guest looked, and no other may come
+                    if not self._woken:  # otherwise the event has already arrived, and waiting could hang
                         self._wait()
                 elif outcome != ENDED:
                     self._turn()
                     continue
-            except LocalError as error:  # a granted directory is gone, say
+            except LocalError as error:  # for example, a granted directory is gone
                 outcome, fiber.reason = ENDED, Trapped(str(error))
             except Exception as error:  # noqa: BLE001 - a fault of ours ends this process, not the node
                 outcome, fiber.reason = ENDED, Trapped(f"internal error: {error!r}")
@@ -154,7 +154,7 @@ class Alone:
                 return fiber.close(fiber.reason)
 
     def _wait(self) -> None:
-        """Wait for messages, bytes, room for bytes, or the time at which the guest wants to be woken."""
+        """Block until there are messages, data or buffer space, or until the guest's timer is due."""
         link = self._link
         poller = select.poll()
         poller.register(link, select.POLLIN | (select.POLLOUT if link.congested else 0))
@@ -165,23 +165,23 @@ class Alone:
         if self._wake_at is not None:
             timeout = max(0.0, (self._wake_at - time.monotonic_ns()) / 1e6)
         self._wake_at = None
-        poller.poll(None if timeout is None else min(timeout, _LONGEST))
+        poller.poll(None if timeout is None else min(timeout, _MAX_WAIT_MS))
         self._turn()
         link.flush()
 
 
-_LONGEST: Final = 1e9
-"""The longest wait at once, in milliseconds: the operating system counts them in 32 bits."""
+_MAX_WAIT_MS: Final = 1e9
+"""The maximum poll timeout in milliseconds, which must fit in 32 bits."""
 
 
 class _ChannelSocket:
-    """Carries the bytes of one of the guest's channels to the node, and back. The socket does not block."""
+    """Relays one of the guest's channels to and from the node, over a non-blocking socket."""
 
     def __init__(self, connection: socket.socket, channel: Channel) -> None:
         self._socket = connection
         self._channel = channel
         self._rest = b""
-        self._over = False  # the guest writes no more
+        self._over = False  # the guest has stopped writing
         self._reads = True
         self._writes = True
         channel.receive(self._send, self._end)
@@ -191,7 +191,9 @@ class _ChannelSocket:
 
     @property
     def interest(self) -> int:
-        return (select.POLLIN if self._reads and self._roomy() else 0) | (select.POLLOUT if self._rest else 0)
+        return (select.POLLIN if self._reads and self._has_space() else 0) | (
+            select.POLLOUT if self._rest else 0
+        )
 
     @property
     def over(self) -> bool:
@@ -201,8 +203,8 @@ class _ChannelSocket:
     def close(self) -> None:
         self._socket.close()
 
-    def _roomy(self) -> bool:
-        return self._channel.unread < _RECEIVED
+    def _has_space(self) -> bool:
+        return self._channel.unread < _RECEIVE_BYTES
 
     def _send(self, content: bytes) -> None:
         self._rest += content
@@ -239,11 +241,11 @@ class _ChannelSocket:
             self._socket.shutdown(socket.SHUT_RDWR if self._channel.reader.closed else socket.SHUT_WR)
 
     def turn(self) -> bool:
-        """Send and receive bytes without waiting; returns whether any moved, or an end has come."""
+        """Send and receive without blocking. Return True if any bytes moved, or an EOF arrived."""
         came = self._flush()
-        while self._reads and self._roomy():
+        while self._reads and self._has_space():
             try:
-                content = self._socket.recv(_RECEIVED)
+                content = self._socket.recv(_RECEIVE_BYTES)
             except BlockingIOError:
                 break
             except OSError:
@@ -257,7 +259,7 @@ class _ChannelSocket:
         return came
 
     def finish(self) -> None:
-        """Send the bytes that wait, however long the node takes: the guest has ended."""
+        """Send the remaining bytes after the guest has ended, blocking as long as necessary."""
         while self._rest and self._writes:
             if not self._flush():
                 select.select([], [self._socket], [])
@@ -278,7 +280,7 @@ def _stream(link: Link, descriptor: int, stream: Stream, files: list[int]) -> An
 
 
 def _fiber(engines: Engines, alone: Alone, link: Link, task: Task, files: list[int]) -> Fiber:
-    """The fiber that a task describes. Raises `LocalError` where a granted directory is gone since."""
+    """Create the fiber that a task describes. Raises `LocalError` if a granted directory is gone."""
     native = [files.pop(0) for _ in range(task.recipe.files)]
     program = task.recipe.make(engines, Cid(task.cid), task.size, *(f"/proc/self/fd/{fd}" for fd in native))
     for descriptor in native:
@@ -322,14 +324,14 @@ def _take_at_rest(fiber: Fiber, link: Link, file: int) -> None:
 
 
 def run(engines: Engines, connection: socket.socket, task: Task, files: list[int]) -> None:
-    """Run a task's guest to its end, and tell the node of that end."""
+    """Run a task's guest to completion, and report its exit to the node."""
     link = Link(connection)
     alone = Alone(link)
     used = {"memory": 0, "output": 0}
     try:
         fiber = _fiber(engines, alone, link, task, files)
         link.rest = partial(_take_at_rest, fiber, link)
-        fiber.program.get_ready(fiber)  # behind the walls, no compiled code could become executable
+        fiber.program.get_ready(fiber)  # after confinement, new code cannot become executable
         confine(task, lambda: _watch(fiber, alone, link))
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))
@@ -349,7 +351,7 @@ def receive_task(connection: socket.socket) -> tuple[Task, list[int]]:
     received = messages.Messages(most=1 << 32)
     files: list[int] = []
     while True:
-        content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVED, _MOST_FILES)
+        content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVE_BYTES, _MAX_DESCRIPTORS)
         if not content:
             os._exit(0)
         files += descriptors

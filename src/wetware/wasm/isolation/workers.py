@@ -1,12 +1,12 @@
-"""The workers of one node: started ahead, one for each guest, and ended with the guest.
+"""A node's worker pool. Workers are forked in advance, and each runs one guest.
 
-Rules that hold here:
+Invariants:
 
-1. A worker runs one guest, and is killed after it: the next guest finds no trace of another.
-2. `AHEAD` workers wait for guests, from the first isolated spawn on.
-3. The fork server is started with the first spawn. If the server is lost, its workers are, too, and their
-   guests end; the next spawn starts another server.
-4. The memory and the processor time of guests are counted every `LOOK` seconds.
+1. A worker is killed after its guest ends, so no guest can find traces of another.
+2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready.
+3. The fork server starts with the first spawn. If it dies, so do its workers and their guests, and the next
+   spawn starts a new server.
+4. The memory and CPU time of guests are sampled every `SAMPLE_INTERVAL_SECONDS`.
 """
 
 from __future__ import annotations
@@ -45,19 +45,19 @@ _ENVIRONMENT: Final = (
     "PYTHONPYCACHEPREFIX",
     "WW_HINTS_FOR",
 )
-AHEAD: Final = 2
-LOOK: Final = 0.1
-PATIENCE: Final = 5.0
-"""Seconds that the fork server has to end its workers and itself."""
+SPARE_WORKERS: Final = 2
+SAMPLE_INTERVAL_SECONDS: Final = 0.1
+SHUTDOWN_TIMEOUT_SECONDS: Final = 5.0
+"""How long the fork server may take to kill its workers and exit."""
 
 
 class Workers:
-    """Runs guests in workers; the executor uses it like a `Scheduler`.
+    """Runs guests in workers. The executor uses it like a `Scheduler`.
 
     Args:
-        on_end: called for each guest that has ended, with its reason; never while one of these methods runs.
-        memory: the node's count of memory, to which the growth of guests is added.
-        interpreted: whether programs are interpreted.
+        on_end: Called with each ended guest and its exit reason, but never from within these methods.
+        memory: The node's memory account, to which the growth of guests is charged.
+        interpreted: Whether programs are interpreted.
     """
 
     def __init__(
@@ -86,7 +86,7 @@ class Workers:
         self._loop.call_soon(self._assign)
 
     def end(self, guest: IsolatedGuest, reason: ExitReason) -> None:
-        """End a guest; the first reason stands."""
+        """End a guest. The first reason wins."""
         guest.end(reason)
 
     def suspend(self, guest: IsolatedGuest) -> None:
@@ -96,27 +96,27 @@ class Workers:
         guest.resume()
 
     def activity(self, guest: IsolatedGuest) -> Activity:
-        """The activity of a live guest, for listings."""
+        """Return a live guest's activity, for process listings."""
         state = guest.state
         return state if state in ("running", "waiting") else "runnable"
 
     # --- workers ---
     def _assign(self) -> None:
-        """Give waiting guests a worker each, and have new workers made."""
+        """Assign a worker to each waiting guest, and request replacements."""
         while self._waiting and self._idle:
             guest = self._waiting.popleft()
             if guest.ending is None:
                 worker = self._idle.popleft()
                 self._running[worker.number] = guest
                 guest.begin(worker)
-        wanted = len(self._waiting) + AHEAD - len(self._idle) - self._asked
+        wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._asked
         if wanted > 0:
             self._fork(wanted)
         if self._running and self._looking is None:
-            self._looking = self._loop.call_later(LOOK, self._look)
+            self._looking = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
 
     def get_ready(self) -> None:
-        """Have workers made that wait for guests."""
+        """Fork spare workers ahead of any guest."""
         self._assign()
 
     def _fork(self, count: int) -> None:
@@ -134,7 +134,7 @@ class Workers:
             self._waiting.popleft().end(Trapped(why))
 
     def _received(self, number: int, pid: int, status: int, files: list[int]) -> None:
-        """The fork server tells of a new worker, or of the end of one."""
+        """Handle the fork server's report of a new worker, or of a worker's exit."""
         if status != LIVES:
             guest = self._running.get(number)
             if guest is not None:
@@ -163,8 +163,8 @@ class Workers:
         self._running.pop(guest.number, None)
         self._loop.call_soon(self._on_end, guest, reason)
 
-    # --- counting ---
-    def _look(self) -> None:
+    # --- accounting ---
+    def _sample_usage(self) -> None:
         self._looking = None
         for guest in list(self._running.values()):
             used = guest.cpu_ns
@@ -174,11 +174,13 @@ class Workers:
             if over is not None:
                 guest.end(over)
         if self._running:
-            # counting 1,000 guests takes some milliseconds
-            self._looking = self._loop.call_later(max(LOOK, len(self._running) / 2000), self._look)
+            # Sampling 1,000 guests takes a few milliseconds.
+            self._looking = self._loop.call_later(
+                max(SAMPLE_INTERVAL_SECONDS, len(self._running) / 2000), self._sample_usage
+            )
 
     async def close(self) -> None:
-        """End the idle workers and the fork server; every guest must have ended before."""
+        """Stop the idle workers and the fork server. Every guest must already have ended."""
         if self._looking is not None:
             self._looking.cancel()
         for worker in self._idle:
@@ -203,7 +205,7 @@ class _ForkServer:
         self._loop = asyncio.get_running_loop()
         self._socket, theirs = socket.socketpair()
         check_installation()
-        # no other variable: workers inherit them, and there may be secrets among them
+        # Pass no other variables: workers inherit them, and they may contain secrets.
         environment = {name: os.environ[name] for name in _ENVIRONMENT if name in os.environ}
         environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
         with theirs:
@@ -214,15 +216,15 @@ class _ForkServer:
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 env=environment,
-                # Ctrl-C is for this process, which then ends the guests; and where the system shares its time
-                # out by sessions, they leave this one its own, however many compute
+                # In a new session, Ctrl-C reaches only this process, which then ends the guests. And if the
+                # kernel shares CPU time by session, busy workers cannot starve the node.
                 start_new_session=True,
             )
         self._socket.setblocking(False)
         self._loop.add_reader(self._socket, self._readable)
 
     def ask(self, count: int, *, components: bool) -> None:
-        """Have so many workers made; for components, if one may come. Raises OSError."""
+        """Request `count` workers, prepared for components if `components` is set. Raises `OSError`."""
         self._socket.send(bytes([components]) * count)
 
     def _readable(self) -> None:
@@ -234,7 +236,7 @@ class _ForkServer:
             except OSError:
                 record = b""
             if len(record) < RECORD.size:
-                self._let_go()
+                self._disconnect()
                 self._process.kill()
                 self._process.wait()
                 self._lost()
@@ -242,22 +244,22 @@ class _ForkServer:
             number, pid, status = RECORD.unpack(record)
             self._received(number, pid, status, files)
 
-    def _let_go(self) -> None:
+    def _disconnect(self) -> None:
         self._loop.remove_reader(self._socket)
         self._socket.close()
 
     async def close(self) -> None:
-        """End the fork server, and wait for its end."""
-        self._let_go()
+        """Stop the fork server, and wait for it to exit."""
+        self._disconnect()
         ended = asyncio.Event()
         process = pidfd_open(self._process.pid)
         self._loop.add_reader(process, ended.set)
         try:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(PATIENCE):
+                async with asyncio.timeout(SHUTDOWN_TIMEOUT_SECONDS):
                     await ended.wait()
         finally:
             self._loop.remove_reader(process)
             os.close(process)
-            self._process.kill()  # and the system its workers with it
+            self._process.kill()  # the kernel then kills its workers
             self._process.wait()

@@ -1,11 +1,11 @@
-"""Reading the WebAssembly binary format piece by piece, from bytes that anyone may have made.
+"""A cursor for parsing untrusted WebAssembly binaries, and helpers for encoding them.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing outside the given range is ever read, and nothing is copied but names: a module of 200 MB costs
-   no second 200 MB.
-2. Malformed bytes raise one of the three errors below, never another one (test: `test_module_fuzz.py`).
-3. Every read moves forward, so that reading takes time in proportion to the bytes read.
+1. Nothing outside the given range is read, and only names are copied, so a 200 MB module needs no second 200
+   MB.
+2. Malformed bytes raise only the three errors below.
+3. Every read advances, so parsing takes linear time.
 
 Source: WebAssembly core specification 3.0, chapter 5.
 """
@@ -36,19 +36,19 @@ Buffer = bytes | memoryview
 
 
 class NotWasmError(LocalError):
-    """The bytes are neither a WebAssembly module nor its text."""
+    """The bytes are not a WebAssembly module in binary or text form."""
 
 
 class TruncatedModuleError(LocalError):
-    """The bytes begin like a module, but end before it does: an incomplete copy or download."""
+    """The module ends prematurely, as after an incomplete copy or download."""
 
 
 class MalformedModuleError(LocalError):
-    """The bytes begin like a module, but break the format's rules: damaged, or made by a broken tool."""
+    """The module violates the binary format: it is corrupt, or a broken tool produced it."""
 
 
 def view_of(source: bytes | bytearray | memoryview | mmap.mmap) -> Buffer:
-    """The same bytes in a form that is indexed by integers; no copy is made."""
+    """Return a view of the bytes that yields integers when indexed, without copying."""
     if isinstance(source, bytes):
         return source
     view = memoryview(source)
@@ -56,7 +56,7 @@ def view_of(source: bytes | bytearray | memoryview | mmap.mmap) -> Buffer:
 
 
 def leb(value: int) -> bytes:
-    """Write an unsigned number, 7 bits a byte, the lowest first."""
+    """Encode an unsigned LEB128 integer."""
     out = bytearray()
     while value > 0x7F:
         out.append(value & 0x7F | 0x80)
@@ -66,7 +66,7 @@ def leb(value: int) -> bytes:
 
 
 def signed_leb(value: int) -> bytes:
-    """Write a signed number, 7 bits a byte, the lowest first."""
+    """Encode a signed LEB128 integer."""
     out = bytearray()
     while not -64 <= value < 64:
         out.append(value & 0x7F | 0x80)
@@ -76,24 +76,24 @@ def signed_leb(value: int) -> bytes:
 
 
 def name_bytes(name: str) -> bytes:
-    """Write a name: its length, and its text."""
+    """Encode a name: its length and its UTF-8 bytes."""
     text = name.encode()
     return leb(len(text)) + text
 
 
 def export_entry(name: str, kind: int, index: int) -> bytes:
-    """Write an export of a core module."""
+    """Encode an export of a core module."""
     return name_bytes(name) + bytes([kind]) + leb(index)
 
 
 class Cursor:
-    """A place in a range of bytes.
+    """A position within a range of bytes.
 
     Attributes:
-        data: the whole module.
-        pos: the next byte to be read.
-        end: the first byte that is not part of the range.
-        what: the range's name in messages; the empty name is the module itself.
+        data: The whole module.
+        pos: The offset of the next byte to read.
+        end: The offset after the range.
+        what: The range's name in messages; empty for the module itself.
     """
 
     __slots__ = ("data", "end", "pos", "what")
@@ -105,7 +105,7 @@ class Cursor:
         self.what = what
 
     def short(self) -> LocalError:
-        """The error for a range that ends too early: the module itself, or a section of it."""
+        """Return the error for a module or section that ends too early."""
         if self.what:
             return MalformedModuleError(f"{self.what} ends inside an entry; build the program again")
         return TruncatedModuleError(
@@ -113,11 +113,11 @@ class Cursor:
         )
 
     def wrong(self, problem: str) -> MalformedModuleError:
-        """The error for a rule of the format that does not hold here."""
+        """Return the error for a format violation at this position."""
         return MalformedModuleError(f"{self.what or 'the module'} {problem}; build the program again")
 
     def byte(self) -> int:
-        """One byte."""
+        """Read one byte."""
         pos = self.pos
         if pos >= self.end:
             raise self.short()
@@ -125,7 +125,7 @@ class Cursor:
         return self.data[pos]
 
     def skip(self, size: int) -> int:
-        """Pass over so many bytes; returns where they begin."""
+        """Skip `size` bytes, and return their start offset."""
         start = self.pos
         if size > self.end - start:
             raise self.short()
@@ -133,7 +133,7 @@ class Cursor:
         return start
 
     def unsigned(self, bits: int = 32) -> int:
-        """An unsigned number of at most so many bits."""
+        """Read an unsigned LEB128 integer of at most `bits` bits."""
         pos, data = self.pos, self.data
         if pos < self.end and (first := data[pos]) < 0x80:
             self.pos = pos + 1
@@ -150,7 +150,7 @@ class Cursor:
         raise self.wrong(f"has a number of more than {bits} bits")
 
     def signed(self, bits: int = 33) -> int:
-        """A signed number of at most so many bits."""
+        """Read a signed LEB128 integer of at most `bits` bits."""
         value = shift = 0
         while shift < bits:
             byte = self.byte()
@@ -165,7 +165,7 @@ class Cursor:
         raise self.wrong(f"has a number of more than {bits} bits")
 
     def name(self, longest: int) -> str:
-        """A name in UTF-8, of at most so many bytes."""
+        """Read a UTF-8 name of at most `longest` bytes."""
         size = self.unsigned()
         if size > longest:
             raise self.wrong(f"has a name of {size} bytes where {longest} are allowed")

@@ -1,17 +1,13 @@
-"""The bytecode cache: programs by their CID, so that a second run needs no second transfer.
+"""The in-memory cache of program bytes by CID, which saves a second transfer for a second run.
 
-Rules that hold here:
+Invariants:
 
-1. The bytes stored under a CID are those that it names: the name is computed here, and a claimed one is
-   compared with it.
-2. The cache never holds more than `max_count` programs or `max_bytes` bytes. To make room it drops the
-   programs that were used longest ago.
-3. A running program is pinned, once for each process, and never dropped. Where the pinned programs leave no
-   room, `put` refuses with `LimitError` and changes nothing.
-4. Using is putting, getting, pinning and unpinning; asking (`has`, the counters) is not.
-5. Every method may be called from any thread; the hash is computed outside the lock. No method does I/O.
-
-Tests: `test_bytecode.py` (a second, naive model; threads).
+1. The bytes stored under a CID match it: the CID is computed here, and a claimed one is verified.
+2. The cache holds at most `max_count` programs and `max_bytes` bytes, and evicts the least recently used.
+3. A running program is pinned once per process, and is never evicted. If pinned programs leave no space,
+   `put` raises `LimitError` and changes nothing.
+4. Putting, getting, pinning and unpinning count as a use; `has` and the counters do not.
+5. All methods are thread-safe and do no I/O. Hashing happens outside the lock.
 """
 
 from __future__ import annotations
@@ -25,14 +21,14 @@ from wetware.wasm.loading.cid import Cid, CidMismatchError
 __all__ = ["DEFAULT_MAX_BYTES", "DEFAULT_MAX_COUNT", "BytecodeCache", "NotCachedError"]
 
 DEFAULT_MAX_COUNT = 4096
-"""Programs; the bookkeeping of one takes about 1 KB."""
+"""The default maximum number of programs. Each needs about 1 KB of bookkeeping."""
 
 DEFAULT_MAX_BYTES = 512 * 1024 * 1024
-"""Bytes of bytecode: room for five of the largest known programs (CPython with SciPy, 99 MB)."""
+"""The default maximum total size: five of the largest known programs (CPython with SciPy, 99 MB)."""
 
 
 class NotCachedError(LocalError):
-    """No program of this CID is in the cache: never put, or dropped meanwhile. Put it again."""
+    """The program is not in the cache: it was never added, or has been evicted."""
 
 
 class _Pinned:
@@ -44,28 +40,28 @@ class _Pinned:
 
 
 class BytecodeCache:
-    """Programs by CID, bounded, with the last used kept longest.
+    """A bounded LRU cache of programs by CID.
 
     Attributes:
-        max_count: the greatest number of programs held.
-        max_bytes: the greatest sum of their sizes.
+        max_count: The maximum number of programs.
+        max_bytes: Their maximum total size.
     """
 
     def __init__(self, *, max_count: int = DEFAULT_MAX_COUNT, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
         self.max_count = max_count
         self.max_bytes = max_bytes
         self._lock = threading.Lock()
-        self._idle: OrderedDict[Cid, bytes] = OrderedDict()  # the next to be dropped comes first
+        self._idle: OrderedDict[Cid, bytes] = OrderedDict()  # least recently used first
         self._pinned: dict[Cid, _Pinned] = {}
         self._bytes = 0
         self._pinned_bytes = 0
 
     def put(self, bytecode: bytes, *, claimed: Cid | None = None, pin: bool = False) -> Cid:
-        """Store a program and return its CID; with `pin`, pinned before anyone could drop it.
+        """Store a program and return its CID. With `pin`, also pin it atomically.
 
         Raises:
-            CidMismatchError: `claimed` was given and is not the CID of these bytes; nothing was stored.
-            LimitError: it cannot fit, even with everything dropped that is not pinned; nothing was dropped.
+            CidMismatchError: `claimed` is not the CID of these bytes. Nothing was stored.
+            LimitError: It would not fit even after evicting all unpinned programs. Nothing was evicted.
         """
         bytecode = bytes(bytecode)
         cid = Cid.of(bytecode)
@@ -73,7 +69,7 @@ class BytecodeCache:
             raise CidMismatchError(f"the bytes are not those of {claimed}, but of {cid}; fetch them again")
         with self._lock:
             if cid not in self._idle and cid not in self._pinned:
-                self._make_room(len(bytecode))
+                self._evict_for(len(bytecode))
                 self._idle[cid] = bytecode
                 self._bytes += len(bytecode)
             if pin:
@@ -83,7 +79,7 @@ class BytecodeCache:
         return cid
 
     def get(self, cid: Cid) -> bytes | None:
-        """The program's bytes, or None where it is not here. Counts as a use."""
+        """Return the program's bytes, or None if it is not cached. Counts as a use."""
         with self._lock:
             if pinned := self._pinned.get(cid):
                 return pinned.bytecode
@@ -93,17 +89,17 @@ class BytecodeCache:
             return bytecode
 
     def has(self, cid: Cid) -> bool:
-        """Whether the program is here: no use of it, and no promise about the next moment (`pin` is both)."""
+        """Return whether the program is cached right now. Unlike `pin`, this does not prevent eviction."""
         with self._lock:
             return cid in self._pinned or cid in self._idle
 
     def pin(self, cid: Cid) -> bytes:
-        """Hold the program until it was unpinned as often; returns its bytes, or raises `NotCachedError`."""
+        """Prevent eviction until a matching `unpin`, and return the bytes. Raises `NotCachedError`."""
         with self._lock:
             return self._pin(cid)
 
     def unpin(self, cid: Cid) -> None:
-        """Take one pin back; `NotCachedError` where none is left: a call too many."""
+        """Release one pin. Raises `NotCachedError` if the program is not pinned."""
         with self._lock:
             pinned = self._pinned.get(cid)
             if pinned is None:
@@ -137,7 +133,7 @@ class BytecodeCache:
         self._pinned_bytes += len(bytecode)
         return bytecode
 
-    def _make_room(self, size: int) -> None:
+    def _evict_for(self, size: int) -> None:
         needed = self._pinned_bytes + size
         if needed > self.max_bytes:
             raise LimitError(

@@ -1,16 +1,15 @@
-"""The name of a program's bytes: a CIDv1 over BLAKE3-512, as Wetware writes it.
+"""The content identifier of a program: a CIDv1 over BLAKE3-512, compatible with Wetware's Go implementation.
 
-Rules that hold here:
+Invariants:
 
-1. One content has one name. The binary form is `01 e40f 1e 40` followed by the digest: CID version 1, codec
-   2020 (0x7e4), multihash 0x1e (BLAKE3), 64 bytes of digest. Nothing else is accepted, however it is
-   written.
-2. The text is base58btc with the multibase prefix `z`; base32 with the prefix `b` is read too, and written
-   on request.
-3. Reading a text takes bounded time: its length is checked first.
+1. Each content has exactly one CID. The binary form is `01 e40f 1e 40` followed by the digest: CID version 1,
+   codec 2020 (0x7e4), multihash 0x1e (BLAKE3), and 64 bytes of digest. Nothing else is accepted.
+2. The text form is base58btc with the multibase prefix `z`. Base32 with the prefix `b` is also accepted, and
+   produced on request.
+3. Parsing takes bounded time, because the length is checked first.
 
-Sources: the CID, multibase and multihash specifications (github.com/multiformats); the constants are those
-of the Go implementation of Wetware.
+Sources: the CID, multibase and multihash specifications (github.com/multiformats); the constants are those of
+the Go implementation of Wetware.
 """
 
 from __future__ import annotations
@@ -31,22 +30,22 @@ DIGEST_SIZE = 64
 
 _PREFIX = bytes((0x01, 0xE4, 0x0F, MULTIHASH_BLAKE3, DIGEST_SIZE))
 _BINARY_SIZE = len(_PREFIX) + DIGEST_SIZE
-_LONGEST_TEXT = 128  # base32 of 69 bytes takes 112 characters, base58 95
+_MAX_TEXT_LENGTH = 128  # base32 of 69 bytes takes 112 characters, base58 95
 
 
 class InvalidCidError(LocalError):
-    """The text or the bytes are not the name of a program."""
+    """The text or bytes are not a valid program CID."""
 
 
 class CidMismatchError(LocalError):
-    """The bytes are not those that the name stands for: they were damaged or exchanged on the way."""
+    """The bytes do not match their CID: they were corrupted or substituted in transit."""
 
 
 class Cid:
-    """The name of some bytes: immutable, hashable, equal where the bytes are equal.
+    """A content identifier. It is immutable, hashable, and compares by value.
 
     Attributes:
-        binary: the 69 bytes that go over the wire.
+        binary: The 69-byte wire form.
     """
 
     __slots__ = ("_text", "binary")
@@ -54,7 +53,7 @@ class Cid:
     binary: bytes
 
     def __init__(self, binary: bytes) -> None:
-        """Check and wrap the binary form; `InvalidCidError` where it is not one (test: `test_cid.py`)."""
+        """Validate and wrap the binary form. Raises `InvalidCidError`."""
         binary = bytes(binary)
         if len(binary) != _BINARY_SIZE or not binary.startswith(_PREFIX):
             raise InvalidCidError(_what_is_wrong(binary))
@@ -63,13 +62,13 @@ class Cid:
 
     @classmethod
     def of(cls, content: bytes | memoryview) -> Cid:
-        """The name of these bytes: about half a second for each GB."""
+        """Compute the CID of some bytes. This takes about half a second per GB."""
         return cls(_PREFIX + blake3(content).digest(length=DIGEST_SIZE))
 
     @classmethod
     def parse(cls, text: str) -> Cid:
-        """Read the text form, base58btc (`z…`) or base32 (`b…`); `InvalidCidError` for anything else."""
-        if len(text) > _LONGEST_TEXT:
+        """Parse the text form, base58btc (`z…`) or base32 (`b…`). Raises `InvalidCidError`."""
+        if len(text) > _MAX_TEXT_LENGTH:
             raise InvalidCidError(f"a CID of {len(text)} characters is too long; a program's has about 95")
         match text[:1]:
             case "z":
@@ -83,16 +82,16 @@ class Cid:
 
     @property
     def digest(self) -> bytes:
-        """The 64 bytes of BLAKE3."""
+        """The 64-byte BLAKE3 digest."""
         return self.binary[len(_PREFIX) :]
 
     @property
     def base32(self) -> str:
-        """The text in base32, as case-insensitive places need it."""
+        """The base32 text form, for case-insensitive contexts."""
         return "b" + base64.b32encode(self.binary).decode().rstrip("=").lower()
 
     def verify(self, content: bytes | memoryview) -> None:
-        """Do nothing where these bytes are the named ones; else `CidMismatchError`."""
+        """Raise `CidMismatchError` unless `content` has this CID."""
         actual = Cid.of(content)
         if actual != self:
             raise CidMismatchError(f"the bytes are not those of {self}, but of {actual}; fetch them again")
@@ -135,7 +134,7 @@ def _from_base32(digits: str) -> bytes:
 
 
 def _what_is_wrong(binary: bytes) -> str:
-    """Name the first difference from the one accepted form."""
+    """Describe the first deviation from the accepted binary form."""
     if binary[:2] == b"\x12\x20":
         return "this is a CID of version 0; programs have version 1"
     if binary[:1] != b"\x01":

@@ -1,14 +1,14 @@
-"""The program that compiles modules, one after another; `compiling.py` starts it and talks with it.
+"""The child process that compiles modules, one at a time. `compiling.py` starts and controls it.
 
-Compiling a module can take minutes and gigabytes and cannot be interrupted, so it is done where it can be
-killed.
+Compilation can take minutes and gigabytes and cannot be interrupted, so it runs where it can be killed.
 
-Input: requests on standard input, each a header (`REQUEST`: the bytecode's size, the most bytes of address
-space and seconds of CPU, 0 for no limit, and two lengths), the compiler (a function's dotted name,
-`package.module:function`, bytes to bytes), the output (the path of an existing file, which gets the result)
-and the bytecode. When standard input ends, the parent is gone, and this program ends, whatever it does.
-Output: for each request a header (`REPLY`: a code, a length) and a message on standard output. The code is
-`COMPILED`, or `REFUSED` with the compiler's message; after any other code there is no further request.
+Each request on standard input is a header (`REQUEST`: the bytecode's size, the limits on address space and
+CPU seconds with 0 for none, and two lengths), the compiler (`package.module:function`, from bytes to bytes),
+the path of an existing output file, and the bytecode. EOF means that the parent is gone, and this process
+then exits immediately.
+
+Each reply on standard output is a header (`REPLY`: a code and a length) and a message. The code is
+`COMPILED`, or `REFUSED` with the compiler's message. After any other code, no further request is handled.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "COMPILED",
-    "MOST_MESSAGE",
+    "MAX_MESSAGE_BYTES",
     "NO_COMPILER",
     "OUT_OF_MEMORY",
     "REFUSED",
@@ -41,11 +41,11 @@ __all__ = [
 
 REQUEST = struct.Struct("<QQQII")
 REPLY = struct.Struct("<BI")
-MOST_MESSAGE = 64 * 1024
-"""Bytes of a message."""
+MAX_MESSAGE_BYTES = 64 * 1024
+"""The maximum size of a reply's message."""
 
 YIELD = "yield"
-"""The argument for a low priority, with which all else on the machine comes first."""
+"""The argument that selects the lowest scheduling priority."""
 
 COMPILED = 0
 REFUSED = 1
@@ -57,7 +57,7 @@ _Request = tuple[int, int, str, str, bytes]
 
 
 def main() -> None:
-    """Carry out requests until the parent is gone."""
+    """Handle requests until the parent is gone."""
     replies = os.dup(1)
     os.dup2(2, 1)  # a compiler's own output must not be read as a reply
     if YIELD in sys.argv:
@@ -66,12 +66,12 @@ def main() -> None:
     requests: SimpleQueue[_Request] = SimpleQueue()
     threading.Thread(target=_receive, args=(requests,), daemon=True).start()
     while True:
-        code, message = _carry_out(*requests.get())
-        text = message.encode(errors="replace")[:MOST_MESSAGE]
+        code, message = _handle_request(*requests.get())
+        text = message.encode(errors="replace")[:MAX_MESSAGE_BYTES]
         os.write(replies, REPLY.pack(code, len(text)) + text)
 
 
-def _carry_out(
+def _handle_request(
     address_bytes: int, cpu_seconds: int, compiler: str, output: str, bytecode: bytes
 ) -> tuple[int, str]:
     _limit(address_bytes, cpu_seconds)
@@ -100,7 +100,7 @@ def _limit(address_bytes: int, cpu_seconds: int) -> None:
         _, hard = resource.getrlimit(what)
         if not wanted or (hard != resource.RLIM_INFINITY and wanted > hard):
             wanted = hard  # noqa: PLW2901 - the system's own limit stands
-        resource.setrlimit(what, (wanted, hard))  # the soft one: its signal says which limit it was
+        resource.setrlimit(what, (wanted, hard))  # the soft limit, whose signal identifies the cause
 
 
 def _receive(requests: SimpleQueue[_Request]) -> None:

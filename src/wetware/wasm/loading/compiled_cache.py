@@ -1,31 +1,25 @@
-"""The cache of compiled programs on disk: native code, by a hash over its sources.
+"""The disk cache of native code, keyed by a hash of everything that it was compiled from.
 
-Rules that hold here:
+Invariants:
 
-1. An entry's name is a hash over everything that went into it (`entry_key`). A program, an engine or a
-   machine that differs in anything finds another entry, or none.
-2. Entries are native code. An entry is used only if a keyed BLAKE3 over all of it agrees, whose key is a
-   secret of this user in this directory; the directory is checked at the start (`private_directory.py`).
-   Files have mode 0600. Nothing but this class writes there: code that grants directories to programs asks
-   `overlaps` first.
-3. An entry is written beside its place and renamed, and removed by unlinking, never truncated: it may be
-   mapped by a running process. Any number of processes may share the directory; of two that write the same
-   entry the last one wins.
-4. A damaged entry is removed, with a warning in the log, and counts as missing. The cache is never a reason
-   to fail: a program that cannot be stored is compiled again next time.
-5. The sum of all entries stays within a limit; the entries used longest ago go first. Listing the directory
-   takes time in proportion to its entries, so that a write does it only after a sixteenth of the limit was
-   written since the last time, or where the limit would be passed. Processes that write at the same time
-   may pass the limit by that much each.
+1. An entry's name hashes all its inputs (`entry_key`), so a different program, engine or machine never finds
+   it.
+2. Entries are native code, so one is used only if its keyed BLAKE3 MAC matches. The key is a per-user secret
+   in this directory, which is checked at startup (`private_directory.py`). Files have mode 0600. Only this
+   class writes there: code that grants directories to programs checks `overlaps` first.
+3. Entries are written by rename and removed by unlink, never truncated, because a running process may have
+   them mapped. Any number of processes may share the directory; the last writer of an entry wins.
+4. A corrupt entry is removed with a warning, and counts as a miss. The cache never causes a failure: a
+   program that cannot be stored is compiled again next time.
+5. The total size is bounded, and the least recently used entries are evicted. Listing the directory takes
+   linear time, so a write does it only after a sixteenth of the limit has been written, or if the limit would
+   be exceeded. Concurrent writers may each exceed the limit by that much.
+6. If a cleaner removes the directory or its secret while a node runs, the next write recreates them.
 
-6. Whatever a cleaner takes while a node runs, the directory and its secret included, comes back with the next
-   entry that is written.
+Verification reads the whole entry on each load: a measured 11 ms for 48 MB, and 0.05 ms for a small C
+program. That is too little to justify trusting a record of earlier checks.
 
-The check reads all of an entry at each start: 11 ms for 48 MB, 0.05 ms for a small C program (measured). That
-is too little to trust a record of earlier checks instead.
-
-The hash stands behind the code, since the engine maps the file from its beginning and takes no notice of
-what follows.
+The MAC follows the code, because the engine maps the file from its start and ignores trailing bytes.
 """
 
 from __future__ import annotations
@@ -57,7 +51,7 @@ if TYPE_CHECKING:
 
 __all__ = ["DEFAULT_MAX_BYTES", "CompiledCache", "entry_key"]
 
-_MANY = 256
+_LARGE_CACHE_ENTRIES = 256
 
 DEFAULT_MAX_BYTES = 2 * 1024 * 1024 * 1024
 
@@ -69,17 +63,17 @@ _MAC_SIZE = 32
 _TRAILER_SIZE = len(_MAGIC) + _MAC_SIZE
 _KEY = re.compile(r"[0-9a-f]{64}")
 _SCRATCH_PREFIX = ".new-"
-_SCRATCH_SECONDS = 3600  # a file being written is given up by its writer long before
+_SCRATCH_SECONDS = 3600  # no live writer keeps a scratch file this long
 
 
 def entry_key(digest: bytes, *, engine: str, configuration: str, target: str) -> str:
-    """The name of an entry.
+    """Return the name of a cache entry.
 
     Args:
-        digest: of the bytecode, as `Cid.digest`.
-        engine: the engine's name and exact version.
-        configuration: all settings of the compiler, and how the bytecode was rewritten before.
-        target: the machine: architecture, system and the features of its CPU.
+        digest: The bytecode's `Cid.digest`.
+        engine: The engine's name and exact version.
+        configuration: All compiler settings, and the rewrites applied to the bytecode.
+        target: The architecture, operating system and CPU features.
     """
     hasher = blake3()
     for part in (digest, engine.encode(), configuration.encode(), target.encode()):
@@ -88,29 +82,29 @@ def entry_key(digest: bytes, *, engine: str, configuration: str, target: str) ->
 
 
 class CompiledCache:
-    """Compiled programs in one directory.
+    """A directory of compiled programs.
 
     Attributes:
-        directory: the directory of the entries, as a real path.
-        max_bytes: the greatest sum of their sizes.
+        directory: The directory, as a real path.
+        max_bytes: The maximum total size of the entries.
     """
 
     def __init__(self, directory: Path | None = None, *, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
-        """Open or make the cache; by default `compiled` in `cache_root()`.
+        """Open or create the cache, by default `compiled` in `cache_root()`.
 
         Raises:
-            UnsafeDirectoryError: somebody else could write in the directory, or it cannot be used.
+            UnsafeDirectoryError: Another user could write to the directory, or it is unusable.
         """
         self.directory = private_directory(directory or cache_root() / "compiled")
         self.max_bytes = max_bytes
         self._secret = secret_in(self.directory)
-        self._listed: int | None = None  # bytes that were there when the directory was last listed
+        self._listed: int | None = None  # the total size at the last listing
         self._added = 0  # bytes written since then
 
     def find(self, key: str) -> Path | None:
-        """A checked entry, for the engine to map; None where there is none. Counts as a use.
+        """Return the path of a verified entry, or None. Counts as a use.
 
-        Another process may remove the entry at any moment after; `load` deals with that.
+        Another process may remove the entry at any time afterwards; `load` handles that.
         """
         path = self._path(key)
         try:
@@ -119,7 +113,7 @@ class CompiledCache:
                 problem = self._check(key, path)
         except FileNotFoundError:
             return None
-        except (OSError, ValueError) as error:  # ValueError: the file became shorter
+        except (OSError, ValueError) as error:  # ValueError: the file shrank
             problem = f"it cannot be read ({error})"
         if problem:
             self._discard(path, problem)
@@ -129,7 +123,7 @@ class CompiledCache:
         return path
 
     def load(self, key: str, deserialize: Callable[[Path], _T]) -> _T | None:
-        """An entry, loaded by `deserialize`; None where there is no entry, or the engine refuses it."""
+        """Load an entry with `deserialize`. Return None if it is missing, or the engine rejects it."""
         path = self.find(key)
         if path is None:
             return None
@@ -141,10 +135,10 @@ class CompiledCache:
             return None
 
     def store(self, key: str, compiled: bytes | Path) -> Path | None:
-        """Keep a compiled program, or a copy of its file.
+        """Store a compiled program, given as bytes or as a file to copy.
 
         Returns:
-            The entry's path, or None where the program cannot be kept (the log says why).
+            The entry's path, or None if it cannot be stored (the log says why).
         """
         with contextlib.ExitStack() as cleanup:
             try:
@@ -163,9 +157,9 @@ class CompiledCache:
             return self.adopt(key, scratch)
 
     def _restore(self) -> bool:
-        """Restore a removed directory and its secret.
+        """Recreate a removed directory and its secret.
 
-        True where another process has written a new secret first, which is used from now on.
+        Returns True if another process wrote a new secret first, which is used from now on.
         """
         before = self._secret
         with contextlib.suppress(LocalError):
@@ -178,7 +172,7 @@ class CompiledCache:
         return self._secret != before
 
     def scratch(self) -> Path:
-        """A new empty file of ours in the directory, to be filled and then given to `adopt`, or unlinked."""
+        """Create an empty file in the directory, to be filled and passed to `adopt`, or unlinked."""
         import tempfile
 
         descriptor, name = tempfile.mkstemp(dir=self.directory, prefix=_SCRATCH_PREFIX)
@@ -186,9 +180,9 @@ class CompiledCache:
         return Path(name)
 
     def adopt(self, key: str, scratch: Path) -> Path | None:
-        """As `store`, for a file from `scratch` that holds the compiled program.
+        """Like `store`, but turn a file from `scratch` into the entry.
 
-        The file becomes the entry. Where it cannot be kept (None), the file stays usable, and the caller's.
+        If this returns None, the file remains usable and still belongs to the caller.
         """
         path = self._path(key)
         try:
@@ -208,12 +202,12 @@ class CompiledCache:
         return path
 
     def overlaps(self, path: Path | str) -> bool:
-        """Whether granting this directory would let a program reach the cache, from above or from inside."""
+        """Return whether granting this directory would give a program access to any part of the cache."""
         return overlap(Path(path), self.directory)
 
     @property
     def total_bytes(self) -> int:
-        """The sum of the sizes of all entries now."""
+        """The current total size of all entries."""
         return sum(size for _, size, _ in self._entries())
 
     def _path(self, key: str) -> Path:
@@ -222,8 +216,8 @@ class CompiledCache:
         return self.directory / f"{key}.cwasm"
 
     def _check(self, key: str, path: Path) -> str:
-        """The fault of an entry, in words; empty where the entry may be used."""
-        # without O_NONBLOCK, a FIFO in the place of an entry would hold this thread for ever
+        """Return what is wrong with an entry, or "" if it may be used."""
+        # Without O_NONBLOCK, a FIFO in place of an entry would block this thread forever.
         descriptor = os.open(path, os.O_RDONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0))
         with os.fdopen(descriptor, "rb") as file:
             found = os.fstat(descriptor)
@@ -242,7 +236,7 @@ class CompiledCache:
         return ""
 
     def _mac(self, key: str, descriptor: int, size: int) -> bytes:
-        """The keyed hash over an entry's name and the first `size` bytes of its file."""
+        """Return the MAC over an entry's name and the first `size` bytes of its file."""
         hasher = blake3(key.encode(), key=self._secret)
         if size:
             with mmap.mmap(descriptor, size, access=mmap.ACCESS_READ) as mapped, memoryview(mapped) as view:
@@ -254,7 +248,7 @@ class CompiledCache:
         _remove(path)
 
     def _entries(self) -> list[tuple[float, int, Path]]:
-        """Time of last use, size and path of every entry."""
+        """Return the last use time, size and path of every entry."""
         entries = []
         for path in self.directory.glob("*.cwasm"):
             with contextlib.suppress(OSError):  # another process was faster
@@ -263,7 +257,7 @@ class CompiledCache:
         return entries
 
     def _prune(self, wanted: int) -> None:
-        """Make room for an entry, and remove the scratch files of writers that have died."""
+        """Evict entries to make space for a new one, and remove the scratch files of dead writers."""
         self._added += wanted
         if (
             self._listed is not None
@@ -273,8 +267,8 @@ class CompiledCache:
             return
         entries = sorted(self._entries())
         total = sum(size for _, size, _ in entries) + wanted
-        # where there are many entries, room is made for the next ones, too, which then need no listing
-        spare = self.max_bytes // 64 if len(entries) > _MANY and total > self.max_bytes else 0
+        # In a large cache, free extra space, so that the next writes need no listing.
+        spare = self.max_bytes // 64 if len(entries) > _LARGE_CACHE_ENTRIES and total > self.max_bytes else 0
         for _, size, path in entries:
             if total <= self.max_bytes - spare:
                 break

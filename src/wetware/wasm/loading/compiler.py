@@ -1,19 +1,16 @@
-"""The compiler: from a checked module to native code.
+"""Compiles validated modules to native code: from the cache, in a thread if tiny, or in a child process.
 
-The code comes from the cache if it is there, from a thread for tiny modules, from a child process for others.
+Invariants:
 
-Rules that hold here:
-
-1. The key of cached code is all that it was made from: the program's own bytes, their preparation, the
-   engine's configuration and this machine. Cached code is mapped; nothing of the program is prepared or
-   compiled again.
-2. Compiling never blocks the event loop, and never takes this process's time or memory without bound: it
-   can neither be stopped nor limited here, and the module decides how long it takes. 4 KB of nested loops
-   over many variables take 3 s, 8 KB take minutes (`test_compile_bombs.py`). So only a module with at most
-   `HERE_CODE` bytes of code, which took 0.1 s in the worst case found, is compiled in a thread; any other in
-   a child process with limits and a deadline.
-3. Without a usable cache directory everything works, and is compiled each time.
-4. A cancelled call returns once its thread has let go of the engine, which may be closed next.
+1. The cache key covers all inputs: the program's bytes, their preparation, the engine's configuration and
+   this machine. Cached code is mapped without preparing or compiling anything again.
+2. Compilation never blocks the event loop or uses unbounded resources in this process, where it could not be
+   stopped or limited. The module controls how long it takes: 4 KB of nested loops over many variables take 3
+   s, and 8 KB take minutes (`test_compile_bombs.py`). So only modules with at most `MAX_INLINE_CODE_BYTES` of
+   code, 0.1 s in the worst known case, are compiled in a thread. Others go to a child process with limits and
+   a deadline.
+3. Without a usable cache directory everything still works, but is compiled every time.
+4. A cancelled call returns only once its thread has stopped using the engine, which may be closed next.
 """
 
 from __future__ import annotations
@@ -41,18 +38,18 @@ if TYPE_CHECKING:
 
 __all__ = ["Compiler", "open_cache"]
 
-HERE_CODE: Final = 2 * 1024
-"""Bytes of code up to which a core module is compiled in this process."""
-HERE_BYTES: Final = 64 * 1024
-"""Bytes that such a module may have besides: data above all, which costs next to nothing."""
-HOP_BYTES: Final = 4 * 1024 * 1024
-"""The size of programs from which on cached code is checked in a thread; before, a hop takes longer."""
+MAX_INLINE_CODE_BYTES: Final = 2 * 1024
+"""The maximum code size of a core module that is compiled in this process."""
+MAX_INLINE_MODULE_BYTES: Final = 64 * 1024
+"""The maximum size of the rest of such a module: mostly data, which costs almost nothing to compile."""
+THREADED_CHECK_BYTES: Final = 4 * 1024 * 1024
+"""The program size from which cached code is verified in a thread. Below it, the thread switch costs more."""
 
-INTERPRETER: Final = 3600.0
-"""Seconds that compiling the interpreter of Python may take: it needs ten, on a busy machine hundreds."""
+INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
+"""The timeout for compiling the Python interpreter, which takes 10 s, or minutes on a busy machine."""
 
 from_elsewhere: ContextVar[bool] = ContextVar("from_elsewhere", default=False)
-"""Whether the program that is compiled now was sent by a guest or a peer, and is allowed less."""
+"""Whether the program being compiled came from a guest or a peer, and so gets lower limits."""
 
 _Code = TypeVar("_Code", Module, Component, IO[bytes])
 _T = TypeVar("_T")
@@ -61,7 +58,7 @@ _log = logging.getLogger(__name__)
 
 
 def open_cache(directory: Path | None) -> CompiledCache | None:
-    """The cache in a directory (by default the user's), or None where it cannot be used; the log says why."""
+    """Open a cache directory, by default the user's. If it is unusable, log why and return None."""
     try:
         return CompiledCache(directory)
     except UnsafeDirectoryError as error:
@@ -70,15 +67,15 @@ def open_cache(directory: Path | None) -> CompiledCache | None:
 
 
 class Compiler:
-    """Compiles programs for one engine; closed before the engine is.
+    """Compiles programs for one engine. Must be closed before the engine.
 
     Args:
-        engine: the engine.
-        cache: the cache for compiled programs; None to keep none.
-        seconds: the longest that compiling a program from elsewhere may take; by default as `FOREIGN` says.
-        memory_bytes: the most memory that compiling such a program may take; likewise.
-        own_seconds: the longest that compiling any other program may take; by default as `OWN` says.
-        unhurried: whether no program waits for what is compiled.
+        engine: The engine.
+        cache: The cache for compiled programs; None for no cache.
+        seconds: The timeout for programs from guests and peers; by default that of `FOREIGN`.
+        memory_bytes: The memory limit for compiling such programs; by default that of `FOREIGN`.
+        own_seconds: The timeout for all other programs; by default that of `OWN`.
+        unhurried: Whether this is background work that no program waits for.
     """
 
     def __init__(
@@ -99,9 +96,9 @@ class Compiler:
         self._processes: CompileProcesses | None = None
 
     def of(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
-        """A compiler for interpreters of Python, which no deadline that is meant for programs stops."""
+        """Return a compiler for Python interpreters, which is exempt from the timeout for programs."""
         seconds, memory_bytes = self._foreign
-        longest = max(INTERPRETER, seconds or 0.0, self._own_seconds or 0.0)
+        longest = max(INTERPRETER_TIMEOUT_SECONDS, seconds or 0.0, self._own_seconds or 0.0)
         return Compiler(
             engine,
             self.cache,
@@ -112,11 +109,11 @@ class Compiler:
         )
 
     async def compile(self, cid: Cid, source: bytes, info: ModuleInfo) -> Module:
-        """Native code of a module that was read already.
+        """Return the native code of a module that has already been parsed.
 
         Raises:
-            InvalidModuleError: the engine refuses it.
-            CompileLimitError: compiling it takes more than a child process may.
+            InvalidModuleError: The engine rejects it.
+            CompileLimitError: Compilation exceeded the child process's limits.
         """
 
         def here() -> Module:
@@ -124,60 +121,60 @@ class Compiler:
 
         code = info.section(10)
         size = 0 if code is None else code.end - code.start
-        tiny = size <= HERE_CODE and len(source) - size <= HERE_BYTES
+        tiny = size <= MAX_INLINE_CODE_BYTES and len(source) - size <= MAX_INLINE_MODULE_BYTES
         return await self._native(
             cid, source, self._engine.load, here if tiny else None, core=True, code_bytes=size
         )
 
     async def kept_component(self, cid: Cid) -> Component | None:
-        """A component's native code, if it is in the cache."""
+        """Return a component's native code if it is cached."""
         if self.cache is None:
             return None
         return await _in_thread(self.cache.load, self._key(cid), self._engine.load_component)
 
     async def kept_module(self, cid: Cid) -> Module | None:
-        """A core module's native code, if it is in the cache."""
+        """Return a core module's native code if it is cached."""
         if self.cache is None:
             return None
         return await _in_thread(self.cache.load, self._key(cid, core=True), self._engine.load)
 
     async def load_module(self, path: Path) -> Module | None:
-        """As `load_component`, for a core module."""
+        """Like `load_component`, for a core module."""
         try:
             return await _in_thread(self._engine.load, path)
         except (InvalidModuleError, OSError):
             return None
 
     async def load_component(self, path: Path) -> Component | None:
-        """A component's native code from a file that is trusted; None where the engine does not take it."""
+        """Load a component's native code from a trusted file. Return None if the engine rejects it."""
         try:
             return await _in_thread(self._engine.load_component, path)
         except (InvalidModuleError, OSError):
             return None
 
     async def compile_component(self, cid: Cid, source: bytes) -> Component:
-        """As `compile`, for a component."""
+        """Like `compile`, for a component."""
         return await self._native(cid, source, self._engine.load_component, None)
 
     async def compile_for_workers(self, cid: Cid, source: bytes) -> IO[bytes]:
-        """Native code for the engine of workers, as an open file: for a core module that `compile` takes."""
+        """Compile a core module that `compile` accepts for the worker engine, and return the open file."""
         return await self._native(cid, source, _opened, None, core=True, worker=True)
 
     async def kept_for_workers(self, cid: Cid, *, core: bool = False) -> IO[bytes] | None:
-        """Native code for the engine of workers, if it is in the cache, as an open file.
+        """Open the cached native code for the worker engine, or return None.
 
-        `core` says whether it is of a core module, not of a component.
+        `core` is True for a core module, and False for a component.
         """
         if self.cache is None:
             return None
         return await _in_thread(self.cache.load, self._key(cid, core=core, worker=True), _opened)
 
     async def keep_for_workers(self, cid: Cid, source: bytes, *, core: bool = False) -> None:
-        """Compile for workers and keep the code, while the processors have nothing else to do."""
+        """Compile for workers at idle priority, and cache the code."""
         (await self._native(cid, source, _opened, None, core=core, worker=True, unhurried=True)).close()
 
     async def kept_native(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
-        """The native code of a component or core module that an engine of the node runs, as an open file."""
+        """Return an open file with the native code that one of the node's engines is running."""
         if self.cache is not None:
             key = self._key(cid, core=isinstance(code, Module), engine=engine)
             kept: IO[bytes] | None = await _in_thread(self.cache.load, key, _opened)
@@ -191,14 +188,14 @@ class Compiler:
         return file
 
     async def close(self) -> None:
-        """End the child processes; every compilation has ended or was cancelled before."""
+        """Stop the child processes. Every compilation must already have finished or been cancelled."""
         if self._processes is not None:
             await self._processes.close()
             self._processes = None
 
     @property
     def progress(self) -> float | None:
-        """The part of the current compilation that is done, about; None where that is unknown."""
+        """Return the approximate completed fraction of the current compilation, or None if unknown."""
         return None if self._processes is None else self._processes.progress
 
     def _key(
@@ -228,7 +225,7 @@ class Compiler:
     ) -> _Code:
         key = self._key(cid, core=core, worker=worker)
         if self.cache is not None:
-            if len(source) < HOP_BYTES:
+            if len(source) < THREADED_CHECK_BYTES:
                 kept = self.cache.load(key, load)
             else:
                 kept = await _in_thread(self.cache.load, key, load)
@@ -265,7 +262,7 @@ class Compiler:
 
         if self._processes is None:
             self._processes = CompileProcesses()
-        # not in the cache's own directory: a full or read-only disk costs the next start, not this one
+        # Not in the cache directory, so that a full or read-only cache only slows the next start.
         with scratch_path() as scratch:
             if allowance is None:
                 allowance = foreign(*self._foreign) if from_elsewhere.get() else own(self._own_seconds)
@@ -273,7 +270,7 @@ class Compiler:
                 native, interpreted = compiling.WORKER, compiling.INTERPRETING_WORKER
             else:
                 native = compiling.FOR_COMMAND if self._engine.command else compiling.COMPILER
-                interpreted = compiling.INTERPRETER
+                interpreted = compiling.INTERPRETER_TIMEOUT_SECONDS
             compiler = interpreted if self._engine.interpreted else native
             await self._processes.compile(
                 source, scratch, allowance, compiler=compiler, code_bytes=code_bytes
@@ -283,7 +280,7 @@ class Compiler:
 
 
 async def _in_thread(function: Callable[..., _T], *arguments: object) -> _T:
-    """As `asyncio.to_thread`; but a cancelled call waits for its thread, which uses the engine."""
+    """Like `asyncio.to_thread`, but a cancelled call waits for its thread, which uses the engine."""
     return await uninterrupted(asyncio.to_thread(function, *arguments), _close)
 
 

@@ -1,19 +1,18 @@
-"""Compiling in child processes, with limits and a deadline.
+"""Runs compilations in child processes, with resource limits and a deadline.
 
-Rules that hold here:
+Invariants:
 
-1. Whatever the module is, the caller gets the compiled file or a typed error within the deadline, and no
-   process is left: a child is killed on every way out but a good one, and ends by itself when this process is
-   gone.
-2. A child is a fresh Python (spawned, never forked) that imports from where this one does, and not from the
-   current directory.
-3. The bytecode goes through a pipe and not through a file's name: what is compiled is what was hashed.
-4. A child that has compiled a module of ordinary size waits for the next one for `IDLE` seconds: starting it
-   takes longer than most modules do.
-5. Programs of the node's user get their share of the processors; programs that guests and peers have sent
-   are compiled when nothing else is to do (`Allowance.yields`).
-6. At most `Allowance.at_once` modules are compiled under one allowance; the others wait for their turn, and
-   their deadline begins with it. So the programs of guests hold up guests only.
+1. For any module, the caller gets the compiled file or a typed error within the deadline, and no process
+   leaks. A child is killed on every path except success, and exits by itself if this process dies.
+2. A child is a new Python process (spawned, never forked) with this one's import path, minus the current
+   directory.
+3. The bytecode is sent through a pipe, not by file name, so what is compiled is exactly what was hashed.
+4. After a module of ordinary size, a child waits `IDLE_SECONDS` for another, because starting one takes
+   longer than most compilations.
+5. Programs of the node's user compile at normal priority, and those from guests and peers at idle priority
+   (`Allowance.yields`).
+6. Each allowance runs at most `Allowance.at_once` compilations. Others queue, and their deadline starts with
+   their turn. So guests' programs delay only other guests.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.installation import check_installation
 from wetware.wasm.loading.compile_child import (
     COMPILED,
-    MOST_MESSAGE,
+    MAX_MESSAGE_BYTES,
     OUT_OF_MEMORY,
     REFUSED,
     REPLY,
@@ -61,14 +60,14 @@ INTERPRETER = "wetware.wasm.engine:compile_for_interpreter"
 WORKER = "wetware.wasm.engine:compile_for_worker"
 INTERPRETING_WORKER = "wetware.wasm.engine:compile_for_interpreting_worker"
 
-IDLE: Final = 10.0
-"""Seconds that a child waits for another module."""
-ORDINARY: Final = 4 * 1024 * 1024
-"""Bytes of a module above which its child is not used again: it may have grown by too much memory."""
+IDLE_SECONDS: Final = 10.0
+"""How long a child waits for another module."""
+MAX_REUSE_MODULE_BYTES: Final = 4 * 1024 * 1024
+"""The module size above which a child is not reused, because it may have grown too much."""
 
-_SECONDS_A_BYTE: Final = 2e-6
-"""Processor time that compiling takes, for one byte of code."""
-_MOST_PROGRESS: Final = 0.95
+_SECONDS_PER_BYTE: Final = 2e-6
+"""The approximate CPU time to compile one byte of code."""
+_MAX_PROGRESS: Final = 0.95
 """The highest progress that is reported."""
 
 _BLOCK_BYTES: Final = 1024 * 1024
@@ -79,12 +78,11 @@ class Allowance:
     """The limits of one compilation.
 
     Attributes:
-        seconds: the deadline of the whole compilation.
-        memory_bytes: the child's address space; 0 for no limit. Not enforced where the platform cannot
-            (Windows).
-        cpu_seconds: processor time over all threads of the child; 0 for no limit. Likewise.
-        at_once: the number of modules that are compiled at the same time.
-        yields: whether everything else on the machine comes first.
+        seconds: The wall-clock timeout.
+        memory_bytes: The child's address space limit; 0 for none. Not enforced on Windows.
+        cpu_seconds: The CPU time limit over all the child's threads; 0 for none. Not enforced on Windows.
+        at_once: The maximum number of concurrent compilations.
+        yields: Whether to run at idle priority.
     """
 
     seconds: float = 3600.0
@@ -97,11 +95,11 @@ class Allowance:
 OWN: Final = Allowance(cpu_seconds=600)
 """The default limits for programs that the node's own user runs.
 
-More than six times the processor time, and more than twice the memory, that the largest known program takes
-(99 MB: 92 s, 2.2 GB). The time of the clock does not count, since a busy machine draws it out.
+They allow more than six times the CPU time and twice the memory of the largest known program (99 MB: 92 s,
+2.2 GB). Wall-clock time is not limited, because a busy machine stretches it.
 """
 UNHURRIED: Final = replace(OWN, at_once=1, yields=True)
-"""The limits for programs that run already, on other code."""
+"""The limits for background recompilation of programs that already run."""
 FOREIGN: Final = Allowance(
     seconds=60.0, memory_bytes=2 * 1024 * 1024 * 1024, cpu_seconds=120, at_once=1, yields=True
 )
@@ -109,12 +107,12 @@ FOREIGN: Final = Allowance(
 
 
 def own(seconds: float | None = None) -> Allowance:
-    """`OWN`, or so many seconds of the clock in place of a limit on the time of processors."""
+    """Return `OWN`, or a variant with a wall-clock timeout instead of its CPU time limit."""
     return OWN if seconds is None else replace(OWN, seconds=seconds, cpu_seconds=0)
 
 
 def foreign(seconds: float | None = None, memory_bytes: int | None = None) -> Allowance:
-    """`FOREIGN` with another deadline or limit on memory; the time of processors follows the deadline."""
+    """Return `FOREIGN` with another timeout or memory limit. The CPU limit follows the timeout."""
     allowance = FOREIGN
     if seconds is not None:
         allowance = replace(allowance, seconds=seconds, cpu_seconds=math.ceil(2 * seconds))
@@ -137,19 +135,16 @@ class CompileProcesses:
         self._dismissal: asyncio.TimerHandle | None = None
         self._dismissed: list[_Child] = []
         self._closed = False
-        self._measured: dict[_Child, float] = {}  # seconds of processor time that each will take, about
+        self._measured: dict[_Child, float] = {}  # the estimated CPU seconds of each
 
     @property
     def progress(self) -> float | None:
-        """The part of the longest current compilation that is done, about; None where that is unknown.
-
-        From any thread.
-        """
+        """Return the approximate completed fraction of the longest compilation, or None. Thread-safe."""
         measured = dict(self._measured)
         if not measured:
             return None
         child = max(measured, key=measured.__getitem__)
-        return min(child.processor_seconds / measured[child], _MOST_PROGRESS)
+        return min(child.processor_seconds / measured[child], _MAX_PROGRESS)
 
     async def compile(
         self,
@@ -163,27 +158,31 @@ class CompileProcesses:
         """Compile a module into an existing file, such as one from `CompiledCache.scratch`.
 
         Args:
-            bytecode: the module.
-            output: the file that gets the compiled form; after an error, its content is of no use.
-            allowance: the limits of the compilation.
-            compiler: the dotted name (`package.module:function`) of a function from bytecode to the
-                compiled form.
-            code_bytes: bytes of code in the module, for `progress`; 0 where that is unknown.
+            bytecode: The module.
+            output: The file that receives the native code. After an error, its content is undefined.
+            allowance: The limits of the compilation.
+            compiler: The name (`package.module:function`) of a function from bytecode to native code.
+            code_bytes: The module's code size, for `progress`; 0 if unknown.
 
         Raises:
-            InvalidModuleError: the compiler refused the module; the message is the compiler's.
-            CompileLimitError: a limit was reached: "compile-seconds", "compile-memory" or "compile-cpu".
-            BrokenError: the child ended without a word, or could not be started.
+            InvalidModuleError: The compiler rejected the module; the message is the compiler's.
+            CompileLimitError: A limit was reached: "compile-seconds", "compile-memory" or "compile-cpu".
+            BrokenError: The child could not start, or exited without a reply.
         """
         async with self._gates.setdefault(allowance, asyncio.Semaphore(allowance.at_once)):
             child = await self._take(yields=allowance.yields)
             if code_bytes:
-                self._measured[child] = code_bytes * _SECONDS_A_BYTE
+                self._measured[child] = code_bytes * _SECONDS_PER_BYTE
             try:
                 await child.compile(bytecode, output, allowance, compiler)
             finally:
                 self._measured.pop(child, None)
-                if child.usable and self._idle is None and not self._closed and len(bytecode) <= ORDINARY:
+                if (
+                    child.usable
+                    and self._idle is None
+                    and not self._closed
+                    and len(bytecode) <= MAX_REUSE_MODULE_BYTES
+                ):
                     self._keep(child)
                 else:
                     await uninterrupted(child.end())
@@ -191,7 +190,7 @@ class CompileProcesses:
     async def _take(self, *, yields: bool) -> _Child:
         if self._closed:
             raise ClosedError("this node is closed and compiles nothing any more")
-        await self._bury()
+        await self._reap()
         child, self._idle = self._idle, None
         if self._dismissal is not None:
             self._dismissal.cancel()
@@ -199,12 +198,12 @@ class CompileProcesses:
             if child.lives and child.yields == yields:
                 return child
             await uninterrupted(child.end())
-        # a start that is cancelled halfway would leave a process that asyncio has lost
+        # Cancelling halfway through the start would leak a process.
         return await uninterrupted(_Child.start(yields=yields), self._dismiss)
 
     def _keep(self, child: _Child) -> None:
         self._idle = child
-        self._dismissal = asyncio.get_running_loop().call_later(IDLE, self._expire, child)
+        self._dismissal = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._expire, child)
 
     def _expire(self, child: _Child) -> None:
         if self._idle is child:
@@ -212,31 +211,31 @@ class CompileProcesses:
             self._dismiss(child)
 
     def _dismiss(self, child: _Child) -> None:
-        """Kill a child; `_bury` waits for its end later."""
+        """Kill a child. `_reap` waits for it later."""
         child.kill()
         self._dismissed.append(child)
 
-    async def _bury(self) -> None:
+    async def _reap(self) -> None:
         while self._dismissed:
             await uninterrupted(self._dismissed.pop().end())
 
     async def close(self) -> None:
-        """End the idle child; every compilation has ended or was cancelled before. Idempotent."""
+        """Stop the idle child. Every compilation must have finished or been cancelled. Idempotent."""
         self._closed = True
         if self._dismissal is not None:
             self._dismissal.cancel()
         if self._idle is not None:
             self._dismissed.append(self._idle)
             self._idle = None
-        await self._bury()
+        await self._reap()
 
 
 class _Child:
-    """One child process that compiles.
+    """One compiler process.
 
     Attributes:
-        usable: whether the child waits for another request.
-        yields: as `Allowance.yields`; the priority of a process can be lowered, and not raised again.
+        usable: Whether the child is waiting for another request.
+        yields: See `Allowance.yields`. A process's priority cannot be raised again once it is lowered.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, errors: IO[bytes], *, yields: bool) -> None:
@@ -252,7 +251,7 @@ class _Child:
         environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
         with contextlib.ExitStack() as cleanup:
             try:
-                # a file takes all messages of the child; a pipe would fill while nobody reads, and stop it
+                # Send stderr to a file: an unread pipe would fill up and block the child.
                 errors = cleanup.enter_context(scratch_file())
                 process = await asyncio.create_subprocess_exec(
                     *(sys.executable, "-P", "-m", "wetware.wasm.loading.compile_child", *([YIELD] * yields)),
@@ -260,7 +259,7 @@ class _Child:
                     stdout=asyncio.subprocess.PIPE,
                     stderr=errors,
                     env=environment,
-                    start_new_session=True,  # Ctrl-C is for this process, which then kills the child
+                    start_new_session=True,  # Ctrl-C reaches only this process, which kills the child
                 )
             except OSError as error:
                 raise BrokenError(
@@ -275,7 +274,7 @@ class _Child:
 
     @property
     def processor_seconds(self) -> float:
-        """Processor time that the current module has taken so far; 0 where the system does not say."""
+        """Return the CPU time spent on the current module so far, or 0 if it is unavailable."""
         return self._processor_seconds() - self._used_before
 
     def _processor_seconds(self) -> float:
@@ -290,7 +289,7 @@ class _Child:
         self._used_before = self._processor_seconds()
         try:
             async with asyncio.timeout(allowance.seconds):
-                replied, code, message = await self._ask(bytecode, output, allowance, compiler)
+                replied, code, message = await self._request(bytecode, output, allowance, compiler)
         except TimeoutError:
             raise CompileLimitError(
                 f"compiling it took longer than {allowance.seconds:g} seconds; "
@@ -305,10 +304,10 @@ class _Child:
         if code == REFUSED:
             raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
 
-    async def _ask(
+    async def _request(
         self, bytecode: bytes, output: Path, allowance: Allowance, compiler: str
     ) -> tuple[bool, int, str]:
-        """Hand the bytecode over; returns whether a reply came, its code (or the exit code), the message."""
+        """Send a request. Return whether a reply came, its code (or the exit code), and the message."""
         stdin, stdout = self._process.stdin, self._process.stdout
         if stdin is None or stdout is None:  # pragma: no cover - both were asked for
             raise BrokenError("the process for compiling has no pipes")
@@ -325,7 +324,7 @@ class _Child:
         except asyncio.IncompleteReadError:
             ended = await self._process.wait()
             self._errors.seek(0)
-            return False, ended, self._errors.read(MOST_MESSAGE).decode(errors="replace")
+            return False, ended, self._errors.read(MAX_MESSAGE_BYTES).decode(errors="replace")
 
     def kill(self) -> None:
         self.usable = False
@@ -333,7 +332,7 @@ class _Child:
             self._process.kill()
 
     async def end(self) -> None:
-        """Kill the child, wait for its end, and close its pipe and its file, whatever happened."""
+        """Kill the child, wait for it, and always close its pipe and file."""
         self.kill()
         if self._process.stdin is not None:
             self._process.stdin.close()
@@ -344,7 +343,7 @@ class _Child:
 
 
 def _failure(code: int, message: str, allowance: Allowance) -> WetwareError:
-    """The error for a child that did not carry out its request, or did not live to reply."""
+    """Return the error for a child that failed its request, or died before replying."""
     if code == -getattr(signal, "SIGXCPU", 0) and allowance.cpu_seconds:
         return CompileLimitError(
             f"compiling it took more than {allowance.cpu_seconds} seconds of CPU; "
@@ -353,7 +352,7 @@ def _failure(code: int, message: str, allowance: Allowance) -> WetwareError:
             used=allowance.cpu_seconds,
             allowed=allowance.cpu_seconds,
         )
-    # The compiler aborts where memory is refused; the system kills a process that takes too much of it.
+    # The compiler aborts if an allocation fails, and the kernel kills a process that uses too much memory.
     if code in {OUT_OF_MEMORY, -getattr(signal, "SIGKILL", 0)} or "memory allocation" in message:
         return CompileLimitError(
             f"compiling it took more than {allowance.memory_bytes} bytes of memory; "

@@ -1,4 +1,4 @@
-"""Finds the functions of a core module that may hold an instruction, without reading the others."""
+"""Finds the functions of a core module that may contain an instruction, without parsing the others."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ __all__ = ["bodies_with"]
 
 
 def bodies_with(pattern: re.Pattern[bytes], data: Buffer, code: Section) -> Iterator[tuple[int, int, int]]:
-    """The bodies in which a pattern matches somewhere, maybe across instructions.
+    """Find the function bodies in which a byte pattern matches, possibly across instruction boundaries.
 
     Yields:
-        Where the body begins (at its size), where its first instruction is, and where it ends.
+        The offsets of the body's size field, its first instruction, and its end.
     """
     cursor = Cursor(data, code.content, code.end, "the code section")
     bodies = cursor.unsigned()

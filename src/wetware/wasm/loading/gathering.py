@@ -1,20 +1,19 @@
-"""The rewriting of modules that gathers short writes inside the guest, in place of a host call for each.
+"""Rewrites a module to buffer short writes inside the guest, instead of making a host call for each.
 
     (memory $written (export "ww:written") 0 1)
-    (func $gather …)  ;; in the place of `fd_write` wherever that is called
+    (func $gather …)  ;; replaces every call of `fd_write`
 
-The function copies written bytes into a memory of its own, and the host takes them from there: at the next
-host call, at the end of a slice, and at the end of the process (`wasm/gathered_output.py`). It gathers only
-streams that the host allows; every other write is a call of `fd_write`, as before. The memory is empty, and
-costs nothing, until the host lets it grow.
+The added function copies the bytes into a separate memory. The host drains it at the next host call, at the
+end of a time slice, and at exit (`wasm/gathered_output.py`). Only streams that the host allows are buffered;
+other writes call `fd_write` as before. The memory is empty, and costs nothing, until the host grows it.
 
-Rules that hold here:
+Invariants:
 
-1. A call that is not found, or stands in code that is not known here, stays a host call: the output that was
-   gathered before is shown first.
-2. The engine may end a slice while the function copies. Where the host has emptied the memory since, the
-   copied bytes have no place there any more, and a host call writes them.
-3. A module without such calls, or with another memory than one of its own, is returned as it came.
+1. A call that is not found, or is in code with unknown instructions, remains a host call. Buffered output is
+   flushed before it.
+2. The engine may end a slice in the middle of the copy. If the host drains the buffer meanwhile, the copied
+   bytes are in the wrong place, so a host call writes them instead.
+3. A module without such calls, or without exactly one memory of its own, is returned unchanged.
 """
 
 from __future__ import annotations
@@ -34,23 +33,23 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["ALLOWED", "CONTENT", "GATHERING", "ROOM", "STREAM", "WRITTEN", "gather"]
+__all__ = ["ALLOWED", "BUFFER_BYTES", "CONTENT", "GATHERING", "STREAM", "WRITTEN", "gather"]
 
 GATHERING: Final = "gathered-writes-2"
-"""The version of this rewriting, for the keys of compiled code."""
+"""The version of this rewrite, for the cache keys of compiled code."""
 WRITTEN: Final = "ww:written"
-"""The name of the memory with the gathered bytes.
+"""The export name of the buffer memory.
 
-Before these stand their number, the streams that may be gathered (as bits), and the stream that they are for.
+Its header has the byte count, a bit mask of the streams that may be buffered, and the current stream.
 """
 ALLOWED: Final = 4
 STREAM: Final = 8
 CONTENT: Final = 64
 
-_LONGEST: Final = 4096
-"""Bytes of the longest write that is gathered."""
-ROOM: Final = 16384 - CONTENT
-"""Bytes that can be gathered: the part of a page that a process may hold besides its own memory."""
+_MAX_BUFFERED_WRITE_BYTES: Final = 4096
+"""The size of the longest write that is buffered."""
+BUFFER_BYTES: Final = 16384 - CONTENT
+"""The buffer's capacity: the part of its page that a process may use besides its own memory."""
 _TYPES, _FUNCTIONS, _MEMORIES, _EXPORTS, _CODE = 1, 3, 5, 7, 10
 _SIGNATURE: Final = "(param i32 i32 i32 i32) (result i32)"
 
@@ -69,8 +68,8 @@ _TEXT: Final = f"""(module (import "" "" (func $write {_SIGNATURE})) (memory $gu
       (br_if $directly (i64.gt_u (i64.add (i64.extend_i32_u (local.get 1)) (i64.const 8)) (local.get $size)))
       (br_if $directly (i64.gt_u (i64.add (i64.extend_i32_u (local.get 3)) (i64.const 4)) (local.get $size)))
       (local.set $length (i32.load $guest offset=4 (local.get 1)))
-      (br_if $directly (i32.gt_u (local.get $length) (i32.const {_LONGEST})))
-      (br_if $directly (i32.gt_u (i32.add (local.get $used) (local.get $length)) (i32.const {ROOM})))
+      (br_if $directly (i32.gt_u (local.get $length) (i32.const {_MAX_BUFFERED_WRITE_BYTES})))
+      (br_if $directly (i32.gt_u (i32.add (local.get $used) (local.get $length)) (i32.const {BUFFER_BYTES})))
       (br_if $directly (i64.gt_u (i64.add (i64.extend_i32_u (i32.load $guest (local.get 1)))
         (i64.extend_i32_u (local.get $length))) (local.get $size)))
       (memory.copy $written $guest (i32.add (i32.const {CONTENT}) (local.get $used))
@@ -85,7 +84,7 @@ _TEXT: Final = f"""(module (import "" "" (func $write {_SIGNATURE})) (memory $gu
 
 @cache
 def _body() -> bytes:
-    """The function's code, up to the number of the function that it calls at its end."""
+    """Return the function's code, up to the index of the function that it finally calls."""
     from wetware.wasm.engine import wat_to_wasm
 
     module = wat_to_wasm(_TEXT.encode())
@@ -100,7 +99,7 @@ def _body() -> bytes:
 
 
 def gather(bytecode: bytes) -> bytes:
-    """The module with its short writes gathered. Raises the errors of `read_module`."""
+    """Rewrite a module to buffer its short writes. Raises the errors of `read_module`."""
     info = read_module(bytecode)
     writers = _writers(info)
     if not writers:
@@ -133,7 +132,7 @@ def gather(bytecode: bytes) -> bytes:
 
 
 def _writers(info: ModuleInfo) -> list[int]:
-    """The indices of `fd_write`, which some modules import twice; empty where calls cannot be replaced."""
+    """Return the indices of `fd_write`, which may be imported twice; none if calls cannot be replaced."""
     if info.kind is not ModuleKind.CORE or len(info.memories) != 1 or info.export(WRITTEN):
         return []
     memory = info.memories[0]
@@ -142,15 +141,15 @@ def _writers(info: ModuleInfo) -> list[int]:
     if memory.is_64 or memory.shared:
         return []
     if any(info.section(number) is None for number in (_FUNCTIONS, _MEMORIES, _EXPORTS, _CODE)):
-        return []  # a module with an imported memory, say
+        return []  # for example, a module with an imported memory
     return [number for number, item in enumerate(imports) if item == wanted]
 
 
-_Body = tuple[int, int, list[tuple[int, int]]]  # where the body begins (at its size) and ends, and its calls
+_Body = tuple[int, int, list[tuple[int, int]]]  # start (at the size field), end, and calls
 
 
 def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
-    """The function bodies that call one of `functions`."""
+    """Return the function bodies that call one of `functions`."""
     code = info.section(_CODE)
     assert code is not None
     numbers = [spelling for function in functions for spelling in _spellings(leb(function))]
@@ -165,12 +164,12 @@ def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
 
 
 def _spellings(number: bytes) -> tuple[bytes, bytes]:
-    """A number as compilers write it: in as few bytes as it needs, or in five, which linkers fill in."""
+    """Return both encodings of an index: the shortest, and the five-byte form that linkers patch."""
     return number, bytes([*[byte | 0x80 for byte in number], *[0x80] * (4 - len(number)), 0])
 
 
 def _bodies(data: Buffer, start: int, end: int, found: list[_Body], call: bytes) -> Iterator[Buffer]:
-    """The code section's functions, with `call` in the place of the calls that were found."""
+    """Yield the code section's functions, with the found calls replaced by `call`."""
     for body, body_end, calls in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)

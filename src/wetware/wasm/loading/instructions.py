@@ -1,16 +1,16 @@
-"""The instructions of WebAssembly: how long each is, and where code asks for a larger memory or table.
+"""Scans WebAssembly instructions: skips over them, and finds memory growth, table growth and calls.
 
-Rules that hold here:
+Invariants:
 
-1. Every instruction of the core specification 3.0 is known (numbers, references, bulk memory, SIMD and its
-   relaxed part, exceptions in both forms, tail calls, garbage collection, several and 64-bit memories),
-   threads, and wide arithmetic. Anything else raises `UnknownInstructionError`: a wrong guess would shift
-   everything after it.
-2. Runs of ordinary instructions are passed by a regular expression made from the table below, about 30
-   times as fast as a loop in Python. It is built so that no input can be read in two ways: each instruction
-   is recognised by its first bytes alone, and so it never backtracks.
-3. Only what the expression cannot count (vectors), what is looked for (growth) and odd spellings (a number
-   in more bytes than it needs) come to the loop.
+1. Every instruction of the core specification 3.0 is known (numbers, references, bulk memory, SIMD including
+   relaxed, both forms of exceptions, tail calls, garbage collection, multiple and 64-bit memories), as are
+   threads and wide arithmetic. Anything else raises `UnknownInstructionError`, because a wrong guess would
+   misalign everything after it.
+2. Runs of ordinary instructions are skipped by a regular expression generated from the table below, about 30
+   times faster than a Python loop. Each instruction is recognised by its first bytes alone, so the expression
+   never backtracks.
+3. The Python loop handles only vectors, which the expression cannot count, the instructions being searched
+   for, and numbers with redundant encodings.
 
 Source: WebAssembly core specification 3.0, section 5.4 and appendix "Index of Instructions"; the threads,
 legacy exception handling and wide arithmetic proposals.
@@ -39,11 +39,11 @@ __all__ = [
 
 
 class UnknownInstructionError(LocalError):
-    """The code holds an instruction that this reader does not know, or is cut short inside one."""
+    """The code has an unknown or truncated instruction."""
 
 
 class Growth(NamedTuple):
-    """One `memory.grow` or `table.grow`: its place, and the index of the memory or table."""
+    """One `memory.grow` or `table.grow`: its position, and the index of the memory or table."""
 
     start: int
     end: int
@@ -51,7 +51,7 @@ class Growth(NamedTuple):
     target: int
 
 
-# The operands of an opcode. A number is 7 bits a byte, at most 10 bytes for 64 bits.
+# The operand patterns. A number is LEB128: 7 bits per byte, at most 10 bytes for 64 bits.
 _MORE = rb"[\x80-\xff]{0,8}[\x00-\x7f]"
 _NUMBER = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
 _NOTHING = rb""
@@ -114,7 +114,7 @@ def _any_of(codes: Iterable[int]) -> bytes:
 
 
 def _prefixed() -> Iterator[bytes]:
-    """The alternatives for opcodes of several bytes: a prefix, then a number of one byte or two."""
+    """Yield the alternatives for multi-byte opcodes: a prefix, then a number of one or two bytes."""
     for prefix, shapes in _PREFIXED.items():
         for operands, codes in shapes:
             by_last: dict[int, list[int]] = {}
@@ -126,7 +126,7 @@ def _prefixed() -> Iterator[bytes]:
 
 
 class _Patterns:
-    """The regular expressions; made when they are first needed, since that takes longer than a short run."""
+    """The regular expressions. They are compiled lazily, because that takes longer than a short run."""
 
     def __init__(self) -> None:
         one = b"|".join([*(_any_of(codes) + operands for operands, codes in _PLAIN), *_prefixed()])
@@ -149,9 +149,9 @@ def _patterns() -> _Patterns:
 
 @cache
 def skipping(besides: frozenset[int]) -> re.Pattern[bytes]:
-    """The expression for a run of ordinary instructions without those in `besides` (opcodes of one byte).
+    """Return the pattern for a run of ordinary instructions, excluding the one-byte opcodes `besides`.
 
-    A run ends at blocks whose type is one of the module's, too, at exceptions, and at instructions that name
+    A run also ends at blocks with a type index, at exception instructions, and at instructions that name
     segments.
     """
     left_out = besides | {0x06, 0x07, 0x08, 0x09, 0x18, 0x19}
@@ -164,20 +164,20 @@ def skipping(besides: frozenset[int]) -> re.Pattern[bytes]:
 
 
 class GrowthFinder:
-    """Finds the growths of memories and tables in one module's functions, within a bounded number of steps.
+    """Finds the memory and table growth instructions in one module, within a bounded number of steps.
 
-    A step is an instruction, or an entry of a vector in one, that the regular expression cannot pass. Half a
-    million of them takes about a second; CPython's 6 MB of code need 2,400, a Go program's 1.7 MB 9,200.
+    A step is an instruction, or a vector entry in one, that the regular expression cannot skip. Half a
+    million take about a second. CPython's 6 MB of code need 2,400, and a Go program's 1.7 MB need 9,200.
     """
 
     def __init__(self, steps: int = 500_000) -> None:
         self._steps = steps
 
     def find(self, data: Buffer, start: int, end: int) -> list[Growth]:
-        """Every `memory.grow` and `table.grow` in the instructions between two places.
+        """Return every `memory.grow` and `table.grow` between two offsets.
 
         Raises:
-            UnknownInstructionError: not all of them could be read.
+            UnknownInstructionError: An instruction could not be parsed.
         """
         found: list[Growth] = []
         pos, run = start, _patterns().run.match
@@ -197,7 +197,7 @@ class GrowthFinder:
         return found
 
     def pass_over(self, cursor: Cursor) -> None:
-        """Pass over one instruction, whichever it is. Raises as `find`."""
+        """Skip one instruction of any kind. See `find` for errors."""
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:
             self._special(cursor)
@@ -210,7 +210,7 @@ class GrowthFinder:
             raise UnknownInstructionError("the code has too many instructions that take long to read")
 
     def _special(self, cursor: Cursor) -> Growth | None:
-        """Pass over one instruction that the regular expression does not know, by its own rules."""
+        """Skip one instruction that the regular expression does not cover."""
         self._take(1)
         start = cursor.pos
         opcode = cursor.byte()
@@ -240,7 +240,7 @@ class GrowthFinder:
         return None
 
     def _labels(self, cursor: Cursor, count: int) -> None:
-        start = cursor.skip(count)  # each has one byte at least, and nearly always not more
+        start = cursor.skip(count)  # each takes at least one byte, and almost always exactly one
         if bytes(cursor.data[start : cursor.pos]).isascii():
             return
         self._take(count)
@@ -265,9 +265,9 @@ class CallFinder(GrowthFinder):
     """Finds calls in one module's functions, within a bounded number of steps."""
 
     def calls(self, data: Buffer, start: int, end: int, pattern: re.Pattern[bytes]) -> list[tuple[int, int]]:
-        """Begin and end of each call between two places; `pattern` matches the bytes of such a call.
+        """Return the start and end of each call that `pattern` matches between two offsets.
 
-        Raises `UnknownInstructionError`, as `find`.
+        Raises `UnknownInstructionError`, like `find`.
         """
         found, pos = [], start
         patterns = _patterns()
@@ -293,7 +293,7 @@ class CallFinder(GrowthFinder):
 
 
 def skip_expression(cursor: Cursor) -> None:
-    """Pass over a constant expression and the `end` that closes it."""
+    """Skip a constant expression and its closing `end`."""
     while cursor.byte() != _END:
         cursor.pos -= 1
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)

@@ -1,15 +1,14 @@
-"""The loader: from a file or bytes to a program that can be spawned.
+"""The loader, which turns a file or bytes into a program that can be spawned.
 
-Rules that hold here:
+Invariants:
 
-1. A program that cannot run is refused before any of it is compiled, with every reason at once.
-2. Compiling never blocks the event loop: it happens in a thread, and for all but tiny modules in a child
-   process with limits of its own. One program is compiled once, however many callers ask for it at the same
-   time; when no caller waits any more, the compilation is given up.
-3. Programs in use are kept; of those not in use the last `KEPT` are.
-4. A file is known by its times and its size only if its last change was `SETTLED` seconds ago when it was
-   read: until then it may change again and keep both (test:
-   `test_a_file_that_is_rewritten_within_a_tick_is_read_again`).
+1. A program that cannot run is rejected before any compilation, with all its problems at once.
+2. Compilation never blocks the event loop: it runs in a thread or, for all but tiny modules, in a child
+   process with its own limits. Concurrent requests for a program share one compilation, which is cancelled
+   when no caller is waiting any more.
+3. Programs in use stay loaded, as do the `MAX_IDLE_PROGRAMS` most recently used others.
+4. A file is identified by its timestamps and size only if it had been unchanged for
+   `MTIME_GRANULARITY_SECONDS` when it was read. Before that, it could change again without changing either.
 """
 
 from __future__ import annotations
@@ -57,16 +56,16 @@ if TYPE_CHECKING:
 
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
 
-KEPT: Final = 256
-KEPT_BYTES: Final = 256 * 1024 * 1024
-"""Programs, and bytes of them, that are kept compiled and in the bytecode cache when nothing runs them."""
-SHORT: Final = 4096
-"""Bytes up to which a program that was loaded is found without hashing it."""
-SLOW: Final = 0.5
-"""Seconds after which a message says that a program is being compiled."""
+MAX_IDLE_PROGRAMS: Final = 256
+MAX_IDLE_BYTES: Final = 256 * 1024 * 1024
+"""The maximum number and total size of unused programs that stay compiled and cached."""
+SMALL_PROGRAM_BYTES: Final = 4096
+"""The size up to which a loaded program is looked up by its content, without hashing."""
+SLOW_NOTICE_SECONDS: Final = 0.5
+"""The time after which a message says that a program is being compiled."""
 
-SETTLED: Final = 2.0
-"""Seconds: the coarsest step of a file system's times."""
+MTIME_GRANULARITY_SECONDS: Final = 2.0
+"""The coarsest resolution of file system timestamps."""
 
 Source = str | os.PathLike[str] | bytes
 
@@ -76,10 +75,10 @@ class NotFoundError(LocalError):
 
 
 class NotRunnableError(LocalError):
-    """The bytes are no program that can run here.
+    """The bytes are not a program that can run here.
 
     Attributes:
-        problems: every reason, the first one in the message.
+        problems: All the reasons. The message has the first.
     """
 
     def __init__(self, problems: list[Exception]) -> None:
@@ -95,8 +94,8 @@ class UnreadableError(NotRunnableError):
         super().__init__([LocalError(f"{path} cannot be read: {error.strerror}")])
 
 
-class _Making:
-    """A program that is being made, with the number of callers that wait for it."""
+class _PendingLoad:
+    """A program that is being loaded, with the number of callers waiting for it."""
 
     __slots__ = ("task", "waiting")
 
@@ -106,7 +105,7 @@ class _Making:
 
 
 class Loader:
-    """The programs of one engine, by their names, their files and their bytes."""
+    """The programs of one engine, by CID, by file and by content."""
 
     def __init__(self, engine: Engine, linkage: Linkage, bytecode: BytecodeCache, compiler: Compiler) -> None:
         self._engine = engine
@@ -117,7 +116,7 @@ class Loader:
         self._by_file: OrderedDict[tuple[str, int, int, int, int, int], Cid] = OrderedDict()
         self._by_content: OrderedDict[Source, Cid] = OrderedDict()  # of short programs
         self._kept_bytes = 0
-        self._making: dict[Cid, _Making] = {}
+        self._making: dict[Cid, _PendingLoad] = {}
         self._given_up: set[asyncio.Task[Program]] = set()
         self._component_linkage: ComponentLinkage | None = None
         self._worker_codes: WorkerCodes | None = None
@@ -126,31 +125,33 @@ class Loader:
         self.start_module_compiler: Callable[[Program, float, WorkerCode | None], ModuleCompiler] | None = (
             None
         )
-        """Starts the program that compiles modules, for so many seconds of processor time at most; in a
-        worker, where code for one is given. Raises `LimitError`."""
+        """Starts a module compiler process with a CPU limit in seconds, in a worker if given worker code.
+
+        Raises `LimitError`.
+        """
         self.run_alone: RunAlone | None = None
-        """Runs the process that imports modules ahead; None: programs import them themselves."""
+        """Runs the process that preloads modules. If None, programs import them themselves."""
         self._preloading: Preloading | None = None
 
     @property
     def progress(self) -> float | None:
-        """The part of the current compilation that is done, about; None where that is unknown."""
+        """Return the approximate completed fraction of the current compilation, or None if unknown."""
         python = None if self._interpreters is None else self._interpreters.progress
         return self.compiler.progress if python is None else python
 
     async def load(self, source: Source, *, on_slow: Callable[[], object] | None = None) -> Program:
-        """A program, from a path or from bytes: a module, in binary or text form, or a Python archive.
+        """Load a program from a path or bytes: a module in binary or text form, or a Python archive.
 
-        A path may also be that of a Python file, or of a folder with a `__main__.py`.
+        A path may also be a Python file, or a folder with a `__main__.py`.
 
         Raises:
-            NotFoundError: no such file.
-            UnreadableError: the file cannot be read.
-            NotRunnableError: not a program, or one that asks for what is not given here.
-            LimitError: larger than this node accepts, or compiling it takes more than it may.
+            NotFoundError: The file does not exist.
+            UnreadableError: The file cannot be read.
+            NotRunnableError: It is not a program, or it imports something that is not provided.
+            LimitError: It is too large for this node, or compiling it exceeds the limits.
         """
         key, settled = None, False
-        short = isinstance(source, bytes) and len(source) <= SHORT
+        short = isinstance(source, bytes) and len(source) <= SMALL_PROGRAM_BYTES
         if short:
             known = self._by_content.get(source)
             if known is not None and (program := self._programs.get(known)) is not None:
@@ -159,36 +160,36 @@ class Loader:
         elif not isinstance(source, bytes):
             path = os.fspath(source)
             found = _stat(path)
-            if not stat.S_ISDIR(found.st_mode):  # a folder's times do not show changes deep inside
+            if not stat.S_ISDIR(found.st_mode):  # a folder's timestamps do not reflect nested changes
                 key = _identity(path, found)
                 known = self._by_file.get(key)
                 if known is not None and (program := self._programs.get(known)) is not None:
                     self._programs.move_to_end(known)
                     return program
-                settled = max(found.st_mtime, found.st_ctime) + SETTLED < time.time()
+                settled = max(found.st_mtime, found.st_ctime) + MTIME_GRANULARITY_SECONDS < time.time()
         given, source = source, await program_bytes(source)
         cid = await asyncio.to_thread(Cid.of, source) if len(source) > 1 << 20 else Cid.of(source)
         program = await self._by_cid(cid, source, on_slow)
         if short:
             self._by_content[given] = cid
-            if len(self._by_content) > KEPT:
+            if len(self._by_content) > MAX_IDLE_PROGRAMS:
                 self._by_content.popitem(last=False)
         if key is not None and settled:
             self._by_file[key] = cid
-            if len(self._by_file) > 4 * KEPT:
+            if len(self._by_file) > 4 * MAX_IDLE_PROGRAMS:
                 self._by_file.popitem(last=False)
         return program
 
     def has(self, cid: Cid) -> bool:
-        """Whether `load_cached` finds the program now: no promise about the next moment."""
+        """Return whether `load_cached` would find the program right now."""
         return cid in self._programs or self._bytecode.has(cid)
 
     def loaded(self, cid: Cid) -> Program | None:
-        """The program of this name, where it is ready to be spawned."""
+        """Return the program with this CID if it is ready to be spawned, otherwise None."""
         return self._programs.get(cid)
 
     async def load_cached(self, cid: Cid, *, on_slow: Callable[[], object] | None = None) -> Program:
-        """A program whose bytes are in the bytecode cache. Raises `NotCachedError`, and as `load`."""
+        """Load a program from the bytecode cache. Raises `NotCachedError`, and the errors of `load`."""
         program = self._programs.get(cid)
         if program is not None:
             return program
@@ -196,7 +197,7 @@ class Loader:
         try:
             source = self._bytecode.get(cid)
             assert source is not None
-            if kind_of(source) is ModuleKind.TEXT:  # the binary module has another name, over its own bytes
+            if kind_of(source) is ModuleKind.TEXT:  # the binary form has its own CID
                 return await self.load(source, on_slow=on_slow)
             return await self._by_cid(cid, source, on_slow)
         finally:
@@ -209,22 +210,22 @@ class Loader:
             return program
         making = self._making.get(cid)
         if making is None:
-            making = self._making[cid] = _Making(asyncio.ensure_future(self._make(cid, source)))
+            making = self._making[cid] = _PendingLoad(asyncio.ensure_future(self._make(cid, source)))
             making.task.add_done_callback(partial(self._made, cid))
         making.waiting += 1
         try:
             if on_slow is not None:
-                done, _ = await asyncio.wait([making.task], timeout=SLOW)
+                done, _ = await asyncio.wait([making.task], timeout=SLOW_NOTICE_SECONDS)
                 if not done:
                     on_slow()
             return await asyncio.shield(making.task)
         finally:
             making.waiting -= 1
             if not making.waiting and self._making.get(cid) is making and not making.task.done():
-                self._give_up(cid, making)
+                self._cancel_load(cid, making)
 
-    def _give_up(self, cid: Cid, making: _Making) -> None:
-        """Cancel the making of a program for which no caller waits; the next caller begins anew."""
+    def _cancel_load(self, cid: Cid, making: _PendingLoad) -> None:
+        """Cancel a load that no caller is waiting for. The next caller starts over."""
         del self._making[cid]
         self._given_up.add(making.task)
         making.task.cancel()
@@ -250,7 +251,7 @@ class Loader:
         self._programs[cid] = program
         try:
             self._bytecode.put(source, claimed=cid, pin=True)
-        except LimitError:  # full of running programs: this one cannot be handed on by its name
+        except LimitError:  # the cache is full of running programs, so this one cannot be shared by CID
             program.keep(pinned=False)
         else:
             program.keep(pinned=True)
@@ -296,18 +297,18 @@ class Loader:
         return self._component_linkage
 
     def source_of(self, program: Program) -> bytes:
-        """The bytes of a program that runs. Raises `LocalError` where they are kept no more."""
+        """Return the bytes of a running program. Raises `LocalError` if they are no longer cached."""
         source = self._bytecode.get(program.cid)
         if source is None:
             raise LocalError("the source of this program is kept no more; begin the session anew")
         return source
 
     def owns(self, program: Program) -> bool:
-        """Whether a program was made for this node."""
+        """Return whether a program was loaded by this node."""
         return self._engine.includes(program.engine)
 
     async def load_in(self, runner: Runner, source: bytes) -> Program:
-        """A Python program for an interpreter that came with its state. Raises `NotRunnableError`."""
+        """Load a Python program into an interpreter from a snapshot. Raises `NotRunnableError`."""
         return await self._python(Cid.of(source), source, runner)
 
     async def _python(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
@@ -322,7 +323,7 @@ class Loader:
         except BundleError as error:
             raise NotRunnableError([error]) from None
         libraries = libraries_in(files)
-        files.update(dict.fromkeys(libraries, b""))  # empty: a process only sees that they are there
+        files.update(dict.fromkeys(libraries, b""))  # a process only needs to see that they exist
         if runner is None:
             try:
                 runner = await self.interpreters.with_modules(libraries)
@@ -356,7 +357,7 @@ class Loader:
         return self._interpreters
 
     def _drop_those_of(self, runner: Runner) -> None:
-        """Drop the programs of an interpreter that was replaced: they are made anew of their bytes."""
+        """Drop the programs of a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
             if getattr(program, "runner", None) is runner:
                 self._kept_bytes -= self._programs.pop(cid).size
@@ -393,13 +394,15 @@ class Loader:
         return self._worker_codes
 
     def _drop_idle(self) -> None:
-        while len(self._programs) > KEPT or (self._kept_bytes > KEPT_BYTES and len(self._programs) > 1):
+        while len(self._programs) > MAX_IDLE_PROGRAMS or (
+            self._kept_bytes > MAX_IDLE_BYTES and len(self._programs) > 1
+        ):
             _, oldest = self._programs.popitem(last=False)
             self._kept_bytes -= oldest.size
-            oldest.drop()  # its native code goes with the last reference to the program
+            oldest.drop()  # its native code is freed with the last reference
 
     async def close(self) -> None:
-        """Drop every program, and give up those that are being made."""
+        """Drop every program, and cancel the loads in progress."""
         under_way: list[asyncio.Future[Any]] = [*self._given_up, *(m.task for m in self._making.values())]
         for task in under_way:
             task.cancel()
@@ -417,12 +420,12 @@ class Loader:
 
 
 async def program_bytes(source: Source) -> bytes:
-    """The bytes that a program's CID names: of a file, of a folder or file of Python, of a module as text.
+    """Return the bytes that a program's CID is computed from, for a binary, Python or text source.
 
     Raises:
-        NotFoundError: no such file.
-        NotRunnableError: a text that is no module; a folder that is no program; no regular file.
-        LimitError: larger than a node accepts.
+        NotFoundError: The file does not exist.
+        NotRunnableError: The text is not a module, the folder is not a program, or the file is not regular.
+        LimitError: It is larger than a node accepts.
     """
     if not isinstance(source, bytes):
         path = os.fspath(source)
@@ -431,7 +434,7 @@ async def program_bytes(source: Source) -> bytes:
     source = without_mark(source)
     if kind_of(source) is ModuleKind.TEXT:
         try:
-            decoded(source, "it")  # raises for the line that is no UTF-8
+            decoded(source, "it")  # raises, naming the line that is not UTF-8
             return await asyncio.to_thread(wat_to_wasm, source)
         except (InvalidModuleError, NotTextError) as error:
             raise NotRunnableError([error]) from None
@@ -448,7 +451,7 @@ def _stat(path: str) -> os.stat_result:
 
 
 def _identity(path: str, found: os.stat_result) -> tuple[str, int, int, int, int, int]:
-    """The key of a file's content: another content has another key, once the file has settled."""
+    """Return a key that changes with a file's content, provided that the file was not just modified."""
     return path, found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_dev, found.st_ino
 
 

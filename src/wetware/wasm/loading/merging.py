@@ -1,15 +1,14 @@
-"""The merging of core modules that are instantiated together, each once, into one.
+"""Merges core modules that are each instantiated once, together, into a single module.
 
-For modules that import from each other, an engine has much to do in each process: it looks up every import,
-and puts every function that has an address into the table that they share. For a single module, it puts only
-those there that are called. And code of one module calls directly, and has addresses as constants.
+For modules that import from each other, the engine must resolve every import, and put every address-taken
+function into the shared table, in each process. For a single module it initializes table entries lazily.
+Merged code also makes direct calls, and has addresses as constants.
 
-Rules that hold here:
+Invariants:
 
-1. The merged module computes the same as the instances, of which there is one for each module.
-2. A module with parts that are not known here raises `UnmergeableError`: start functions, data, passive
-   segments, exceptions.
-3. The modules share one memory and one table. A global that no code changes is a constant.
+1. The merged module behaves like one instance of each module.
+2. Unsupported features raise `UnmergeableError`: start functions, data, passive segments and exceptions.
+3. The modules share one memory and one table. A global that no code modifies becomes a constant.
 
 Source: WebAssembly core specification 3.0, chapter 5.
 """
@@ -46,11 +45,11 @@ _SEGMENTS: Final = frozenset((8, 9, 12, 13))
 
 
 class UnmergeableError(Exception):
-    """The modules have parts that are not known here."""
+    """The modules use features that merging does not support."""
 
 
 class Item(NamedTuple):
-    """An export of a part, by its name; with -1 as the part, a function from outside, by a number."""
+    """An export of a part, by name; or, if the part is -1, an external function, by number."""
 
     part: int
     name: str | int
@@ -60,12 +59,12 @@ class Item(NamedTuple):
 class Shared:
     """The addresses for modules that are linked to the merged one later (`wasm/linking/`).
 
-    With it, the merged module exports its memory, its table, and each function that a part exports.
+    If this is given, the merged module exports its memory, its table, and every function that a part exports.
 
     Attributes:
-        pointers: the globals that hold functions' places in the table, by the functions' names.
-        addresses: the addresses of data in the memory, by name.
-        places: the functions' places in the table, by name.
+        pointers: The globals that hold functions' table slots, by function name.
+        addresses: The memory addresses of data, by name.
+        places: The table slots of functions, by name.
     """
 
     pointers: dict[str, Item] = field(default_factory=dict)
@@ -74,7 +73,7 @@ class Shared:
 
 
 class _Place(NamedTuple):
-    """A definition of a part, by its number among those; with -1 as the part, a function from outside."""
+    """A definition in a part, by its index there; or, if the part is -1, an external function."""
 
     part: int
     number: int
@@ -97,7 +96,7 @@ class Part:
     functions: list[int] = field(default_factory=list)  # their types
     tables: list[bytes] = field(default_factory=list)
     memories: list[bytes] = field(default_factory=list)
-    globals: list[tuple[bytes, bytes]] = field(default_factory=list)  # type and first value
+    globals: list[tuple[bytes, bytes]] = field(default_factory=list)  # type and initial value
     exports: dict[str, tuple[int, int]] = field(default_factory=dict)
     elements: list[tuple[bytes, list[int]]] = field(default_factory=list)
     bodies: list[tuple[int, int]] = field(default_factory=list)
@@ -215,14 +214,14 @@ class Part:
 def merge(
     parts: list[Part], exports: dict[str, Item], shared: Shared | None = None
 ) -> tuple[bytes, list[int]]:
-    """The merged module, and the numbers of the functions from outside in the order of its imports.
+    """Merge modules. Return the result, and the numbers of the external functions in import order.
 
     Args:
-        parts: the modules, as they would be instantiated.
-        exports: the exports of the merged module, by their new names.
-        shared: what to fill for modules that are linked later; None if there will be none.
+        parts: The modules, in instantiation order.
+        exports: The exports of the merged module, by their new names.
+        shared: Filled in for modules that are linked later; None if there will be none.
 
-    Raises `UnmergeableError`, and what reading malformed bytes raises.
+    Raises `UnmergeableError`, and the errors for malformed bytes.
     """
     for part in parts:
         part.read()
@@ -235,12 +234,12 @@ class _Merging:
         self.types: dict[bytes, int] = {}
         self.outside: dict[int, int] = {}  # their types, by number
         self.order: dict[int, int] = {}
-        self.first: list[int] = []  # of each part's functions
+        self.first: list[int] = []  # the index of each part's first function
         self.first_global: list[int] = []
-        self.changed: set[int] = set()  # globals
+        self.changed: set[int] = set()  # the globals that code modifies
 
     def _resolve(self, part: int, kind: int, index: int) -> _Place:
-        """The place of the definition that a part knows by an index."""
+        """Resolve an index in a part to the definition that it refers to."""
         while index < len(found := self.parts[part].imports[kind]):
             part, name = found[index]
             if part < 0:
@@ -312,7 +311,7 @@ class _Merging:
 
     # --- sections that do not depend on code
     def _value(self, part: int, expression: bytes) -> int:
-        """The value of a constant expression."""
+        """Evaluate a constant expression."""
         cursor = Cursor(expression, 0, len(expression))
         stack: list[int] = []
         while (code := cursor.byte()) != _END:
@@ -336,14 +335,14 @@ class _Merging:
             index = self._function(item.part, index)
         elif kind == GLOBAL:
             index = self._global(item.part, index)
-            if index not in self.changed:  # code has its value as a constant
+            if index not in self.changed:  # its value is inlined in the code
                 raise UnmergeableError("a global that is exported")
         else:
             index = 0
         return export_entry(name, kind, index)
 
     def _share(self, shared: Shared) -> dict[str, Item]:
-        """Fill `shared`, and return the exports that it needs; of two with one name, the later one."""
+        """Fill in `shared`, and return the exports that it needs. For duplicate names, the last wins."""
         found: dict[str, Item] = {}
         for number, part in enumerate(self.parts):
             base = 0
@@ -352,7 +351,7 @@ class _Merging:
             for name, (kind, _) in part.exports.items():
                 if kind != GLOBAL or name == STACK:
                     found[name] = Item(number, name)
-                elif ":" not in name:  # such names are the linker's own
+                elif ":" not in name:  # names with a colon belong to the linker
                     with suppress(UnmergeableError):  # no address
                         shared.addresses[name] = base + self._number(Item(number, name))
         for name, item in shared.pointers.items():
@@ -360,7 +359,7 @@ class _Merging:
         return found
 
     def _number(self, item: Item) -> int:
-        """The value of a global that a part exports."""
+        """Return the value of a global that a part exports."""
         place = self._resolve(item.part, GLOBAL, self.parts[item.part].exports[str(item.name)][1])
         return self._value(place.part, self.parts[place.part].globals[place.number][1])
 
@@ -369,7 +368,7 @@ class _Merging:
         return b"\0" + self._constant(part, offset) + leb(len(functions)) + found
 
     def _names(self) -> bytes:
-        """The names of functions, for traces and profiles."""
+        """Return the function names, for backtraces and profiles."""
         named = {
             self.first[n] + index - len(part.import_types): name
             for n, part in enumerate(self.parts)
@@ -383,7 +382,7 @@ class _Merging:
 
     # --- code
     def _find_changed(self, number: int, part: Part) -> None:
-        """Note the globals that a part's code changes."""
+        """Record the globals that a part's code modifies."""
         run, other = skipping(frozenset((_GLOBAL_SET,))), GrowthFinder()
         for start, end in part.bodies:
             cursor = _after_locals(part.data, start, end)
@@ -398,7 +397,7 @@ class _Merging:
                     _pass(part.data, cursor, other)
 
     def _bodies(self, number: int, part: Part) -> Iterator[bytes]:
-        """The functions of a part, with the indices of the merged module."""
+        """Yield a part's functions, rewritten with the merged module's indices."""
         data, run, other = part.data, skipping(_CHANGED), GrowthFinder()
 
         @cache
@@ -460,7 +459,7 @@ def _after_locals(data: Buffer, start: int, end: int) -> Cursor:
 
 
 def _pass(data: Buffer, cursor: Cursor, finder: GrowthFinder) -> None:
-    """Pass over an instruction that names nothing by an index that changes."""
+    """Skip an instruction that has no index that merging changes."""
     code, following = data[cursor.pos], data[min(cursor.pos + 1, cursor.end - 1)]
     if code in (0x06, 0x07, 0x08, 0x09, 0x18, 0x19, 0x1F, 0xFB) or (code == 0xFC and following in _SEGMENTS):
         raise UnmergeableError(f"instruction 0x{code:02x} 0x{following:02x}")

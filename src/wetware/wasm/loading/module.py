@@ -1,13 +1,13 @@
-"""The kind and the declarations of a program, read from its bytes without an engine.
+"""Reads the kind and declarations of a program from its bytes, without an engine.
 
-Rules that hold here:
+Invariants:
 
-1. The bytes may come from anyone: whatever they are, the answer is a `ModuleInfo` or one of the errors
-   named at `read_module` (test: `test_module_fuzz.py`), in bounded time and memory: every count has a
-   limit.
-2. Only the declarations are read; the code and the data, nearly all of a module, are passed over. Nothing
-   is copied.
-3. This is no validation: the engine validates. But the answers about a valid module are true.
+1. The bytes are untrusted. Any input gives a `ModuleInfo` or one of the errors of `read_module`, in bounded
+   time and memory, because every count has a limit.
+2. Only declarations are parsed. Code and data, which are most of a module, are skipped, and nothing is
+   copied.
+3. This does not validate the module, which is the engine's job. But the results for a valid module are
+   correct.
 
 Source: WebAssembly core specification 3.0, section 5.5; the binary format of the component model.
 """
@@ -62,8 +62,8 @@ __all__ = [
 
 DEFAULT_MAX_MODULE_BYTES = 256 * 1024 * 1024
 
-# More than any known program has, and few enough that reading them all takes about a second. An engine
-# allows a thousand times more of some, and would spend minutes on them.
+# These exceed what any known program has, yet parsing that many takes only about a second. An engine allows a
+# thousand times more of some, and would spend minutes on them.
 MAX_TYPES = 100_000
 MAX_IMPORTS = 10_000
 MAX_EXPORTS = 100_000
@@ -73,7 +73,7 @@ MAX_TABLES = 100
 MAX_SECTIONS = 10_000
 MAX_NAME_BYTES = 100_000
 MAX_ITEM_BYTES = 4 * 1024 * 1024
-"""Bytes of all sections whose entries are read one by one."""
+"""The maximum total size of the sections whose entries are parsed individually."""
 
 
 _MAGIC = b"\0asm"
@@ -94,7 +94,7 @@ _NAMES = {
     12: "data count",
     13: "tag",
 }
-# Sections come in this order; tag and data count were numbered later than they stand.
+# The required order of sections. The tag and data count sections have ids out of sequence.
 SECTION_ORDER = (1, 2, 3, 4, 5, 13, 6, 7, 8, 9, 12, 10, 11)
 
 
@@ -103,7 +103,7 @@ class ModuleTooLargeError(LimitError):
 
 
 class ModuleKind(Enum):
-    """The kind of some bytes; the value is its name in messages."""
+    """The kind of a program's bytes. The value is its name in messages."""
 
     CORE = "core module"
     COMPONENT = "component"
@@ -121,7 +121,7 @@ class Import:
     type: FuncType | MemoryType | TableType | str
 
     def __str__(self) -> str:
-        # names are the program's own: a person is shown printable text, in one line
+        # The names are untrusted, so show them as one line of printable text.
         return "".join(c if c.isprintable() else "?" for c in f"{self.module}.{self.name}")
 
 
@@ -137,7 +137,7 @@ class Export:
 
 @record(frozen=True, slots=True)
 class Section:
-    """A section of a module: its number, its place, the begin of its content; a custom section's name."""
+    """A section of a module: its id, its position, the start of its content, and a custom section's name."""
 
     id: int
     start: int
@@ -180,11 +180,11 @@ class ModuleInfo:
 
     @property
     def custom_sections(self) -> list[str]:
-        """Names of the custom sections in order."""
+        """The names of the custom sections, in order."""
         return [section.name for section in self.sections if not section.id]
 
     def function_type(self, index: int) -> FuncType | None:
-        """The type of a function by its index; None where there is no such function."""
+        """Return the type of a function by index, or None if it does not exist."""
         imported = len(self.imported_functions)
         if index < imported:
             type_index = self.imported_functions[index]
@@ -195,19 +195,19 @@ class ModuleInfo:
         return self.types[type_index] if type_index < len(self.types) else None
 
     def export(self, name: str, kind: str | None = None) -> Export | None:
-        """The export of this name (and kind), or None."""
+        """Return the export with this name (and kind), or None."""
         for export in self.exports:
             if export.name == name and kind in {None, export.kind}:
                 return export
         return None
 
     def section(self, number: int) -> Section | None:
-        """The one section of this number (not 0), or None."""
+        """Return the non-custom section with this id, or None."""
         return next((section for section in self.sections if section.id == number), None)
 
 
 def kind_of(source: bytes | bytearray | memoryview | mmap.mmap) -> ModuleKind:
-    """Classify a program by its first bytes; text by its first bracket after blanks and comments."""
+    """Classify a program by its first bytes, or text by its first bracket after whitespace and comments."""
     head = bytes(view_of(source)[:65536])
     if head[:4] == _MAGIC and len(head) >= 8:
         if head[4:8] == b"\1\0\0\0":
@@ -222,10 +222,10 @@ def read_module(
     """Read the declarations of a binary module.
 
     Raises:
-        NotWasmError: the bytes are no binary module; the message guesses what they are.
-        TruncatedModuleError: they end too early.
-        MalformedModuleError: they break the format's rules.
-        ModuleTooLargeError: they are more than `max_bytes`, or declare more than the limits in this file.
+        NotWasmError: The bytes are not a binary module; the message guesses what they are.
+        TruncatedModuleError: They end too early.
+        MalformedModuleError: They violate the binary format.
+        ModuleTooLargeError: They exceed `max_bytes`, or one of the limits in this file.
     """
     data = view_of(source)
     if len(data) > max_bytes:
@@ -421,7 +421,7 @@ _READERS = {
 
 
 def _check_code(data: Buffer, info: ModuleInfo) -> None:
-    """Note the sizes of sections that are not read, and check that every function has its code."""
+    """Record the sizes of the skipped sections, and check that every function has a body."""
     if section := info.section(6):
         info.globals += Cursor(data, section.content, section.end, "the global section").unsigned()
     if section := info.section(11):

@@ -1,15 +1,12 @@
-"""The rewriting of a core module before it is compiled, step by step.
+"""The rewrites that are applied to a core module before it is compiled.
 
-1. A start function is deferred: it becomes an export, `ww:start`, which is called once everything of the
-   process exists. A start function runs while its instance is being made. In a process with directories the
-   descriptor router is made after the guest, whose memory it needs, so that a file call in the start function
-   would find nothing. Nothing of the guest runs between its instance and `ww:start`, so that it sees no
-   difference.
-2. Short writes are gathered (`gathering.py`).
-3. Tables that are refused to grow tell the host (`refused_tables.py`).
-4. Small loops are unrolled (`unrolling.py`), where the engine looks at the epoch in each.
-
-Tests: `test_preparation.py`.
+1. A start function is deferred: it becomes the export `ww:start`, which is called once the whole process is
+   set up. Normally it runs during instantiation. But the descriptor router is instantiated after the guest,
+   whose memory it needs, so a file call in the start function would fail. No guest code runs between
+   instantiation and `ww:start`, so the guest sees no difference.
+2. Short writes are buffered (`gathering.py`).
+3. Refused table growth is reported to the host (`refused_tables.py`).
+4. Small loops are unrolled (`unrolling.py`) if the engine checks the epoch in every iteration.
 """
 
 from __future__ import annotations
@@ -26,25 +23,25 @@ if TYPE_CHECKING:
 __all__ = ["PREPARATION", "START", "UNROLLING", "defers_start", "prepare"]
 
 PREPARATION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
-"""The versions of these steps, and of those for components; with a new one, older code is not found."""
+"""The versions of these rewrites and of those for components. Changing one invalidates cached code."""
 UNROLLING: Final = "unrolled-loops-1"
-"""Likewise, of the last step."""
+"""The version of the last rewrite, loop unrolling."""
 START: Final = "ww:start"
 
 _EXPORTS, _START = 7, 8
 
 
 def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = True) -> bytes:
-    """The module to be compiled.
+    """Apply the rewrites, and return the module to compile.
 
     Args:
-        bytecode: the module. A component is returned as it came.
-        info: the result of `read_module`, where the caller has it.
-        epochs: whether the engine interrupts programs by epochs.
+        bytecode: The module. A component is returned unchanged.
+        info: The result of `read_module`, if the caller has it.
+        epochs: Whether the engine uses epoch interruption.
 
     Raises the errors of `read_module`.
     """
-    from wetware.wasm.loading.gathering import gather  # a program whose native code is kept needs neither
+    from wetware.wasm.loading.gathering import gather  # lazy: cached programs need neither
     from wetware.wasm.loading.refused_tables import tell_refused_tables
     from wetware.wasm.loading.unrolling import unroll
 
@@ -57,11 +54,11 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
 
 
 def defers_start(info: ModuleInfo) -> bool:
-    """Whether a module has a start function that is called as `ww:start`."""
+    """Return whether a module's start function is deferred to `ww:start`."""
     return (
         info.kind is ModuleKind.CORE
         and info.start is not None
-        and info.function_type(info.start) == FuncType()  # of any other type, the engine refuses the module
+        and info.function_type(info.start) == FuncType()  # the engine rejects any other type
         and info.section(_EXPORTS) is not None
         and info.export(START) is None
     )

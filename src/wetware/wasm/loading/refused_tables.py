@@ -1,17 +1,17 @@
-"""The rewriting of modules that tells the host of each `table.grow` that was refused.
+"""Rewrites a module so that the host learns of each refused `table.grow`.
 
-The host answers `memory.grow` itself (`wasm/memories.py`). Tables are bounded by the engine, which does not
-tell the host of a refusal. So where a module grows a table, it calls a function instead, which lets the table
-grow; and where that was refused within the declared maximum, the function asks the host for a memory larger
-than any:
+The host handles `memory.grow` itself (`wasm/memories.py`). Tables are limited by the engine, which does not
+report refusals. So each `table.grow` is replaced by a call to a function that grows the table. If that is
+refused within the declared maximum, the function signals the host by growing this added memory impossibly
+far:
 
     (memory $told i64 0)
 
-Rules that hold here:
+Invariants:
 
-1. The rewritten module computes the same as the old one (test: `test_refused_tables.py`).
-2. Everything is added at the end: no index in the module changes.
-3. A module that grows no table, or that is not understood, is returned itself.
+1. The rewritten module behaves like the original.
+2. Everything is appended, so no index in the module changes.
+3. A module that grows no table, or cannot be parsed, is returned unchanged.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ if TYPE_CHECKING:
 __all__ = ["tell_refused_tables"]
 
 _GROW: Final = re.compile(rb"\xfc(?:\x0f|\x8f)")
-"""The first bytes of a `table.grow`, whose number may have one byte more than it needs."""
+"""The first bytes of a `table.grow`, whose opcode number may have one redundant byte."""
 _CORE_MODULE: Final = 1
 _TYPES, _FUNCTIONS, _MEMORIES, _CODE = 1, 3, 5, 10
 _I32, _I64 = 0x7F, 0x7E
 
-_Body = tuple[int, int, list[Growth]]  # where the body begins (at its size) and ends, and its growths
+_Body = tuple[int, int, list[Growth]]  # start (at the size field), end, and growths
 
 
 def tell_refused_tables(bytecode: bytes) -> bytes:
-    """The module, or the component with its core modules, rewritten to tell of refusals."""
+    """Rewrite a module, or a component's core modules, to report refused table growth."""
     if not _GROW.search(bytecode):
         return bytecode
     data = view_of(bytecode)
@@ -61,7 +61,7 @@ def tell_refused_tables(bytecode: bytes) -> bytes:
 
 
 def _rewritten(data: Buffer, info: ModuleInfo) -> bytes | None:
-    """The rewritten module; None where nothing is to be done."""
+    """Return the rewritten module, or None if it needs no change."""
     code = info.section(_CODE)
     if code is None:
         return None
@@ -78,7 +78,7 @@ def _rewritten(data: Buffer, info: ModuleInfo) -> bytes | None:
     added = {
         _TYPES: [_type(info, table) for table in tables],
         _FUNCTIONS: [leb(len(info.types) + number) for number in range(len(tables))],
-        _MEMORIES: [b"\4\0"],  # of 64 bits, and without a maximum
+        _MEMORIES: [b"\4\0"],  # 64-bit, without a maximum
         _CODE: [_function(info, table) for table in tables],
     }
     parts: list[Buffer] = [data[:8]]
@@ -102,7 +102,7 @@ def _rewritten(data: Buffer, info: ModuleInfo) -> bytes | None:
 def _bodies(
     data: Buffer, start: int, end: int, found: list[_Body], functions: dict[int, int]
 ) -> Iterator[Buffer]:
-    """The code section's functions, with calls in the place of their growths."""
+    """Yield the code section's functions, with their growth instructions replaced by calls."""
     for body, body_end, growths in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)
@@ -119,13 +119,13 @@ def _bodies(
 
 
 def _type(info: ModuleInfo, table: int) -> bytes:
-    """The type of a table's function: the operands and the result of `table.grow`."""
+    """Return the type of a table's wrapper function, which matches that of `table.grow`."""
     number = bytes([_I64 if info.tables[table].is_64 else _I32])
     return b"\x60\2" + info.tables[table].element_binary + number + b"\1" + number
 
 
 def _function(info: ModuleInfo, table: int) -> bytes:
-    """The code of a table's function: grow; where that was refused within the declared maximum, tell."""
+    """Return a table's wrapper function, which reports a refusal within the declared maximum."""
     wide = info.tables[table].is_64
     const, equal, subtract, at_most = (b"\x42", 0x51, 0x7D, 0x58) if wide else (b"\x41", 0x46, 0x6B, 0x4D)
     index = leb(table)
@@ -134,11 +134,11 @@ def _function(info: ModuleInfo, table: int) -> bytes:
             b"\1\1" + bytes([_I64 if wide else _I32]),  # one local variable: the result
             b"\x20\0\x20\1\xfc\x0f" + index + b"\x22\2",
             const + b"\x7f" + bytes([equal]),  # is it -1
-            b"\x20\1",  # and the amount at most the maximum less the size
+            b"\x20\1",  # and is the amount at most the maximum minus the size
             const + _signed(info.tables[table].maximum_elements, 64 if wide else 32),
             b"\xfc\x10" + index + bytes([subtract, at_most]),
             b"\x71\x04\x40",
-            b"\x42\x7f\x40" + leb(len(info.memories)) + b"\x1a",  # as many pages as 64 bits can say
+            b"\x42\x7f\x40" + leb(len(info.memories)) + b"\x1a",  # grow by the largest 64-bit page count
             b"\x0b\x20\2\x0b",
         ]
     )
@@ -150,7 +150,7 @@ def _section(number: int, content: list[Buffer]) -> list[Buffer]:
 
 
 def _signed(value: int, bits: int) -> bytes:
-    """Write a number as the operand of a constant of so many bits, the upper half of which are negative."""
+    """Encode an unsigned value as the signed operand of a `bits`-bit constant."""
     value = min(value, (1 << bits) - 1)
     if value >> (bits - 1):
         value -= 1 << bits

@@ -1,8 +1,7 @@
-"""The check whether a program can run here, from its declarations alone.
+"""Checks whether a program can run here, using only its declarations.
 
-The answer is a list of problems, each an error of its own type, all of them and not only the first: the
-program's author wants to mend them in one go. An empty list promises that linking finds every import and
-`_start`, nothing about the program's run (test: `test_runnable.py` compares with the engine's own linking).
+The result lists every problem, each as an error of its own type, so that the author can fix them all at once.
+An empty list guarantees that linking finds every import and `_start`, but says nothing about the run itself.
 """
 
 from __future__ import annotations
@@ -39,27 +38,27 @@ GIVEN: dict[tuple[str, str], FuncType] = {
     )
     for name, letters in SIGNATURES.items()
 }
-"""The functions that this host gives to programs: those of WASI preview 1, with their types."""
+"""The functions that this host provides: those of WASI preview 1, with their types."""
 
 
 class MissingStartError(LocalError):
-    """The program exports no function `_start` without parameters and results, so that nothing can be run."""
+    """The program does not export a `_start` function without parameters and results."""
 
 
 class UnknownImportError(LocalError):
-    """The program has an import that this host does not give."""
+    """The program has an import that this host does not provide."""
 
 
 class ImportTypeError(LocalError):
-    """The program has an import that this host gives with other parameters or results."""
+    """The program imports a function with a different type than this host provides."""
 
 
 class MissingMemoryError(LocalError):
-    """The program calls WASI, but exports no memory named `memory` through which WASI could answer."""
+    """The program calls WASI, but does not export the `memory` that WASI needs."""
 
 
 class NotACommandError(LocalError):
-    """The program is a component, which is run in another way than a core module."""
+    """The program is a component, which is run differently from a core module."""
 
 
 @record(frozen=True, slots=True)
@@ -82,7 +81,7 @@ class Needs:
 
 
 def what_it_needs(info: ModuleInfo) -> Needs:
-    """The requirements of a core module."""
+    """Return the requirements of a core module."""
     wasi = {i.name for i in info.imports if i.module == PREVIEW1 and i.kind == "function"}
     others = {str(i) for i in info.imports if i.module != PREVIEW1 or i.kind != "function"}
     return Needs(
@@ -95,10 +94,10 @@ def what_it_needs(info: ModuleInfo) -> Needs:
 
 
 def check_runnable(info: ModuleInfo, provided: Mapping[tuple[str, str], FuncType]) -> list[LocalError]:
-    """Every reason why this program cannot run as a command, given the functions that the host provides.
+    """Return every reason why a program cannot run as a command with the `provided` functions.
 
     Returns:
-        Errors of the types in this file, the most useful one first; empty where it can run.
+        Errors of the types in this file, the most useful first; empty if it can run.
     """
     if info.kind is ModuleKind.COMPONENT:
         return [

@@ -72,14 +72,14 @@ class FuncType:
 
 @record(frozen=True, slots=True)
 class MemoryType:
-    """A linear memory as declared.
+    """A declared linear memory.
 
     Attributes:
-        minimum: pages at the start.
-        maximum: the declared maximum in pages; None where the module declares none.
-        is_64: whether addresses, and so the operands of growth, are 64 bits wide.
-        shared: whether several threads may hold it.
-        page_size: bytes of a page; 65536 but where the module chose another.
+        minimum: The initial size in pages.
+        maximum: The declared maximum in pages, or None.
+        is_64: Whether addresses, and so the operands of growth, are 64 bits wide.
+        shared: Whether threads may share it.
+        page_size: The page size in bytes; 65536 unless the module chose another.
     """
 
     minimum: int
@@ -90,7 +90,7 @@ class MemoryType:
 
     @property
     def minimum_bytes(self) -> int:
-        """Bytes at the start."""
+        """The initial size in bytes."""
         return self.minimum * self.page_size
 
     @property
@@ -102,14 +102,14 @@ class MemoryType:
 
 @record(frozen=True, slots=True)
 class TableType:
-    """A table of references as declared.
+    """A declared table of references.
 
     Attributes:
-        element: the type of the elements.
-        minimum: elements at the start.
-        maximum: the declared maximum in elements; None where the module declares none.
-        is_64: whether indices, and so the operands of growth, are 64 bits wide.
-        element_binary: `element` as the module spells it.
+        element: The element type.
+        minimum: The initial number of elements.
+        maximum: The declared maximum number of elements, or None.
+        is_64: Whether indices, and so the operands of growth, are 64 bits wide.
+        element_binary: `element` as the module encodes it.
     """
 
     element: str
@@ -126,7 +126,7 @@ class TableType:
 
 
 def read_value_type(cursor: Cursor) -> str:
-    """One value type."""
+    """Read a value type."""
     code = cursor.byte()
     if name := _VALUE_TYPES.get(code):
         return name
@@ -136,12 +136,12 @@ def read_value_type(cursor: Cursor) -> str:
 
 
 def read_function_type(cursor: Cursor) -> FuncType:
-    """A function type, after its form byte."""
+    """Read a function type, after its form byte."""
     return FuncType(_value_types(cursor), _value_types(cursor))
 
 
 def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
-    """The types of a type section by index, None where one is no function; `limit` bounds their number."""
+    """Read at most `limit` types from a type section. Non-function types become None."""
     types: list[FuncType | None] = []
     for _ in range(cursor.unsigned()):
         group = 1
@@ -156,7 +156,7 @@ def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
 
 
 def read_memory_type(cursor: Cursor) -> MemoryType:
-    """One memory's limits."""
+    """Read a memory's limits."""
     flags = cursor.byte()
     if flags > 0x0F:
         raise cursor.wrong(f"has a memory with flags 0x{flags:02x} that are not known")
@@ -171,7 +171,7 @@ def read_memory_type(cursor: Cursor) -> MemoryType:
 
 
 def read_table_type(cursor: Cursor) -> TableType:
-    """One table's element type and limits."""
+    """Read a table's element type and limits."""
     start = cursor.pos
     if _peek(cursor) in _NOT_REFERENCES:
         raise cursor.wrong("has a table of numbers; tables hold references")

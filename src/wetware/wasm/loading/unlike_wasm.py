@@ -1,4 +1,4 @@
-"""The recognition of common files that are no WebAssembly, by their first bytes, with advice for each."""
+"""Recognises common non-WebAssembly files by their first bytes, and gives advice for each."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Final
 __all__ = ["HEAD", "may_be_python", "what_instead"]
 
 HEAD: Final = 4096
-"""Bytes from the beginning that are looked at."""
+"""The number of leading bytes that are examined."""
 
 _NATIVE: Final = "compile it with a target such as wasm32-wasi"
 _MAGICS: Final = (
@@ -37,14 +37,14 @@ _TEXTS: Final = (
 
 
 def what_instead(head: bytes) -> str | None:
-    """The kind of a file that begins with these bytes, and advice; None for an unknown kind."""
+    """Describe a file that starts with these bytes, with advice. Return None for an unknown kind."""
     for magic, what in _MAGICS:
         if head.startswith(magic):
             return what
     try:
         text = head.decode()
     except UnicodeDecodeError as error:
-        if error.start < len(head) - 3:  # not merely cut off inside a character
+        if error.start < len(head) - 3:  # not just truncated in the middle of a character
             return None
         text = head[: error.start].decode()
     for pattern, what in _TEXTS:
@@ -56,5 +56,5 @@ def what_instead(head: bytes) -> str | None:
 
 
 def may_be_python(head: bytes) -> bool:
-    """Whether a file that begins so is a Python program, as far as can be seen."""
+    """Return whether a file that starts with these bytes could be a Python program."""
     return what_instead(head) in {_PYTHON, _TEXT}

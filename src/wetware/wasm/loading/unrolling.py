@@ -1,23 +1,23 @@
-"""The rewriting of modules that unrolls small loops, for engines that interrupt programs by epochs.
+"""Rewrites a module to unroll small loops, for engines that use epoch interruption.
 
-Such an engine looks at the epoch each time a loop begins anew, which takes a small loop as long as what it
-does. So the innermost loops get their body several times, one copy after the other:
+Such an engine checks the epoch in every iteration, which can double the cost of a small loop. So the bodies
+of innermost loops are repeated:
 
     (loop $again BODY)
 
     (block $done
       (loop $again
-        (block $next BODY (br $done)) …     ;; COPIES to MOST; where BODY begins anew, the next one follows
+        (block $next BODY (br $done)) …     ;; repeated; a branch to $again enters the next copy
         (br $again)))
 
-Rules that hold here:
+Invariants:
 
-1. The rewritten module computes the same as the old one (tests: `test_unrolling.py`).
-2. Between two looks at the epoch lies little more than before: a body has at most `LONGEST` bytes, and none
-   of the instructions that take long by themselves, such as `memory.fill`.
-3. A module with at most `SMALL` bytes of code stays as it is: it is compiled in the node's own process, and
-   how long that may take is bounded by its size.
-4. A function that holds an unknown instruction stays as it is, and so does a loop with a type.
+1. The rewritten module behaves like the original.
+2. The time between epoch checks stays short: a body has at most `MAX_BODY_BYTES`, and no slow instruction
+   such as `memory.fill`.
+3. A module with at most `SMALL_MODULE_BYTES` of code is unchanged. It is compiled in the node's own process,
+   where only its size bounds the compile time.
+4. Functions with unknown instructions, and loops with parameters or results, are unchanged.
 """
 
 from __future__ import annotations
@@ -35,16 +35,16 @@ from wetware.wasm.loading.module import ModuleKind, read_module
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["COPIES", "LONGEST", "SMALL", "unroll"]
+__all__ = ["MAX_BODY_BYTES", "MIN_COPIES", "SMALL_MODULE_BYTES", "unroll"]
 
-COPIES: Final = 3
-"""The fewest bodies that a loop has afterwards; with more, code grows and is hardly faster."""
-MOST: Final = 8
-"""The most bodies: those of a tiny loop, which else spends a third of its time on the epoch."""
-LONGEST: Final = 320
-"""Bytes of the longest body that is copied, and of a tiny loop's copies together."""
-SMALL: Final = 2 * 1024
-"""Bytes of code up to which a module stays as it is."""
+MIN_COPIES: Final = 3
+"""The minimum number of copies of a body. More would grow the code for little gain."""
+MAX_COPIES: Final = 8
+"""The maximum number of copies, for tiny loops, which otherwise spend a third of their time on the epoch."""
+MAX_BODY_BYTES: Final = 320
+"""The maximum size of a copied body, and of a tiny loop's copies together."""
+SMALL_MODULE_BYTES: Final = 2 * 1024
+"""The code size up to which a module is left unchanged."""
 
 _CODE: Final = 10
 _BLOCK, _LOOP, _IF, _END, _BR, _BR_IF, _BR_TABLE, _TRY_TABLE = 2, 3, 4, 0x0B, 0x0C, 0x0D, 0x0E, 0x1F
@@ -52,23 +52,23 @@ _EMPTY: Final = 0x40
 _SMALL_LOOP: Final = re.compile(rb"\x03\x40")
 _STRUCTURE: Final = frozenset({_BLOCK, _LOOP, _IF, _END})
 _BRANCHES: Final = frozenset({_BR, _BR_IF, 0xD5, 0xD6})  # the last two: `br_on_null`, `br_on_non_null`
-_AROUND: Final = 2
-"""Labels that a copied body has around it in place of its loop's own: `$again` and `$done`."""
+_EXTRA_LABELS: Final = 2
+"""The number of extra labels around a copied body: `$again` and `$done`."""
 
-_Loop = tuple[int, int, bytes]  # where it begins and ends, and its copied body
+_Loop = tuple[int, int, bytes]  # start, end, and the body to copy
 
 
 def unroll(bytecode: bytes) -> bytes:
-    """The module with its small loops unrolled. Raises the errors of `read_module`."""
+    """Unroll a module's small loops. Raises the errors of `read_module`."""
     info = read_module(bytecode)
     code = info.section(_CODE)
-    if info.kind is not ModuleKind.CORE or code is None or code.end - code.start <= SMALL:
+    if info.kind is not ModuleKind.CORE or code is None or code.end - code.start <= SMALL_MODULE_BYTES:
         return bytecode
     data = view_of(bytecode)
     reader = GrowthFinder()
     found: list[tuple[int, int, list[_Loop]]] = []
     for start, begin, end in bodies_with(_SMALL_LOOP, data, code):
-        with suppress(WetwareError):  # an instruction that is not known, or bytes that the engine refuses
+        with suppress(WetwareError):  # an unknown instruction, or bytes that the engine will reject
             if loops := list(_loops(data, begin, end, reader)):
                 found.append((start, end, loops))
     if not found:
@@ -81,10 +81,10 @@ def unroll(bytecode: bytes) -> bytes:
 
 
 def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator[_Loop]:
-    """The loops of a function that are copied, in order."""
+    """Yield the loops of a function that can be unrolled, in order."""
     ordinary = skipping(_STRUCTURE).match
     cursor = Cursor(data, begin, end, "a function")
-    around: list[int] = []  # for each open block: where it begins, if it is a loop that may be copied, or -1
+    around: list[int] = []  # per open block: its start if it is a candidate loop, otherwise -1
     while cursor.pos < end:
         if passed := ordinary(data, cursor.pos, end):
             cursor.pos = passed.end()
@@ -92,15 +92,15 @@ def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator
         start, opcode = cursor.pos, data[cursor.pos]
         if opcode == _END:
             cursor.pos += 1
-            if not around:  # the function's own
+            if not around:  # the end of the function
                 return
             loop = around.pop()
-            if loop >= 0 and start - loop - 2 <= LONGEST:
+            if loop >= 0 and start - loop - 2 <= MAX_BODY_BYTES:
                 body = _copied(data, loop + 2, start)
                 if body is not None:
                     yield loop, cursor.pos, body
         elif opcode in _STRUCTURE:
-            if opcode == _LOOP:  # those around it are not innermost ones
+            if opcode == _LOOP:  # the enclosing loops are not innermost
                 around = [-1] * len(around)
             cursor.pos += 1
             plain = _pass_type(cursor)
@@ -112,7 +112,7 @@ def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator
 
 
 def _pass_type(cursor: Cursor) -> bool:
-    """Pass over the type of a block; whether it has neither parameters nor results."""
+    """Skip a block type. Return True if it has neither parameters nor results."""
     first = cursor.data[cursor.pos]
     if first in {0x63, 0x64}:  # a reference, whose type follows
         cursor.pos += 1
@@ -121,9 +121,9 @@ def _pass_type(cursor: Cursor) -> bool:
 
 
 def _copied(data: Buffer, begin: int, end: int) -> bytes | None:
-    """A loop's body as it is written into each copy; None where it cannot be copied.
+    """Return a loop's body rewritten for copying, or None if it cannot be copied.
 
-    Its branches to what is outside the loop pass two labels more.
+    Branches out of the loop are adjusted for the two extra labels.
     """
     ordinary = skipping(_STRUCTURE | _BRANCHES).match
     cursor = Cursor(data, begin, end, "a loop")
@@ -132,7 +132,7 @@ def _copied(data: Buffer, begin: int, end: int) -> bytes | None:
 
     def label() -> bytes:
         target = cursor.unsigned()
-        return leb(target + _AROUND if target > depth else target)
+        return leb(target + _EXTRA_LABELS if target > depth else target)
 
     while cursor.pos < end:
         start = cursor.pos
@@ -161,7 +161,7 @@ def _copied(data: Buffer, begin: int, end: int) -> bytes | None:
 def _bodies(
     data: Buffer, start: int, end: int, found: list[tuple[int, int, list[_Loop]]]
 ) -> Iterator[Buffer]:
-    """The code section's functions, with the copied loops in place of the old ones."""
+    """Yield the code section's functions, with their loops replaced by the unrolled ones."""
     for body, body_end, loops in found:
         yield data[start:body]
         cursor = Cursor(data, body, body_end)
@@ -170,7 +170,7 @@ def _bodies(
         for begin, after, copied in loops:
             copy = bytes([_BLOCK, _EMPTY]) + copied + bytes([_BR, 2, _END])
             pieces += [data[cursor.pos : begin], bytes([_BLOCK, _EMPTY, _LOOP, _EMPTY])]
-            pieces += [copy] * min(MOST, max(COPIES, LONGEST // len(copy)))
+            pieces += [copy] * min(MAX_COPIES, max(MIN_COPIES, MAX_BODY_BYTES // len(copy)))
             pieces.append(bytes([_BR, 0, _END, _END]))
             cursor.pos = after
         pieces.append(data[cursor.pos : body_end])

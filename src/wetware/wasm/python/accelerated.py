@@ -1,11 +1,11 @@
-"""Packages that are taken without their native code, which only makes them faster.
+"""Packages whose native code is only an optional accelerator, and which are used without it.
 
-Rules that hold here:
+Invariants:
 
-1. Only packages of `WITHOUT_NATIVE_CODE` are taken so, which are known to work: others would fail when they
-   are used, and are refused (`fetch.py`).
-2. No code of a package is run: its wheel for a machine is written again without the machine's files.
-3. The wheel for the same machine is taken wherever this runs, and the same wheel gives the same bytes.
+1. This applies only to the packages in `WITHOUT_NATIVE_CODE`, which are known to work. Others would fail at
+   run time, so they are refused (`fetch.py`).
+2. No package code is run: the platform wheel is repacked without its native files.
+3. The wheel for one fixed platform is used on every host, and repacking is deterministic.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ __all__ = ["MACHINE", "PYTHONS", "WITHOUT_NATIVE_CODE", "newest_of", "without_na
 WITHOUT_NATIVE_CODE: Final = frozenset(
     {"frozenlist", "markupsafe", "msgpack", "multidict", "propcache", "pyyaml", "tornado", "wrapt", "yarl"}
 )
-"""Packages that import their native module inside a `try`, and have the same functions in Python."""
+"""Packages that import their native module inside a `try`, and have a pure-Python fallback."""
 
 MACHINE: Final = [
     *("--implementation", "cp"),
@@ -34,18 +34,18 @@ MACHINE: Final = [
         for part in ("--platform", f"manylinux{glibc}_x86_64")
     ),
 ]
-"""The arguments by which pip fetches the wheel for one machine."""
+"""The pip arguments that select the wheel for one fixed platform."""
 PYTHONS: Final = (PYTHON, "3.13", "3.12", "3.11")
-"""The Pythons whose wheels are tried, in this order: without native code, their wheels are the same."""
+"""The Python versions whose wheels are tried, in order. Without native code, they are equivalent."""
 
 _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 
 
 def without_native_code(wheel: Path, into: Path) -> Path:
-    """Write a wheel again without native code, for any machine; returns the new file.
+    """Repack a wheel as a pure-Python wheel without its native code, and return the new file.
 
     Raises:
-        OSError, zipfile.BadZipFile: the wheel cannot be read, or the new one cannot be written.
+        OSError, zipfile.BadZipFile: The wheel cannot be read, or the new one cannot be written.
     """
     name, version, *_ = wheel.name.split("-")
     path = into / f"{name}-{version}-py3-none-any.whl"
@@ -57,7 +57,7 @@ def without_native_code(wheel: Path, into: Path) -> Path:
 
 
 def newest_of(name: str, places: Iterable[Path]) -> Path | None:
-    """The last wheel of a package, by file name, among these wheels and directories of wheels."""
+    """Return a package's last wheel by file name, among the given wheels and directories."""
     found = [wheel for place in places for wheel in ([place] if place.is_file() else place.glob("*.whl"))]
     mine = [wheel for wheel in found if normalized(wheel.name.split("-")[0]) == name]
     return max(mine, key=lambda wheel: wheel.name, default=None)

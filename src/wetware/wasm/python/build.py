@@ -43,20 +43,20 @@ def build(
 ) -> Built:
     """Build the program at `path`, a file or a folder with a `__main__.py`.
 
-    If there are `links`, or a folder `wheels` beside `__main__.py`, packages come from there alone: the
-    packages that the program names, with their dependencies, or all of `wheels` if it names none.
+    If `links` is given, or a folder `wheels` is next to `__main__.py`, the package index is not used. The
+    program then gets its declared packages and their dependencies, or all of `wheels` if it declares none.
 
     Args:
-        path: the program.
-        links: further directories of wheels.
-        say: called with each line for the user.
-        more: further files for the archive, by their names there.
-        index_only: whether a package may not be named by an address, even by another package.
+        path: The program.
+        links: Additional directories of wheels.
+        say: Called with each progress message.
+        more: Additional files for the archive, by name.
+        index_only: Whether to reject requirements given as URLs, even in dependencies.
 
     Raises:
-        BundleError: there is no program at the path, or a package cannot be part of one.
-        LimitError: the program is too large.
-        BrokenError: the package index is out of reach.
+        BundleError: There is no program at the path, or a package cannot be included.
+        LimitError: The program is too large.
+        BrokenError: The package index is unreachable.
     """
     program = collect(path)
     needed = declared(path)

@@ -1,12 +1,11 @@
 """Bundles: Python programs as zip archives of their files.
 
-Rules that hold here:
+Invariants:
 
-1. The same files give the same bytes, on any machine: names are sorted, times and modes are not kept,
-   nothing is compressed. So the archive's CID names the program.
-2. An archive may come from anyone: the number of its files, their size and their names are checked before
-   anything is unpacked.
-3. A program begins in `__main__.py`. A program of a single file gets that name.
+1. Archives are reproducible: names are sorted, times and modes are omitted, and nothing is compressed. So the
+   archive's CID identifies the program.
+2. Archives are untrusted: the number, sizes and names of their files are checked before anything is unpacked.
+3. The entry point is `__main__.py`. A single-file program gets that name.
 """
 
 from __future__ import annotations
@@ -40,9 +39,9 @@ __all__ = [
 MAIN: Final = "__main__.py"
 MAX_FILES: Final = 20_000
 MAX_BYTES: Final = 192 * 1024 * 1024
-"""pandas with numpy and plotly has 75 MiB."""
+"""The maximum size of a program. pandas with numpy and plotly takes 75 MiB."""
 MAX_INFLATED: Final = 64 * 1024 * 1024
-"""The most bytes of an archive's files where that is more than the archive has: nodes count a program so."""
+"""The maximum unpacked size of a compressed archive, because nodes account for a program by archive size."""
 MAX_NAME: Final = 1_000
 
 _LEFT_OUT: Final = frozenset({"__pycache__", "node_modules", "venv"})
@@ -51,35 +50,35 @@ _LEFT_OUT_ENDINGS: Final = (
     ".pyc",
     ".pyz",
     ".whl",
-)  # files made from a program, and packages, which belong into it unpacked
+)  # build products, and packages, which must be included unpacked
 _USUAL_NAMES: Final = ("app.py", "main.py", "run.py", "cli.py")
 _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
-_UNIX: Final = 3  # the system named in every archive, on any machine
+_UNIX: Final = 3  # the creator system recorded in every archive, on any host
 
 
 class BundleError(LocalError):
-    """The folder or archive is no Python program."""
+    """The folder or archive is not a valid Python program."""
 
 
 def is_bundle(source: bytes) -> bool:
-    """Whether bytes look like an archive."""
+    """Return whether the bytes look like a zip archive."""
     return source[:4] == b"PK\x03\x04"
 
 
 def bundle(path: str) -> bytes:
-    """The archive of a program on disk. Raises the errors of `collect` and `pack`."""
+    """Archive a program on disk. Raises the errors of `collect` and `pack`."""
     return pack(collect(path))
 
 
 def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
-    """The files of a program on disk, by their names in its archive.
+    """Read the files of a program on disk, keyed by their names in the archive.
 
-    Hidden files, caches, environments and archives stay out, as do the folders `build`, `dist` and `tests`
-    at the top.
+    Hidden files, caches, virtual environments and archives are skipped, as are the top-level folders `build`,
+    `dist` and `tests`.
 
     Raises:
-        BundleError: a folder without `__main__.py`, or a file that cannot be read.
-        LimitError: more than `MAX_FILES` files or `MAX_BYTES` bytes.
+        BundleError: The folder has no `__main__.py`, or a file cannot be read.
+        LimitError: There are more than `MAX_FILES` files or `MAX_BYTES` bytes.
     """
     root = Path(path)
     try:
@@ -98,7 +97,7 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
 
 
 def _saved(name: str, content: bytes) -> bytes:
-    """A file's content for the archive: UTF-16, in which some editors save, becomes UTF-8 for Python."""
+    """Return a file's content for the archive, converting Python source saved as UTF-16 to UTF-8."""
     if name.endswith(".py") and content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return without_mark(content)
     return content
@@ -113,10 +112,10 @@ def _no_main(root: Path) -> str:
 
 
 def pack(files: Mapping[str, bytes]) -> bytes:
-    """The archive of files by their names: the same files give the same bytes.
+    """Create a reproducible archive from files by name.
 
     Raises:
-        LimitError: more than `MAX_FILES` files or `MAX_BYTES` bytes.
+        LimitError: There are more than `MAX_FILES` files or `MAX_BYTES` bytes.
     """
     import zipfile
 
@@ -146,8 +145,8 @@ def _folder(root: Path) -> dict[str, Path]:
     return found
 
 
-def _check(files: int, size: int, most: int = MAX_BYTES) -> None:
-    for what, used, allowed in (("files", files, MAX_FILES), ("bytes", size, most)):
+def _check(files: int, size: int, max_bytes: int = MAX_BYTES) -> None:
+    for what, used, allowed in (("files", files, MAX_FILES), ("bytes", size, max_bytes)):
         if used > allowed:
             raise LimitError(
                 f"the program has more than {allowed} {what}; leave out what it does not need, or give "
@@ -159,37 +158,37 @@ def _check(files: int, size: int, most: int = MAX_BYTES) -> None:
 
 
 def unbundle(source: bytes) -> dict[str, bytes]:
-    """The files of an archive.
+    """Extract the files of an archive.
 
     Raises:
-        BundleError: the archive is damaged, encrypted, names files outside itself, or has no `__main__.py`.
-        LimitError: as `bundle`.
+        BundleError: The archive is corrupt or encrypted, has a path that escapes it, or has no `__main__.py`.
+        LimitError: See `bundle`.
     """
     import zipfile
 
-    most = min(max(len(source), MAX_INFLATED), MAX_BYTES)
+    max_bytes = min(max(len(source), MAX_INFLATED), MAX_BYTES)
     try:
         with zipfile.ZipFile(io.BytesIO(source)) as archive:
             entries = [entry for entry in archive.infolist() if not entry.is_dir()]
-            _check(len(entries), sum(entry.file_size for entry in entries), most)
+            _check(len(entries), sum(entry.file_size for entry in entries), max_bytes)
             files: dict[str, bytes] = {}
             for entry in entries:
                 check_name(entry.filename)
                 with archive.open(entry) as file:
-                    # a file that is longer than announced yields one byte more, which `_check` counts
+                    # A file that is longer than declared yields one extra byte, which `_check` counts.
                     files[entry.filename] = file.read(entry.file_size + 1)
     except WetwareError:
         raise
     except Exception as error:  # noqa: BLE001 - each way of compressing has errors of its own
         raise BundleError(f"the archive cannot be read: {error}; make it again") from None
-    _check(len(files), sum(map(len, files.values())), most)
+    _check(len(files), sum(map(len, files.values())), max_bytes)
     if MAIN not in files:
         raise BundleError(f"the archive has no {MAIN}, so there is nothing to begin with")
     return files
 
 
 def check_name(name: str) -> None:
-    """Refuse a file's name that leads out of its archive, with a `BundleError`."""
+    """Raise `BundleError` for a file name that escapes its archive."""
     parts = name.split("/")
     if len(name) > MAX_NAME or not all(parts) or {".", ".."} & set(parts):
         raise BundleError(f"the archive has a file {name[:80]!r}, whose name leads out of it; make it again")

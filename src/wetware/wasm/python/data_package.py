@@ -1,7 +1,7 @@
-"""The package `wetware-data`: numpy, pandas, pydantic and regex for programs, compiled for this architecture.
+"""Locates the optional package `wetware-data`: numpy, pandas, pydantic and regex, precompiled for guests.
 
-`python3 make.py data` makes it. With it, these packages take no compiling at their first use, and pandas is
-there, which the index does not have for programs.
+`python3 make.py data` builds it. With it, these packages need no compilation on first use. It also provides
+pandas, for which the index has no suitable wheel.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from typing import Final
 __all__ = ["CODE", "CONSTRAINTS", "NAME", "PACKAGES", "WHEELS", "folder"]
 
 NAME: Final = "wetware_data"
-"""The module by which the package is found."""
+"""The module by which the package is located."""
 WHEELS: Final = "wheels"
 CODE: Final = "code"
-"""The folder with native code, in files that are named by the CIDs of what was compiled."""
+"""The folder of native code. Each file is named by the CID of its WebAssembly source."""
 CONSTRAINTS: Final = "versions.txt"
-"""The versions of the wheels, as pip reads them."""
+"""The versions of the wheels, in pip's syntax."""
 
 
 PACKAGES: Final = frozenset({"numpy", "pandas", "pydantic-core", "regex"})
 
 
 def folder() -> Path | None:
-    """The folder of the installed package; None without it."""
+    """Return the folder of the installed package, or None if it is not installed."""
     found = find_spec(NAME)
     return None if found is None or found.origin is None else Path(found.origin).parent

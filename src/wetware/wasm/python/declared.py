@@ -1,15 +1,13 @@
-"""The packages that a Python program declares as its dependencies.
+"""Reads the dependencies that a Python program declares.
 
 A folder declares them in `requirements.txt` or, without that file, in `pyproject.toml` (`[project]
-dependencies`, or Poetry's table); a single file in its own head, in the form of PEP 723 (`# /// script`). A
-folder `wheels` beside `__main__.py` holds packages that need not be fetched.
+dependencies`, or Poetry's table). A single file uses PEP 723 metadata (`# /// script`). A folder `wheels`
+next to `__main__.py` holds packages that need not be fetched.
 
-Rules that hold here:
+Invariants:
 
-1. Only packages of an index, and wheels, are accepted: of anything else, pip would run the code to make a
-   wheel.
-2. Declarations that are not taken (groups and extras, files of other tools) are reported:
-   `Declared.ignored`.
+1. Only index packages and wheels are accepted. For anything else, pip would run its code to build a wheel.
+2. Unsupported declarations (groups, extras, other tools' files) are reported in `Declared.ignored`.
 """
 
 from __future__ import annotations
@@ -33,7 +31,7 @@ _PROJECT: Final = "pyproject.toml"
 _FOREIGN: Final = ("Pipfile", "setup.cfg", "setup.py", "environment.yml", "requirements.in")
 _INCLUDED: Final = re.compile(r"(?:-r|--requirement)[\s=]*(.+)")
 _EDITABLE: Final = re.compile(r"(-e|--editable)\b")
-# the pattern of PEP 723, which here also allows blanks at the ends of lines
+# The regular expression from PEP 723, extended to allow trailing whitespace.
 _SCRIPT: Final = re.compile(
     r"^#[ \t]*///[ \t]*script[ \t]*\n(?P<content>(?:^#.*\n)*?)^#[ \t]*///[ \t]*$", re.MULTILINE
 )
@@ -43,20 +41,20 @@ _OF_INDEX: Final = re.compile(
     re.ASCII,
 )
 _ARCHIVE: Final = re.compile(r"\.(?:zip|whl|tar|t[gbx]z|tlz|tar\.\w+)\s*(?:\[[^\]]*\])?\s*$", re.IGNORECASE)
-"""The endings of names that pip takes for files, not for packages."""
+"""The suffixes that make pip treat a name as a file rather than a package."""
 _OPENED: Final = re.compile(r"^#[ \t]*///[ \t]*script[ \t]*$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
 class Declared:
-    """The declared packages of a program.
+    """The declared dependencies of a program.
 
     Attributes:
-        source: the file that declares packages; None if the program declares none.
-        folder: the folder where relative paths in the file begin.
-        requirements: the requirements in pip's form; empty if pip reads `source` itself.
-        wheels: the wheels beside the program.
-        ignored: messages about declarations that are not taken, one line each.
+        source: The file that declares them; None if the program declares none.
+        folder: The folder against which relative paths in that file are resolved.
+        requirements: The requirements in pip's syntax; empty if pip reads `source` itself.
+        wheels: The wheels next to the program.
+        ignored: One message for each unsupported declaration.
     """
 
     source: Path | None
@@ -67,7 +65,7 @@ class Declared:
 
 
 def is_of_index(requirement: str) -> bool:
-    """Whether a requirement names a package of an index, not an address, a file or an option."""
+    """Return whether a requirement names an index package, rather than a URL, file or option."""
     named, _, marker = requirement.partition(";")
     return (
         not _ARCHIVE.search(named) and _OF_INDEX.fullmatch(named.strip()) is not None and "\n" not in marker
@@ -105,7 +103,7 @@ def declared(path: Path) -> Declared:
             )
     except OSError as error:
         raise BundleError(f"{error.filename or source} cannot be read: {error.strerror}") from None
-    except (ValueError, TypeError, LocalError) as error:  # no text, no TOML, or not of that form
+    except (ValueError, TypeError, LocalError) as error:  # not text, not TOML, or malformed
         raise BundleError(f"{source} cannot be read: {error}; mend it") from None
     for requirement in requirements:
         _check_is_package(requirement, source, folder)
@@ -117,7 +115,7 @@ def _text(path: Path) -> str:
 
 
 def _lines(path: Path, seen: set[Path]) -> list[str]:
-    """The lines of a requirements file and of the files that it includes, without comments."""
+    """Return the lines of a requirements file and the files that it includes, without comments."""
     if path in seen:
         return []
     seen.add(path)
@@ -151,7 +149,7 @@ def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
 
 
 def _of_project(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """The dependencies of a project, and messages about groups and extras, which are not taken."""
+    """Return a project's dependencies, and messages about its ignored groups and extras."""
     project, poetry = _table(tree, "project"), _table(_table(tree, "tool"), "poetry")
     found = _strings(project)
     if "dependencies" not in project and "dependencies" in poetry:
@@ -182,7 +180,7 @@ def _strings(table: object) -> tuple[str, ...]:
 
 
 def script_requirements(text: str) -> tuple[str, ...]:
-    """The requirements in the head of a Python file (PEP 723). Raises `ValueError` for a damaged head."""
+    """Return the requirements in a script's PEP 723 metadata. Raises `ValueError` if it is invalid."""
     found = _SCRIPT.search(text + "\n")
     if found is None:
         if _OPENED.search(text):

@@ -1,14 +1,14 @@
-"""Fetches the packages that a Python program needs: by pip, in a process of its own.
+"""Downloads the packages that a Python program needs, by running pip in a subprocess.
 
-Rules that hold here:
+Invariants:
 
-1. Only wheels are fetched: for WASI or in pure Python, if need be without their native code
-   (`accelerated.py`). They are for the Python that programs run in, whose environment decides the markers of
-   dependencies, too (`guest_pip.py`). No fetched code is run, neither here nor by pip.
-2. pip compares each file with the hash that the index gives, and with the hashes in a requirements file.
-3. If there are directories of wheels, no package comes from an index.
-4. The wheels go into a directory of the caller; all other files are temporary.
-5. The user learns which packages are taken in an older version (`pip_output.py`).
+1. Only WASI and pure-Python wheels are fetched, if necessary with their native code removed
+   (`accelerated.py`). They are selected for the guest's Python, including environment markers
+   (`guest_pip.py`). No fetched code is run, here or by pip.
+2. pip verifies each file against the index's hash, and against hashes in a requirements file.
+3. If directories of wheels are given, no package comes from an index.
+4. The wheels go into the caller's directory; all other files are temporary.
+5. The user is warned about packages for which an older version was chosen (`pip_output.py`).
 """
 
 from __future__ import annotations
@@ -56,13 +56,13 @@ _UNREACHABLE: Final = re.compile(
     r"Failed to establish a new connection|Temporary failure in name resolution|Connection refused"
     r"|Connection timed out|Network is unreachable|Read timed out|ProxyError|SSLError|Max retries exceeded"
 )
-_LONGEST: Final = 2_000
-_RETRIES: Final = "2"  # at least one, since pip reports by retries alone that the index cannot be reached
-_PIP_SECONDS: Final = 60.0  # to look up one package, for the reason of its refusal
+_MAX_MESSAGE_LENGTH: Final = 2_000
+_RETRIES: Final = "2"  # at least one: only retry messages reveal an unreachable index
+_PIP_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
 
 
 class MissingPipError(BundleError):
-    """There is no pip in this Python."""
+    """pip is not installed in this Python."""
 
 
 def fetch(
@@ -73,20 +73,20 @@ def fetch(
     say: Callable[[str], object],
     index_only: bool = False,
 ) -> list[Path]:
-    """Bring the wheels of a program's packages, and of their dependencies, into a directory.
+    """Download the wheels of a program's packages and their dependencies into a directory.
 
     Args:
-        needed: the packages that the program declares.
-        into: the directory for the wheels.
-        links: directories of wheels, and wheels, as the only source; without any, the index is the source.
-        say: called with each line for the user.
-        index_only: whether a package may not be named by an address, even by another package.
+        needed: The packages that the program declares.
+        into: The directory for the wheels.
+        links: Wheels and directories of wheels to use instead of the index.
+        say: Called with each progress message.
+        index_only: Whether to reject requirements given as URLs, even in dependencies.
 
     Raises:
         MissingPipError: pip is not installed.
-        NativeCodeError: a package has no wheel in pure Python.
+        NativeCodeError: A package has no pure-Python wheel.
         BundleError: pip cannot provide the packages; the message says why.
-        BrokenError: the index is out of reach.
+        BrokenError: The index is unreachable.
     """
     data = None if links else data_package.folder()
     if data is not None:
@@ -94,7 +94,7 @@ def fetch(
         given = ["--constraint", str(data / data_package.CONSTRAINTS), *_from([data / data_package.WHEELS])]
         try:
             found = _fetch(needed, into, links, said.append, [*given, *[guest_pip.INDEX_ONLY] * index_only])
-        except BundleError:  # other versions are wanted than those that are compiled already
+        except BundleError:  # the program needs versions other than the precompiled ones
             for path in into.glob("*.whl"):
                 path.unlink()
         else:
@@ -108,7 +108,7 @@ def fetch(
 def _fetch(
     needed: Declared, into: Path, links: Sequence[Path], say: Callable[[str], object], more: Sequence[str]
 ) -> list[Path]:
-    """As `fetch`, with further arguments for pip."""
+    """Like `fetch`, with additional arguments for pip."""
     if find_spec("pip") is None:
         raise MissingPipError(
             f"dependencies are fetched by pip, which {sys.executable} does not have: "
@@ -123,7 +123,7 @@ def _fetch(
     with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
         pure = Path(scratch, "pure")
         pure.mkdir()
-        once = _Once(say, str(pure))
+        once = _MessageFilter(say, str(pure))
         while True:
             output = PipOutput(once, WITHOUT_NATIVE_CODE - known)
             command = ["download", "-vv", "--dest", str(into), "--only-binary", ":all:", *_TARGET, *where]
@@ -150,8 +150,8 @@ def _fetch(
     return found
 
 
-class _Once:
-    """A filter of lines for the user: each line once, and none about the temporary directory `own`."""
+class _MessageFilter:
+    """A message filter that drops duplicates, and lines about the temporary directory `own`."""
 
     def __init__(self, say: Callable[[str], object], own: str) -> None:
         self._say = say
@@ -165,7 +165,7 @@ class _Once:
 
 
 def _silent(_line: str) -> None:
-    """Say nothing."""
+    """Discard a message."""
 
 
 def _from(places: Sequence[Path]) -> list[str]:
@@ -175,13 +175,13 @@ def _from(places: Sequence[Path]) -> list[str]:
 def _make_pure(
     name: str, said: str, links: Sequence[Path], into: Path, folder: Path, say: Callable[[str], object]
 ) -> bool:
-    """Make a pure wheel of a package whose native code only adds speed; returns whether there is one now."""
+    """Repack a package without its optional native code. Return True if a pure wheel now exists."""
     if not links:
         missing = _NOT_FOUND.search(said)
         wanted = missing[1] if missing is not None and _name(missing[1]) == name else name
         machine = into.parent / "machine"
         command = ["download", "--no-deps", "--dest", str(machine), "--only-binary", ":all:", wanted]
-        for python in PYTHONS:  # an old version has no wheels for later Pythons
+        for python in PYTHONS:  # an old release has no wheels for newer Pythons
             code, _ = _pip([*command, *MACHINE, "--python-version", python], folder, PipOutput(_silent))
             if not code:
                 break
@@ -197,7 +197,7 @@ def _make_pure(
 
 
 def _command(arguments: Sequence[str]) -> list[str]:
-    # -P: else pip would import the modules beside `guest_pip.py` in place of packages with the same names
+    # Without -P, modules next to `guest_pip.py` would shadow packages with the same names.
     return [
         *(
             sys.executable,
@@ -212,7 +212,7 @@ def _command(arguments: Sequence[str]) -> list[str]:
 
 
 def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int, str]:
-    """Run pip; returns its exit code and its standard error."""
+    """Run pip, and return its exit code and standard error."""
     with process_group(
         _command([*arguments, "--progress-bar", "off"]),
         cwd=folder,
@@ -232,7 +232,7 @@ def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int
                     pip.terminate()
                     break
         except BaseException:
-            pip.kill()  # else `join` would wait for pip's end
+            pip.kill()  # otherwise `join` would wait for pip to finish
             raise
         finally:
             reader.join()
@@ -244,7 +244,7 @@ def _name(requirement: str) -> str:
 
 
 def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequence[str]) -> Exception:
-    """The error for a failure of pip, which has passed over native wheels of the packages `passed_over`."""
+    """Convert a pip failure to an error. `passed_over` lists packages whose native wheels it skipped."""
     if _UNREACHABLE.search(said):
         return BrokenError(
             "the package index is out of reach; try again, or put the wheels into a folder wheels/ beside "
@@ -256,7 +256,7 @@ def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequenc
         return NativeCodeError(f"the program needs {names}, which has native code: {_advice(passed_over)}")
     if missing is None:
         lines = [line for line in said.splitlines() if line.startswith("ERROR: ")] or said.splitlines()
-        text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_LONGEST]
+        text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_MAX_MESSAGE_LENGTH]
         return BundleError(f"pip cannot give what the program needs: {text or 'it gave no reason'}")
     wanted = missing[1]
     name = _name(wanted)
@@ -276,7 +276,7 @@ def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequenc
 
 
 def _advice(names: Sequence[str]) -> str:
-    """The advice about packages with native code for machines only."""
+    """Return advice about packages that exist only with native machine code."""
     if set(names) <= data_package.PACKAGES and data_package.folder() is None:
         return (
             "install wetware-data, which has it for programs (python3 make.py data in a checkout of wetware)"
@@ -285,7 +285,7 @@ def _advice(names: Sequence[str]) -> str:
 
 
 def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -> str | None:
-    """The file name of a package's wheel with native code; None if none is found."""
+    """Return the file name of a package's native wheel, or None if there is none."""
     if not links:
         return _native_in_index(wanted, folder)
     for link in links:

@@ -1,13 +1,12 @@
-"""pip, for the Python that programs run in: run as a program of its own, by `fetch.py`.
+"""A pip wrapper that resolves packages for the guest's Python. `fetch.py` runs it as a subprocess.
 
-pip can choose files for another version and platform, but judges environment markers (`; sys_platform ==
-"win32"`) by the Python that runs pip: some dependencies would be missing, and others would be too many. So
-pip's environment for markers is replaced. A pip that keeps this environment at another place judges by its
-own Python.
+pip can select files for another version and platform, but evaluates environment markers (`; sys_platform ==
+"win32"`) for the Python that runs it, which would give the wrong dependencies. So its marker environment is
+replaced. A pip version that stores this environment elsewhere falls back to its own Python.
 
-pip's option `--only-binary` holds for packages of an index. But a package can name a dependency by an
-address, and pip would run code of the sources there to read their metadata. Such a dependency is refused, and
-a pip that cannot be made to refuse it is not used (test_nothing_of_a_package_is_run).
+pip's `--only-binary` applies to index packages. But a package can name a dependency by URL, and pip would run
+code from that source archive to read its metadata. Such dependencies are rejected, and a pip that cannot be
+patched to reject them is not used.
 
 Source: https://packaging.python.org/en/latest/specifications/dependency-specifiers/#environment-markers.
 """
@@ -22,7 +21,7 @@ from pathlib import Path
 from typing import Any, Final
 
 INDEX_ONLY: Final = "--index-only"
-"""The argument by which packages that are named by an address are refused, even wheels."""
+"""The argument that rejects all requirements given as URLs, even wheels."""
 
 ENVIRONMENT: Final = {
     "implementation_name": "cpython",
@@ -37,11 +36,11 @@ ENVIRONMENT: Final = {
     "python_version": "3.14",
     "sys_platform": "wasi",
 }
-"""The markers' values in a Python program's own environment (`test_markers_are_judged_for_the_guest`)."""
+"""The values of the environment markers inside a guest."""
 
 
 def run() -> None:
-    """Run pip, changed for guests, with this program's arguments."""
+    """Patch pip for guests, and run it with this program's arguments."""
     index_only = INDEX_ONLY in sys.argv
     sys.argv = [word for word in sys.argv if word != INDEX_ONLY]
     with contextlib.suppress(ImportError):
@@ -50,12 +49,12 @@ def run() -> None:
             markers.default_environment = ENVIRONMENT.copy
     _refuse_sources(index_only=index_only)
     _read_files_as_saved()
-    _take_versions_to_come()
+    _allow_prereleases()
     runpy.run_module("pip", run_name="__main__", alter_sys=True)
 
 
 def _refuse_sources(*, index_only: bool) -> None:
-    """Have pip refuse archives of sources, whose code it would run."""
+    """Make pip reject source archives, whose code it would run."""
     failed = importlib.import_module("pip._internal.exceptions").InstallationError
     preparer = importlib.import_module("pip._internal.operations.prepare").RequirementPreparer
     prepare = preparer.prepare_linked_requirement
@@ -71,27 +70,27 @@ def _refuse_sources(*, index_only: bool) -> None:
 
 
 def _read_files_as_saved() -> None:
-    """Have pip read requirements in all encodings that wetware reads."""
+    """Make pip read requirements files in every encoding that wetware supports."""
     sys.path.insert(0, str(Path(__file__).parents[3]))
     from wetware.base.text import decoded
 
     del sys.path[0]
     files: Any = importlib.import_module("pip._internal.req.req_file")
-    for name in ("auto_decode", "_decode_req_file"):  # before pip 25, and since
+    for name in ("auto_decode", "_decode_req_file"):  # the names before and since pip 25
         if hasattr(files, name):
             setattr(files, name, lambda content, called="the file": decoded(content, called, python=True))
 
 
-def _take_versions_to_come() -> None:
-    """Have pip take a version to come (2.6.0rc1) of a package that has no other wheels for programs.
+def _allow_prereleases() -> None:
+    """Make pip accept a pre-release (2.6.0rc1) of a package that has no other wheels for guests.
 
-    pip itself takes it only for a package that is named without a version.
+    By itself, pip does so only for a requirement without a version.
     """
     finder: Any = importlib.import_module("pip._internal.index.package_finder")
     evaluator: Any = getattr(finder, "CandidateEvaluator", None)
     applicable: Any = getattr(evaluator, "get_applicable_candidates", None)
 
-    def with_versions_to_come(self: Any, candidates: Any) -> Any:
+    def with_prereleases(self: Any, candidates: Any) -> Any:
         found = applicable(self, candidates)
         if found or not candidates or not all(each.version.is_prerelease for each in candidates):
             return found
@@ -102,7 +101,7 @@ def _take_versions_to_come() -> None:
         )
 
     if applicable is not None:
-        evaluator.get_applicable_candidates = with_versions_to_come
+        evaluator.get_applicable_candidates = with_prereleases
 
 
 if __name__ == "__main__":

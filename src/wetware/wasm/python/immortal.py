@@ -1,11 +1,10 @@
-"""Makes objects of Python immortal in the memory that processes begin with.
+"""Marks Python objects as immortal in the memory image that processes start from.
 
-Python counts the references to an object in the object itself, so a process writes to each object that it
-uses, and gets its own copy of memory that was shared. Python counts no references to immortal objects.
-`guest/runner/lasting.py` notes the objects that are never freed, and the instructions that were specialised
-for loading them as mortal ones.
+CPython stores reference counts in the objects, so using an object dirties its shared page. Immortal objects
+are not counted. `guest/runner/lasting.py` lists the objects that are never freed, and the instructions that
+were specialised to load them as mortal.
 
-Source: CPython 3.14, `Include/refcount.h` (systems of 32 bits).
+Source: CPython 3.14, `Include/refcount.h` (32-bit systems).
 """
 
 from __future__ import annotations
@@ -16,17 +15,17 @@ from typing import Final
 __all__ = ["IMMORTAL", "MARK", "make_immortal"]
 
 IMMORTAL: Final = 5 << 28
-"""The count of references of an immortal object, at its beginning."""
+"""The reference count that marks an object as immortal. It is the object's first field."""
 MARK: Final = b"wetware's lasting objects\n"
-_FEWER: Final = 1 << 24
-"""A count of references that only immortal objects reach in a snapshot."""
+_MAX_MORTAL_REFCOUNT: Final = 1 << 24
+"""A reference count that only immortal objects reach in a snapshot."""
 
 
 def make_immortal(memory: bytearray) -> int:
-    """Make the noted objects of a memory immortal; returns the number of changed objects.
+    """Make the listed objects immortal, and return how many were changed.
 
-    If the noted instructions are not in the memory, nothing is changed: a wrong note would damage the
-    program.
+    If the listed instructions are not found in the memory, nothing is changed: a wrong list would corrupt the
+    interpreter.
     """
     at = memory.find(MARK)
     if at < 0:
@@ -41,7 +40,7 @@ def make_immortal(memory: bytearray) -> int:
     changed = 0
     for place in places[:objects]:
         (references,) = struct.unpack_from("<I", memory, place)
-        if 0 < references < _FEWER:
+        if 0 < references < _MAX_MORTAL_REFCOUNT:
             struct.pack_into("<I", memory, place, IMMORTAL)
             changed += 1
     return changed

@@ -1,12 +1,12 @@
-"""The files of an interpreter on disk: its component, the content of its memory, and a note about both.
+"""An interpreter's files on disk: its component, its memory image, and a manifest that describes both.
 
-Rules that hold here:
+Invariants:
 
-1. The initial memory content is kept apart from the component, as the image that memories begin with
-   (`image_memory.py`). So the native code stays the same if only that content changes.
-2. The interpreter's core module is compiled by itself, and so are native modules that are linked to it
-   (`wasm/linking/`). The note names each by its CID, by which its native code is found.
-3. The note is written last, and so says that the other files are complete.
+1. The initial memory is stored apart from the component, as an image (`image_memory.py`). So the native code
+   stays the same if only the memory changes.
+2. The interpreter's core module and each linked native module (`wasm/linking/`) are compiled separately. The
+   manifest lists their CIDs, by which their native code is found.
+3. The manifest is written last, so its presence shows that the other files are complete.
 """
 
 from __future__ import annotations
@@ -40,22 +40,22 @@ if TYPE_CHECKING:
 __all__ = ["SUFFIXES", "Parts", "read_parts", "write_linked", "write_parts"]
 
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
-"""The endings of the names of an interpreter's files."""
+"""The suffixes of an interpreter's files."""
 _PAGE: Final = 65536
 _SUPPORT: Final = Path(__file__).parent.parent / "linking" / "support.library"
 
 
 @dataclass(frozen=True, slots=True)
 class Parts:
-    """The parts of an interpreter besides its native code.
+    """The parts of an interpreter other than its native code.
 
     Attributes:
-        code: the CID of the component, by which the native code is found.
-        memories, tables: the memories and tables that the core modules define.
-        image: the initial content of the memory.
-        landmarks: addresses in that memory.
-        source: the file with a component that has all core modules in it; None in a worker.
-        modules: the CIDs of the core modules that the component imports, by the names of the imports.
+        code: The component's CID, by which the native code is found.
+        memories, tables: The memories and tables that the core modules define.
+        image: The initial content of the memory.
+        landmarks: The addresses in that memory that the host accesses.
+        source: The file of the complete component, with all core modules; None in a worker.
+        modules: The CIDs of the core modules that the component imports, by import name.
     """
 
     code: Cid
@@ -68,7 +68,7 @@ class Parts:
 
 
 def keep(path: Path, content: bytes | bytearray) -> None:
-    """Write a file under another name, and rename it: other processes find the whole file or none."""
+    """Write a file atomically, so that other processes never see it incomplete."""
     with tempfile.NamedTemporaryFile(dir=path.parent, prefix=".new-", delete=False) as file:
         try:
             file.write(content)
@@ -80,13 +80,13 @@ def keep(path: Path, content: bytes | bytearray) -> None:
 
 
 def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | None = None) -> Units:
-    """Write the files of a built interpreter; returns what is to be compiled.
+    """Write the files of a built interpreter, and return the units to compile.
 
-    `optimize` makes another component of its component, which does the same.
+    `optimize` transforms the component into an equivalent one.
 
     Raises:
-        OSError: the files cannot be written.
-        BrokenError: the builder has made a component of an unknown form.
+        OSError: The files cannot be written.
+        BrokenError: The builder produced a component of an unknown structure.
     """
     taken_apart = without_data(built)
     if taken_apart is None:
@@ -124,13 +124,13 @@ def _write_rest(
 
 
 def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Units:
-    """Link native modules to the interpreter of `base`, and write the files; returns what is to be compiled.
+    """Link native modules to the interpreter at `base`, write the files, and return the units to compile.
 
-    The modules are named by their paths.
+    The modules are keyed by path.
 
     Raises:
-        OSError: the files cannot be read or written.
-        UnlinkableError: a module cannot be linked.
+        OSError: The files cannot be read or written.
+        UnlinkableError: A module cannot be linked.
     """
     parts = read_parts(base)
     if parts is None:
@@ -158,14 +158,14 @@ def _range(low: object, high: object) -> tuple[int, int | None]:
 
 
 def read_parts(path: Path) -> Parts | None:
-    """The parts of an interpreter; None if they are not all there."""
+    """Read the parts of an interpreter. Return None if any is missing."""
     try:
         note = json.loads(path.with_suffix(".json").read_bytes())
         memories = [MemoryType(*_range(low, high)) for low, high in note["memories"]]
         tables = [TableType("funcref", *_range(low, high)) for low, high in note["tables"]]
         modules = {str(name): Cid.parse(cid) for name, cid in note["modules"].items()}
         image = MemoryImage(path.with_suffix(".image"))
-        if image.size != memories[0].minimum_bytes:  # the image is damaged
+        if image.size != memories[0].minimum_bytes:  # the image is corrupt
             return None
         landmarks = Landmarks(*note["landmarks"])
         return Parts(Cid.parse(note["code"]), memories, tables, image, landmarks, HeldFile(path), modules)

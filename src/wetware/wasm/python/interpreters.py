@@ -1,12 +1,12 @@
-"""The interpreters of one node: the common one, those with native modules, and those that came with states.
+"""A node's Python interpreters: the standard one, those with native modules, and those from snapshots.
 
-Rules that hold here:
+Invariants:
 
-1. Each runs on code that checks its accesses to memory: wheels bring that code, and every node can run it.
-2. A node that has its operating-system process to itself (`Engine.command`) runs the common one on code
-   without the checks, if the cache has that. If not, the node compiles it `LATER` seconds after its first
-   Python program, while the processors have nothing else to do; processes that begin after that run on it.
-   No process waits for that, and a short-lived node compiles nothing (test: `test_command_node.py`).
+1. By default each runs on native code with explicit bounds checks, which wheels ship and every node can run.
+2. A node that owns its OS process (`Engine.command`) runs the standard interpreter on faster code without
+   those checks, if that is cached. If not, it compiles that code at idle priority, `RECOMPILE_DELAY_SECONDS`
+   after its first Python program, and later processes use it. No process waits for that, and a short-lived
+   node compiles nothing.
 """
 
 from __future__ import annotations
@@ -35,20 +35,20 @@ __all__ = ["Interpreters"]
 
 T = TypeVar("T")
 
-SENT: Final = 4
-"""Interpreters that came with states, and are kept ready for others."""
-LATER: Final = 20.0
+MAX_SNAPSHOT_INTERPRETERS: Final = 4
+"""The maximum number of interpreters from snapshots that are kept loaded."""
+RECOMPILE_DELAY_SECONDS: Final = 20.0
 
 _log: Final = logging.getLogger(__name__)
 
 
 class Interpreters:
-    """The interpreters of Python programs, whose memories begin with an image.
+    """The interpreters for Python programs, whose memories start from an image.
 
     Args:
-        engine: the node's engine.
-        compiler: the node's compiler.
-        replaced: called with the common interpreter when a quicker one has taken its place.
+        engine: The node's engine.
+        compiler: The node's compiler.
+        replaced: Called with the standard interpreter when a faster build replaces it.
     """
 
     def __init__(self, engine: Engine, compiler: Compiler, replaced: Callable[[Runner], None]) -> None:
@@ -66,18 +66,18 @@ class Interpreters:
 
     @property
     def progress(self) -> float | None:
-        """The part of the compilation that a program waits for that is done; None where that is unknown."""
+        """Return the completed fraction of the compilation that a program waits for, or None if unknown."""
         return self._checked[0].progress
 
     async def with_modules(self, libraries: Mapping[str, bytes]) -> Runner:
-        """The interpreter with these native modules. Raises as `own_interpreter.obtain`."""
+        """Return the interpreter with these native modules. See `own_interpreter.obtain` for errors."""
         if libraries:
             return await own_interpreter.obtain(*self._checked, libraries)
         if self._common is None:
             self._common = _own_task(self._obtain())
         try:
             return await asyncio.shield(self._common)
-        except asyncio.CancelledError:  # this caller is gone; the interpreter is made all the same
+        except asyncio.CancelledError:  # only this caller gave up; the build continues
             raise
         except BaseException:
             self._common = None  # the next caller tries again
@@ -92,8 +92,8 @@ class Interpreters:
         return checked
 
     async def _quicken(self, checked: Runner, compiler: Compiler, linkage: ComponentLinkage) -> None:
-        """Compile the common interpreter without checks, and have it take the other one's place (rule 2)."""
-        timer = asyncio.get_running_loop().call_later(LATER, self._wanted.set)
+        """Compile the standard interpreter without bounds checks, and switch to it (invariant 2)."""
+        timer = asyncio.get_running_loop().call_later(RECOMPILE_DELAY_SECONDS, self._wanted.set)
         try:
             await self._wanted.wait()
             async with runner.kept_sources(checked.cid) as units:
@@ -110,26 +110,26 @@ class Interpreters:
         self._replaced(checked)
 
     async def quickest(self) -> None:
-        """Compile now what would be compiled later, and wait for it."""
+        """Run the deferred compilation now, and wait for it."""
         self._wanted.set()
         if self._quickening is not None:
             await asyncio.shield(self._quickening)
 
     async def sent(self, name: str, component: HeldFile, image: HeldFile) -> Runner:
-        """The interpreter that came with a state, named after these files. Raises as `make_runner`."""
+        """Return the interpreter that came with a snapshot. See `make_runner` for errors."""
         from wetware.wasm.python.sent_interpreter import make_runner
 
         known = self._sent.get(name)
         if known is None:
             known = self._sent[name] = await make_runner(*self._checked, component, image)
-            if len(self._sent) > SENT:
+            if len(self._sent) > MAX_SNAPSHOT_INTERPRETERS:
                 self._sent.popitem(last=False)
         self._sent.move_to_end(name)
         return known
 
     async def close(self) -> None:
-        """Give up what is being made, and end the compilers."""
-        for name in ("_common", "_quickening"):  # in this order: the first one begins the second
+        """Cancel pending builds, and close the compilers."""
+        for name in ("_common", "_quickening"):  # in this order: the first starts the second
             if (task := getattr(self, name)) is not None:
                 task.cancel()
                 await asyncio.gather(task, return_exceptions=True)
@@ -141,7 +141,7 @@ class Interpreters:
 
 
 def _own_task(making: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-    """A task of the node's own: the limits of a guest or peer whose program came first would stop it."""
+    """Start a task in a clean context, so that the limits of the first requester do not apply to it."""
     context = copy_context()
     context.run(from_elsewhere.set, False)
     return asyncio.get_running_loop().create_task(making, context=context)

@@ -1,17 +1,17 @@
-"""Addresses in a Python guest's memory that the host reads or writes between two instructions.
+"""Interpreter addresses: the places in a Python guest's memory that the host accesses between instructions.
 
-- The flags by which CPython notices a signal. CPython checks `eval_breaker` at each call and each jump back,
-  and calls the signal's handler if the flag is set. So a loop runs at full speed until a signal comes.
-- The buffer of printed bytes, which the host empties (`guest/runner/output.py`).
+- The flags by which CPython notices a signal. CPython checks `eval_breaker` at each call and backward jump,
+  and runs the signal's handler if it is set. So a loop runs at full speed until a signal arrives.
+- The output buffer, which the host drains (`guest/runner/output.py`).
 
-Rules that hold here:
+Invariants:
 
-1. The addresses are read from the image that the interpreter was built with, never from the memory of a
-   process: a guest could change them there, and have the host write to any address.
-2. An interpreter of another layout is not built (`runner.write_parts`).
+1. The addresses are read from the interpreter's original image, never from a process's memory. A guest could
+   change them there, and make the host write to any address.
+2. Building an interpreter with a different layout fails (`runner.write_parts`).
 
 Source: CPython 3.14, `Include/internal/pycore_debug_offsets.h` (how debuggers find `eval_breaker`), and
-`_signals_runtime_state` in `pycore_runtime_structs.h`, which no such table lists: its content identifies it.
+`_signals_runtime_state` in `pycore_runtime_structs.h`, which is not listed there and is found by its content.
 """
 
 from __future__ import annotations
@@ -28,26 +28,26 @@ _VERSION, _FREE_THREADED, _RUNTIME_SIZE, _INTERPRETERS, _THREADS, _BREAKER = 0, 
 _PYTHON: Final = 0x030E
 _SIGNALS: Final = 65
 _HANDLER: Final = struct.Struct("<iI")
-"""An entry of the table of signals: whether the signal has come, and the address of its handler."""
+"""An entry in the signal table: whether the signal is pending, and the address of its handler."""
 _BEHIND: Final = struct.pack("<iii", -1, 1, 0)
-"""The bytes behind the table: no descriptor to wake, a warning if it is full, no signal has come."""
-_ANY_CAME: Final = 8
+"""The bytes after the table: no wakeup descriptor, warn if it is full, no signal pending."""
+_ANY_PENDING_OFFSET: Final = 8
 _SIGNALS_PENDING: Final = 1 << 1
-"""The bit of `eval_breaker` that says that a signal has come."""
+"""The bit of `eval_breaker` that indicates a pending signal."""
 _PRINTED: Final = b"wetware's printed bytes\n"
 _PRINTED_SIZE: Final = 16384
-"""The bytes of that buffer."""
+"""The size of the output buffer in bytes."""
 _PRINTED_AT: Final = 16
-"""The offset of that mark in the buffer of `output.py`."""
+"""The offset of the marker in the buffer of `output.py`."""
 
 
 class Landmarks(NamedTuple):
     """Addresses in the guest's memory.
 
     Attributes:
-        handlers: the address of the table of signals.
-        breaker: the address of `eval_breaker` of the only thread.
-        printed: the address of the buffer of printed bytes, which `GatheredOutput` empties.
+        handlers: The address of the signal table.
+        breaker: The address of the only thread's `eval_breaker`.
+        printed: The address of the output buffer, which `GatheredOutput` drains.
     """
 
     handlers: int
@@ -55,18 +55,18 @@ class Landmarks(NamedTuple):
     printed: int
 
     def raise_signal(self, memory: int, signal: int) -> None:
-        """Have a signal's handler called in the process whose memory begins at this address of the host."""
+        """Trigger a signal's handler in the process whose memory starts at the host address `memory`."""
         if not 0 < signal < _SIGNALS:
             return
         word = ctypes.c_uint32.from_address
         word(memory + self.handlers + _HANDLER.size * signal).value = 1
-        word(memory + self.handlers + _HANDLER.size * _SIGNALS + _ANY_CAME).value = 1
-        # one byte: the upper ones hold a version, which a guest that runs meanwhile may be changing
+        word(memory + self.handlers + _HANDLER.size * _SIGNALS + _ANY_PENDING_OFFSET).value = 1
+        # Write only one byte: the upper ones hold a version that the running guest may be changing.
         ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING
 
 
 def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
-    """The landmarks in an interpreter's image; None unless it is CPython 3.14 with wetware's runner."""
+    """Find the addresses in an image. Return None unless it is CPython 3.14 with wetware's runner."""
     runtime, printed = image.find(_COOKIE), image.find(_PRINTED)
     if runtime < 0 or not _PRINTED_AT <= printed <= len(image) - _PRINTED_SIZE:
         return None

@@ -1,22 +1,18 @@
-"""The compiled code of a program's modules: made by the guests' own interpreter, once, and kept on disk.
+"""The bytecode cache for a program's modules, which the guest interpreter compiles once.
 
-A process asks for the code of each module that it imports (`ww:guest/host.code`). If there is no code on
-disk, another process compiles the module while the first one waits, and the code is kept for all later
-processes. So a first run compiles no more modules than it would by itself, and no work is left for
-afterwards.
+A process requests the code of each module that it imports (`ww:guest/host.code`). On a cache miss, a separate
+process compiles the module while the first waits, and the code is stored for all later processes. So a first
+run compiles no more than it would by itself, and leaves no background work.
 
-Rules that hold here:
+Invariants:
 
-1. The compiling process holds the sources of one program and no capability, and does not run the sources.
-   Code from the program's own processes is never kept: a process that was taken over could pass code to
-   processes with more rights.
-2. Code is kept for one program and one interpreter, whose CIDs name the entry, and is used for no other.
-3. No error here ends a process. Without code, the process compiles the module itself, under its own limits,
-   and so reports the errors and warnings of the source. Such a module is noted by empty code.
-4. The work for one program is bounded: in processor time for as long as a node keeps the program, in bytes
-   for ever. The time is charged to the process that first gets the code.
-
-Tests: `test_module_code.py` (its rules, with a compiler in the test), `test_python_code.py` (in guests).
+1. The compiler process has one program's sources and no capabilities, and does not run the sources. Code from
+   the program's own processes is never cached: a compromised one could inject code into more privileged ones.
+2. A cache entry is keyed by the CIDs of one program and one interpreter, and is used for no other.
+3. No error here ends a process. Without code, the process compiles the module under its own limits, and so
+   reports the source's errors and warnings. Such a module is recorded as empty code.
+4. The work per program is bounded: in CPU time while a node keeps the program loaded, and in bytes
+   permanently. The time is charged to the first process that receives the code.
 """
 
 from __future__ import annotations
@@ -42,23 +38,23 @@ if TYPE_CHECKING:
 __all__ = ["COMPILE", "CPU_SECONDS", "ModuleCode", "ModuleCompiler", "code_key"]
 
 COMPILE: Final = b"from wetware.guest.runner.module_compiler import main\nmain()\n"
-"""The main module of a compiling process."""
+"""The main module of a compiler process."""
 CPU_SECONDS: Final = 60.0
-"""The most processor time for one program's modules: six times that of the largest known package."""
+"""The maximum CPU time for one program's modules: six times that of the largest known package."""
 MAX_BYTES: Final = 128 * 1024 * 1024
-"""The most bytes of code of one program."""
+"""The maximum total size of one program's code."""
 IDLE_SECONDS: Final = 1.0
-"""The seconds that a compiling process waits for a module before it ends, and its code goes to disk."""
+"""How long a compiler process waits for another module before it exits and its code is written to disk."""
 
 _FORMAT: Final = "python code 1"
-_SIZE: Final = 8  # the first bytes of an entry: the length of its index
+_INDEX_LENGTH_BYTES: Final = 8  # the first bytes of an entry: the length of its index
 
 
 class Asker(Waker, Protocol):
-    """A process that asks for code.
+    """A process that requests code.
 
     Attributes:
-        cpu_ns: the processor time that the process is charged with, in nanoseconds.
+        cpu_ns: The CPU time charged to the process, in nanoseconds.
     """
 
     cpu_ns: int
@@ -69,12 +65,12 @@ class ModuleCompiler(Protocol):
 
     @property
     def cpu(self) -> float:
-        """The processor time that the process has taken, in seconds."""
+        """The CPU time that the process has used, in seconds."""
 
     async def compile(self, source: bytes) -> bytes:
-        """The code of a module; empty if its source has errors or warnings.
+        """Compile a module. Return b"" if its source has errors or warnings.
 
-        Raises `WetwareError` if the compiling process has ended.
+        Raises `WetwareError` if the compiler process has ended.
         """
 
     async def close(self) -> None:
@@ -82,23 +78,23 @@ class ModuleCompiler(Protocol):
 
 
 def code_key(program: Cid, interpreter: Cid) -> str:
-    """The name of a program's entry in the cache of compiled programs."""
+    """Return the key of a program's entry in the cache of compiled programs."""
     return entry_key(program.digest, engine=str(interpreter), configuration=_FORMAT, target="")
 
 
 class ModuleCode:
-    """The code of one program's modules, by the names of their files.
+    """The compiled code of one program's modules, by file name.
 
     Args:
-        cache: the cache on disk; None to keep the code for this node only.
-        key: the name of the program's entry in the cache.
-        start: the function that starts a compiling process, given the most seconds of processor time and, for
-            a process in a worker, the worker's code; raises `LimitError`.
-        active: the set that holds this object while there is something to close.
-        files: the program's files, as the engine takes them (bytes as text, in UTF-8).
+        cache: The disk cache; None to keep the code in memory only.
+        key: The key of the program's cache entry.
+        start: Starts a compiler process, given its CPU limit in seconds and, for isolation, the worker code.
+            Raises `LimitError`.
+        active: A set that holds this object while it needs closing.
+        files: The program's files in the engine's form (bytes as text, in UTF-8).
 
     Attributes:
-        isolated: the worker's code, once a process of the program runs in a worker: compiling does so then,
+        isolated: The worker code, once any process of the program is isolated. Compilation is then isolated
             too.
     """
 
@@ -116,11 +112,11 @@ class ModuleCode:
         self.isolated: WorkerCode | None = None
         self._active = active
         self._files = files
-        self._kept: _Kept | None = None
+        self._kept: _CacheEntry | None = None
         self._made: dict[str, bytes] = {}  # code that is not on disk yet
         self._made_bytes = 0
-        self._refused: set[str] = set()  # modules without code, until one process has learnt that
-        self._costs: dict[str, int] = {}  # nanoseconds, not charged to a process yet
+        self._refused: set[str] = set()  # modules without code, until a process has been told
+        self._costs: dict[str, int] = {}  # nanoseconds not yet charged to a process
         self._waiting: dict[str, dict[Waker, None]] = {}
         self._asked = asyncio.Event()
         self._opened = False
@@ -130,7 +126,7 @@ class ModuleCode:
 
     # --- for the thread that polls a process ---
     def take(self, asker: Asker, path: str) -> bytes | None:
-        """A module's code; empty if the process has to compile the module; None if it will be woken."""
+        """Return a module's code, b"" if the process must compile it, or None if it must wait."""
         if path not in self._files:
             return b""
         code = self._find(path)
@@ -145,7 +141,7 @@ class ModuleCode:
         return code
 
     def _find(self, path: str) -> bytes | None:
-        # First here: code moves from `_made` to `_kept` on another thread, and the other order could miss it.
+        # Check `_made` first: another thread moves code from it to `_kept`, so the other order could miss it.
         code = self._made.get(path)
         kept = self._kept
         return kept.get(path) if code is None and kept is not None else code
@@ -161,7 +157,7 @@ class ModuleCode:
     async def _serve(self) -> None:
         try:
             if self._cache is not None and not self._opened:
-                self._kept = await asyncio.to_thread(self._cache.load, self._key, _Kept)
+                self._kept = await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)
             self._opened = True
             while self._waiting:
                 while self._waiting:
@@ -173,7 +169,7 @@ class ModuleCode:
                     await self._finish()
         finally:
             self._work = None
-            # After an error or a cancellation, too: a process without an answer would wait for ever.
+            # Also after an error or cancellation, or the process would wait forever.
             for path in list(self._waiting):
                 self._answer(path)
             if self._compiler is None and not self._made:
@@ -199,12 +195,12 @@ class ModuleCode:
         if self._compiler is None:
             try:
                 self._compiler = self._start(self._cpu_left, self.isolated)
-            except LimitError:  # there is no room for another process now
+            except LimitError:  # no capacity for another process now
                 return
         before = self._compiler.cpu
         try:
             code = await self._compiler.compile(self._files[path].decode().encode("latin-1"))
-        except WetwareError:  # this module is never tried again, the others by the next node
+        except WetwareError:  # never retry this module; the next node retries the others
             code = b""
             self._cpu_left = 0
         self._costs[path] = int((self._compiler.cpu - before) * 1e9)
@@ -219,7 +215,7 @@ class ModuleCode:
         self._made_bytes += len(code)
 
     async def _finish(self) -> None:
-        """End the compiling process, and write its code to the cache."""
+        """End the compiler process, and write its code to the cache."""
         compiler, self._compiler = self._compiler, None
         if compiler is not None:
             self._cpu_left -= compiler.cpu
@@ -229,16 +225,16 @@ class ModuleCode:
         made = dict(self._made)
         try:
             path = await asyncio.to_thread(self._cache.store, self._key, _entry(self._kept, made))
-        except RuntimeError:  # the program that uses the node is ending, and begins no thread any more
+        except RuntimeError:  # the host program is exiting, and cannot start threads
             self._cache.store(self._key, _entry(self._kept, made))
             return
-        if path is not None and (kept := await asyncio.to_thread(self._cache.load, self._key, _Kept)):
+        if path is not None and (kept := await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)):
             self._kept = kept
             self._made = {name: code for name, code in self._made.items() if kept.get(name) is None}
             self._made_bytes = sum(map(len, self._made.values()))
 
     async def close(self) -> None:
-        """End the compiling process and the waiting, and write the code to the cache."""
+        """End the compiler process, wake the waiting processes, and write the code to the cache."""
         if self._work is not None:
             self._work.cancel()
             await asyncio.gather(self._work, return_exceptions=True)
@@ -246,14 +242,14 @@ class ModuleCode:
         self._active.discard(self)
 
 
-class _Kept:
-    """An entry of the cache: the length of its index, the index, and one module's code after the other."""
+class _CacheEntry:
+    """A cache entry: the length of its index, the index, and the code of each module."""
 
     def __init__(self, path: Path) -> None:
         with path.open("rb") as file:
             self._content = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
-        self._begin = _SIZE + int.from_bytes(self._content[:_SIZE], "little")
-        self.index: dict[str, tuple[int, int]] = json.loads(self._content[_SIZE : self._begin])
+        self._begin = _INDEX_LENGTH_BYTES + int.from_bytes(self._content[:_INDEX_LENGTH_BYTES], "little")
+        self.index: dict[str, tuple[int, int]] = json.loads(self._content[_INDEX_LENGTH_BYTES : self._begin])
         self.size = sum(size for _, size in self.index.values())
 
     def get(self, name: str) -> bytes | None:
@@ -264,8 +260,8 @@ class _Kept:
         return self._content[begin : begin + found[1]]
 
 
-def _entry(kept: _Kept | None, made: Mapping[str, bytes]) -> bytes:
-    """The content of an entry with the kept code and the new code."""
+def _entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> bytes:
+    """Encode a cache entry with both the existing and the new code."""
     everything = {} if kept is None else {name: kept.get(name) or b"" for name in kept.index}
     everything.update(made)
     index, at = {}, 0
@@ -273,4 +269,4 @@ def _entry(kept: _Kept | None, made: Mapping[str, bytes]) -> bytes:
         index[name] = at, len(code)
         at += len(code)
     head = json.dumps(index).encode()
-    return b"".join([len(head).to_bytes(_SIZE, "little"), head, *everything.values()])
+    return b"".join([len(head).to_bytes(_INDEX_LENGTH_BYTES, "little"), head, *everything.values()])

@@ -1,9 +1,7 @@
-"""The interpreter's code, optimised by Binaryen's `wasm-opt` while a wheel is built, where that is installed.
+"""Optimises the interpreter with Binaryen's `wasm-opt`, if installed, when a wheel is built.
 
-It takes two minutes of processor time, after which Python programs take a twentieth less, and their native
-code a twelfth less space. So a user's own build, which somebody waits for, does without.
-
-Tests: `test_optimizing.py`.
+It takes two minutes of CPU time, and makes Python programs 5 % faster and their native code 8 % smaller. So
+it is skipped when users build the interpreter themselves, and are waiting for it.
 """
 
 from __future__ import annotations
@@ -32,7 +30,7 @@ _FEATURES: Final = (
 
 
 def optimize(component: bytes) -> bytes:
-    """The component with its largest core module optimised; the component itself where that is impossible."""
+    """Optimise the component's largest core module. Return the component unchanged if that fails."""
     tool = shutil.which("wasm-opt")
     if tool is None:
         return component

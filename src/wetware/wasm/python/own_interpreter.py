@@ -1,12 +1,12 @@
-"""Interpreters with native modules linked in: one for all programs with the same modules.
+"""Interpreters with native modules linked in. Programs with the same modules share one.
 
-Rules that hold here:
+Invariants:
 
-1. A native module is a shared library of WebAssembly, and is compiled by itself, once for all programs
-   (`wasm/linking/`). A program with native modules runs in an interpreter with exactly these modules.
-2. The interpreter's name is a hash of the libraries and of the interpreter that they are linked to. `MOST`
-   interpreters are kept on disk; the one that was used longest ago is removed.
-3. Nothing of a library runs on the host, or outside the process that imports it.
+1. A native module is a WebAssembly shared library, which is compiled separately and once for all programs
+   (`wasm/linking/`). A program runs in an interpreter with exactly its native modules.
+2. The interpreter's name is a hash of the libraries and the base interpreter. The `MAX_CACHED_INTERPRETERS`
+   most recently used ones are kept on disk.
+3. No library code runs on the host, or outside the process that imports it.
 """
 
 from __future__ import annotations
@@ -37,27 +37,26 @@ if TYPE_CHECKING:
 
 __all__ = ["libraries_in", "obtain", "prune"]
 
-MOST: Final = 8
-"""The most interpreters on disk: each takes 60 MB."""
+MAX_CACHED_INTERPRETERS: Final = 8
+"""The maximum number of interpreters on disk. Each takes 60 MB."""
 
 
 def libraries_in(files: Mapping[str, bytes]) -> dict[str, bytes]:
-    """The native modules among a program's files."""
+    """Return the native modules among a program's files."""
     return {name: content for name, content in files.items() if is_library(name, content)}
 
 
 async def obtain(compiler: Compiler, linkage: ComponentLinkage, libraries: Mapping[str, bytes]) -> Runner:
-    """The interpreter with these native modules, from the cache or linked anew; errors as `runner.obtain`.
+    """Return the interpreter with these native modules, from the cache or newly linked.
 
-    Raises:
-        UnlinkableError: a module cannot be linked.
+    Raises the errors of `runner.obtain`, and `UnlinkableError` if a module cannot be linked.
     """
     base = await runner.files(compiler, linkage)
     cid = await asyncio.to_thread(_name, base, libraries)
     kept = runner.kept_path("linked", cid)
     made = await runner.make(compiler, linkage, cid, kept, partial(_link, base, libraries))
     if kept is not None:
-        await asyncio.to_thread(prune, kept.parent, kept, ".json", MOST)
+        await asyncio.to_thread(prune, kept.parent, kept, ".json", MAX_CACHED_INTERPRETERS)
     return made
 
 
@@ -72,28 +71,28 @@ def _name(base: Path, libraries: Mapping[str, bytes]) -> Cid:
 
 
 async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> Units:
-    """Write the files of an interpreter with native modules, and return what is to be compiled."""
+    """Write the files of an interpreter with native modules, and return the units to compile."""
     if read_parts(path) is not None:
-        with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a damaged file
+        with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(lambda: units_of(path.read_bytes()))
     named = {f"/{name}": libraries[name] for name in sorted(libraries)}
     return await asyncio.to_thread(write_linked, path, base, named)
 
 
-def prune(directory: Path, used: Path, suffix: str, most: int) -> None:
-    """Note the use of an entry of a directory, and remove the entries that were used longest ago.
+def prune(directory: Path, used: Path, suffix: str, max_entries: int) -> None:
+    """Mark an entry of a cache directory as used, and remove the least recently used ones.
 
     Args:
-        directory: the directory. The files of an entry have one name, with different suffixes.
-        used: a file of the used entry.
-        suffix: the suffix of a file that each entry has.
-        most: the number of entries to keep.
+        directory: The directory. An entry's files share a name, with different suffixes.
+        used: A file of the used entry.
+        suffix: The suffix of a file that every entry has.
+        max_entries: The number of entries to keep.
     """
     try:
         os.utime(used.with_suffix(suffix))
         found = sorted(directory.glob(f"*{suffix}"), key=lambda path: path.stat().st_mtime, reverse=True)
-        for oldest in found[most:]:
+        for oldest in found[max_entries:]:
             for path in directory.glob(f"{oldest.stem}.*"):
                 path.unlink()
-    except OSError:  # another process removes the same files
+    except OSError:  # another process is removing the same files
         pass

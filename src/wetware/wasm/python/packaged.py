@@ -1,11 +1,12 @@
-"""The interpreter for Python programs in an installed package, which saves users the wait for its build.
+"""Builds the interpreter that ships in the wheel, which saves users from building it.
 
-Rules that hold here:
+Invariants:
 
-1. `write` makes the interpreter while a wheel is built (`hatch_build.py`). An editable installation has none.
-2. The interpreter's name is the CID of its sources. If the installed sources differ, or the engine refuses
-   the native code (another engine, an older processor), the interpreter is compiled as without the package's.
-3. The interpreter is native code, which is trusted as the package's other files are.
+1. `write` runs when a wheel is built (`hatch_build.py`). An editable installation has no prebuilt
+   interpreter.
+2. The interpreter is named by the CID of its sources. If the installed sources differ, or the engine rejects
+   the native code (another engine version, an older CPU), it is compiled as if none had been shipped.
+3. The interpreter is native code, and is trusted like the package's other files.
 """
 
 from __future__ import annotations
@@ -28,10 +29,9 @@ __all__ = ["compile_into", "write"]
 
 
 def write(directory: Path) -> list[Path]:
-    """Build the interpreter, and return its files, which belong into the package's folder `runner.PACKAGED`.
+    """Build the interpreter, and return the files for the package's folder `runner.PACKAGED`.
 
-    Needs componentize-py, and a minute; two more where `wasm-opt` is installed. Raises what `runner.build`
-    raises.
+    This needs componentize-py and takes a minute, or three with `wasm-opt`. See `runner.build` for errors.
     """
     cid, component = asyncio.run(runner.build())
     path = directory / f"{cid}.wasm"
@@ -41,7 +41,7 @@ def write(directory: Path) -> list[Path]:
 
 
 def compile_into(directory: Path, components: Iterable[bytes], modules: Iterable[bytes]) -> list[Path]:
-    """Compile for nearly every processor of this architecture; returns the files, named by CIDs."""
+    """Compile for nearly any CPU of this architecture, and return the files, which are named by CID."""
     files = []
     engine = Engine(portable=True)
 

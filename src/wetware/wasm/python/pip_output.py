@@ -1,14 +1,12 @@
-"""Messages for users about packages that pip fetches, made from the output of `pip download -vv`.
+"""Turns the output of `pip download -vv` into progress messages and warnings. It does no I/O.
 
-Rules that hold here:
+Invariants:
 
-1. A package has one line, however many of its versions pip tries.
-2. If pip begins to look for older versions while a package is missing that works without its native code, the
-   search is in vain: `fetch.py` ends pip, and makes that package.
-3. The user is told if an older version is taken, because the latest has native code or needs a package with
-   native code: the program may behave differently.
-
-Without I/O; the tests are in `tests/wasm/test_python_pip_output.py`.
+1. Each package gets one line, however many of its versions pip tries.
+2. If pip starts backtracking while a package with optional native code is missing, the search cannot succeed.
+   `fetch.py` then stops pip, and repacks that package.
+3. The user is warned if an older version is chosen because the latest has or needs native code, since the
+   program may behave differently.
 """
 
 from __future__ import annotations
@@ -31,14 +29,14 @@ _RELEASE: Final = re.compile(r"[0-9]+(\.[0-9]+)*")
 
 
 class PipOutput:
-    """A reader of pip's output.
+    """A parser of pip's output.
 
     Args:
-        say: called with each line for the user.
-        replaceable: the packages that can be taken without their native code.
+        say: Called with each message for the user.
+        replaceable: The packages that can be used without their native code.
 
     Attributes:
-        in_vain: whether pip's further work is useless (rule 2).
+        in_vain: Whether pip's further work is futile (invariant 2).
     """
 
     def __init__(self, say: Callable[[str], object], replaceable: Collection[str] = ()) -> None:
@@ -46,8 +44,8 @@ class PipOutput:
         self._replaceable = frozenset(replaceable)
         self.in_vain = False
         self._tried: dict[str, list[str]] = {}  # the versions of each package that pip tried
-        self._native: dict[str, list[str]] = {}  # the versions that pip passed over as native
-        self._pinned: set[str] = set()  # packages of which one version is required
+        self._native: dict[str, list[str]] = {}  # the versions that pip skipped as native
+        self._pinned: set[str] = set()  # packages that are pinned to one version
 
     def read(self, line: str) -> None:
         """Read one line of pip's output."""
@@ -72,7 +70,7 @@ class PipOutput:
                 self._say(wanted)
 
     def native(self, taken: Iterable[tuple[str, str]]) -> list[str]:
-        """The packages that have native code in a version newer than all that pip tried or took."""
+        """Return the packages that have a native version newer than any that pip tried or chose."""
         versions = {name: list(tried) for name, tried in self._tried.items()}
         for name, version in taken:
             versions.setdefault(normalized(name), []).append(version)
@@ -83,7 +81,7 @@ class PipOutput:
         )
 
     def downgrades(self, taken: Iterable[tuple[str, str]]) -> list[str]:
-        """Messages about packages that were taken in an older version, given the names and versions taken."""
+        """Return warnings about older versions among the chosen (name, version) pairs."""
         versions = {normalized(name): version for name, version in taken}
         missing = sorted(set(self._native) - set(versions))
         said = []
@@ -110,5 +108,5 @@ def _newest(versions: Iterable[str]) -> str:
 
 
 def _order(version: str) -> tuple[int, ...]:
-    """The numbers by which releases are compared; empty for other versions, which so come first."""
+    """Return a sort key for a release number. It is empty for other versions, which so sort first."""
     return tuple(map(int, version.split("."))) if _RELEASE.fullmatch(version) else ()

@@ -13,34 +13,34 @@ __all__ = ["requirements_of"]
 
 
 def requirements_of(dependencies: Any) -> tuple[str, ...]:
-    """The packages of `[tool.poetry.dependencies]`, as pip reads them; optional ones are left out.
+    """Convert `[tool.poetry.dependencies]` to pip requirements, omitting optional ones.
 
     Raises:
-        TypeError, ValueError: a dependency has no equivalent for pip; the message names it.
+        TypeError, ValueError: A dependency has no pip equivalent; the message names it.
     """
     if not isinstance(dependencies, dict):
         raise TypeError("[tool.poetry.dependencies] is no table")
     found = []
-    for name, said in dependencies.items():
+    for name, spec in dependencies.items():
         if name.lower() != "python":
-            for each in said if isinstance(said, list) else [said]:
+            for each in spec if isinstance(spec, list) else [spec]:
                 found += _one(name, {"version": each} if isinstance(each, str) else each)
     return tuple(found)
 
 
-def _one(name: str, said: Any) -> list[str]:
-    if not isinstance(said, dict):
+def _one(name: str, spec: Any) -> list[str]:
+    if not isinstance(spec, dict):
         raise TypeError(f"[tool.poetry.dependencies] says nothing that is understood of {name}")
-    if said.get("optional"):
+    if spec.get("optional"):
         return []
-    place = said.get("url") or said.get("path")
-    if place is None and "git" in said:
-        place = f"git+{said['git']}"
-    extras = f"[{','.join(said['extras'])}]" if said.get("extras") else ""
-    version = f" @ {place}" if place is not None else _version(name, str(said.get("version", "*")))
-    markers = [f"({said['markers']})"] if said.get("markers") else []
-    if said.get("python"):
-        limits = _version("python", str(said["python"])).split(",")
+    place = spec.get("url") or spec.get("path")
+    if place is None and "git" in spec:
+        place = f"git+{spec['git']}"
+    extras = f"[{','.join(spec['extras'])}]" if spec.get("extras") else ""
+    version = f" @ {place}" if place is not None else _version(name, str(spec.get("version", "*")))
+    markers = [f"({spec['markers']})"] if spec.get("markers") else []
+    if spec.get("python"):
+        limits = _version("python", str(spec["python"])).split(",")
         markers += [
             re.sub(r"([<>=!~]+)(.*)", r"python_full_version \1 '\2'", each) for each in limits if each
         ]
@@ -55,7 +55,7 @@ def _version(name: str, text: str) -> str:
 
 
 def _limit(name: str, text: str) -> str:
-    """A condition on versions in pip's form, given `^1.2`, `~1.2`, `1.2.*`, `1.2` or pip's form."""
+    """Convert a constraint such as `^1.2`, `~1.2`, `1.2.*` or `1.2` to pip's syntax."""
     if text in {"", "*"}:
         return ""
     found = re.fullmatch(r"([<>=!~^]*)v?([0-9].*)", text)

@@ -1,14 +1,14 @@
-"""Imports modules once for all processes of a program, whose memory then begins with the imported modules.
+"""Preloads modules once for all processes of a program, which then start from a memory image that has them.
 
-Rules that hold here:
+Invariants:
 
-1. The modules are imported by a process without directories, network, input or capabilities. So no data of
-   one process reaches another, whatever the modules do.
-2. The memory of that process is written to a file, which later processes map. The latest `MOST` programs of a
-   node have such a file, and as many files stay on disk for later nodes of the same user.
-3. A process with granted directories, or with a limit below the size of that memory, begins without the file,
-   and imports for itself: the importing process has looked for directories, and found none.
-4. A module that cannot be imported is an error for the caller who named it.
+1. The modules are imported by a process without directories, network, input or capabilities. So no data can
+   leak between processes, whatever the modules do.
+2. That process's memory is written to a file, which later processes map. A node's latest `MAX_IMAGES`
+   programs have such a file, and as many stay on disk for the same user's later nodes.
+3. A process with granted directories imports the modules itself, because the image has recorded that there
+   are none. So does a process whose memory limit is smaller than the image.
+4. A module that cannot be imported is an error for the caller that named it.
 """
 
 from __future__ import annotations
@@ -41,26 +41,26 @@ if TYPE_CHECKING:
 __all__ = ["IMPORTS", "NAME", "Preloading", "RunAlone", "imports_file", "names_in"]
 
 IMPORTS: Final = ".imports"
-"""The file of a bundle that names the modules to be imported ahead, a line each."""
+"""The file in a bundle that lists the modules to preload, one per line."""
 NAME: Final = "python"
-"""The name (argument 0) of the processes that begin so; their files are in a folder of that name."""
+"""The name (argument 0) of processes that start from such an image, and of the images' folder."""
 MAX_IMPORTS: Final = 200
-MOST: Final = 16
-"""The most files, each of some 50 to 200 MB."""
+MAX_IMAGES: Final = 16
+"""The maximum number of images. Each takes 50 to 200 MB."""
 
 _MODULE: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
 _log = logging.getLogger(__name__)
 
 
 class RunAlone(Protocol):
-    """A function that runs a program with limits, and without any rights."""
+    """A function that runs a program with limits and without any grants."""
 
     async def __call__(self, program: Program, name: str) -> tuple[ExitReason, str]:
-        """The exit reason, and the content of standard error."""
+        """Run the program, and return its exit reason and standard error."""
 
 
 def imports_file(names: Iterable[str]) -> bytes:
-    """The content of `IMPORTS`. Raises `LocalError` for a name that no module can have."""
+    """Encode the `IMPORTS` file. Raises `LocalError` for an invalid module name."""
     if isinstance(names, str):
         raise LocalError(f'imports is a list: ["{names}"]')
     found = sorted({str(name) for name in names})
@@ -73,7 +73,7 @@ def imports_file(names: Iterable[str]) -> bytes:
 
 
 def names_in(content: bytes) -> bytes:
-    """The checked content of `IMPORTS` in a bundle that may come from anyone. Raises `BundleError`."""
+    """Validate and return the `IMPORTS` file of an untrusted bundle. Raises `BundleError`."""
     try:
         return imports_file(content.decode().split())
     except (LocalError, UnicodeDecodeError) as error:
@@ -81,11 +81,11 @@ def names_in(content: bytes) -> bytes:
 
 
 class Preloading:
-    """The programs of one node that begin with imported modules.
+    """The programs of one node that start with preloaded modules.
 
     Args:
-        bytecode: the node's cache of programs' bytes.
-        run: the function that runs the importing process.
+        bytecode: The node's cache of program bytes.
+        run: Runs the importing process.
     """
 
     def __init__(self, bytecode: BytecodeCache, run: RunAlone) -> None:
@@ -94,7 +94,7 @@ class Preloading:
         self._programs: deque[PythonProgram] = deque()
 
     async def preload(self, program: PythonProgram, imports: bytes) -> None:
-        """Have the processes of a program begin with these modules.
+        """Make a program's processes start with these modules imported.
 
         Raises `LocalError` if a module cannot be imported.
         """
@@ -116,13 +116,13 @@ class Preloading:
                 _log.warning("a program imports for itself in each run: %s", problem)
                 return
             if directory is not None:
-                await asyncio.to_thread(prune, directory, kept, ".image", MOST)
+                await asyncio.to_thread(prune, directory, kept, ".image", MAX_IMAGES)
         self._programs.append(program)
-        if len(self._programs) > MOST:
+        if len(self._programs) > MAX_IMAGES:
             self._programs.popleft().begin_with(NAME, None)
 
     async def _import(self, program: PythonProgram, imports: bytes, path: Path) -> str:
-        """Import modules, and write the process's memory to a file; returns the problem, or ""."""
+        """Import modules, and write the process's memory to a file. Return an error message, or ""."""
         try:
             reason, said = await self._run(_Importing(self._bytecode, program, imports, path), NAME)
         except LimitError as error:
@@ -135,7 +135,7 @@ class Preloading:
 
 
 class _Importing(PythonProgram):
-    """A program that imports modules with the files of another program, and writes its memory to a file."""
+    """A program that preloads another program's modules, and writes its memory to a file."""
 
     __slots__ = ("_path",)
 
@@ -151,7 +151,7 @@ class _Importing(PythonProgram):
             return self.begin_call(fiber, instance, error)
         memories = self.engine.memories
         assert memories is not None  # the engine of interpreters has one
-        if not fiber.handles:  # later processes do not have resources that this memory refers to
+        if not fiber.handles:  # otherwise the image would refer to handles that later processes lack
             memories.write(fiber, self._path)
         return None
 

@@ -1,17 +1,17 @@
-"""Python programs that can be run: their files, and the component that all Python programs run in.
+"""Runnable Python programs: their files, and the interpreter component that runs them.
 
-Rules that hold here:
+Invariants:
 
-1. A process is an instance of the runner, with a call of `load`, which gets the program's files, and a call
-   of `run`. Each process has its own interpreter, and no data of another process.
-2. The files are encoded once, for all processes. A program that runs often skips `load`: the memory of its
-   later processes begins as an earlier `load` has left it. That call has got no data of its process but the
-   name. An image with imported modules has not even that (`preloading.py`).
-3. The program's modules are compiled once, for all processes (`module_code.py`).
-4. An interpreter that stays returns from `run`, and is called anew (`go-on`) for each request on its standard
-   input. So between two requests its memory is all of its state.
-5. The result of `run` is the exit code; the guest handles `SystemExit` and exceptions itself. An uncaught
-   `MemoryError` is the limit on memory.
+1. A process is an instance of the runner, a call of `load` with the program's files, and a call of `run`.
+   Each process has its own interpreter, with no data from any other process.
+2. The files are encoded once for all processes. A frequently run program skips `load`: its processes start
+   from an image taken after an earlier `load`, which had received no process data except the name. An image
+   with preloaded modules does not even have that (`preloading.py`).
+3. The program's modules are compiled once for all processes (`module_code.py`).
+4. A persistent interpreter returns from `run`, and is called again (`go-on`) for each request on its standard
+   input. So between requests, its memory is its entire state.
+5. `run` returns the exit code; the guest handles `SystemExit` and exceptions itself. An uncaught
+   `MemoryError` is reported as the memory limit.
 """
 
 from __future__ import annotations
@@ -47,15 +47,15 @@ if TYPE_CHECKING:
 __all__ = ["RUN_SNIPPETS", "PythonProgram"]
 
 RUN_SNIPPETS: Final = b"from wetware.guest.snippets import main\nmain()\n"
-"""The main module of programs that read Python source and run it."""
+"""The main module of the program that reads and runs snippets."""
 
 _READER: Final = os.environ.get("WW_HINTS_FOR", "python")
-"""The reader for whom guests word hints on errors (`hints.address`); `ww` sets the variable for itself."""
+"""The audience for guests' error hints (`hints.address`). `ww` sets this variable for itself."""
 
-MANY: Final = 3
-"""The number of calls of `load` under one name after which later processes skip `load`."""
-MANY_NAMES: Final = 100
-"""The most names whose calls are counted; beyond, all counts begin anew."""
+LOADS_BEFORE_SNAPSHOT: Final = 3
+"""The number of `load` calls under one name after which later processes skip `load`."""
+MAX_COUNTED_NAMES: Final = 100
+"""The maximum number of names whose calls are counted. Beyond it, all counts are reset."""
 
 _IMPORTS: Final = b".imports"
 _files = list_of(tuple_of(encoded_text, encoded_text))
@@ -68,7 +68,7 @@ _GO_ON: Final = [b"go-on"]
 
 @dataclass(frozen=True, slots=True)
 class _Start:
-    """The start of a process: its name, the image of its memory, and the number of calls to skip."""
+    """How a process starts: its name, its memory image, and the number of calls to skip."""
 
     name: str
     image: MemoryImage
@@ -88,18 +88,18 @@ def _reads_first(main: bytes) -> bool:
 
 
 def _result_of(fiber: Guest) -> tuple[int, bool] | None:
-    """The exit code of a process, and whether it lacked memory; None where it rests."""
+    """Return a process's exit code and whether it ran out of memory, or None if it is idle."""
     result: tuple[int, bool] | None = decode(ctypes.addressof(fiber.keep.result), fiber, fiber.context)
     return result
 
 
 class PythonProgram(InstanceProgram):
-    """A program made of a bundle, ready to be run.
+    """A runnable program made from a bundle.
 
     Attributes:
-        runner: the interpreter.
-        encoded: the names and contents of the files, as the engine takes them.
-        modules: the compiled code of the modules; None if the node keeps none.
+        runner: The interpreter.
+        encoded: The names and contents of the files, in the engine's form.
+        modules: The compiled code of the modules; None if the node does not cache it.
     """
 
     explains = True  # `guest/runner/hints.py`
@@ -126,13 +126,13 @@ class PythonProgram(InstanceProgram):
             native=True,
         )
         self.gathers = True
-        self.runner = runner  # keeps the linker and the component, which the runner deletes at its end
+        self.runner = runner  # keeps the linker and the component alive
         self._image = runner.parts.image
         self._loaded: _Start | None = None
         self._preloaded: _Start | None = None
         self._loads: dict[str, int] = {}
         self._unnamed = str(cid)
-        # bytes travel as text of one character each (`guest.wit`)
+        # Bytes are passed as text with one character per byte (`guest.wit`).
         encoded = {name: content.decode("latin-1").encode() for name, content in files.items()}
         self.encoded = [(name.encode(), content) for name, content in encoded.items()]
         self.modules = None if module_code is None else module_code(encoded)
@@ -141,7 +141,7 @@ class PythonProgram(InstanceProgram):
         self._own_files: Node | None = None
 
     def share(self, other: PythonProgram) -> None:
-        """Have the files of another program, and their compiled code."""
+        """Reuse another program's files and their compiled code."""
         self.encoded, self.modules, self._source = other.encoded, other.modules, other._source
 
     def module_code(self, asker: Waker, path: str) -> bytes | None:
@@ -151,11 +151,10 @@ class PythonProgram(InstanceProgram):
         self._source = source
 
     def file_tree(self, caller: Caller) -> FileTree:
-        """The program's own files, which cannot be changed, `/dev`, time zones, and `/tmp`.
+        """Return a tree with the program's read-only files, `/dev`, time zones and `/tmp`.
 
-        Files of snippets are sent back to the caller (`guest/snippets.py`), so snippets can write everywhere.
-        Files of other programs would be lost with the process, so these can write to `/tmp` alone, whose name
-        says as much.
+        A snippet's files are returned to the caller (`guest/snippets.py`), so snippets can write anywhere.
+        Other programs would lose their files when they exit, so they can write only to `/tmp`.
         """
         if self._own_files is None:
             files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS)
@@ -173,12 +172,12 @@ class PythonProgram(InstanceProgram):
         return tree
 
     def commitment(self, memory: int) -> tuple[int, int]:
-        """The memory as for a component, but of the image only the part that a process changes."""
+        """Return the bytes charged at spawn, which include only the part of the image that gets dirtied."""
         own = super().commitment(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
         return own, own  # no program makes the interpreter's tables grow
 
     def name_of(self, fiber: Caller) -> str:
-        """The program's name in tracebacks: argument 0, unless that is the program's CID."""
+        """Return the program's name in tracebacks: argument 0, unless that is the program's CID."""
         arguments = fiber.wasi.arguments if fiber.wasi is not None else []
         return arguments[0] if arguments and arguments[0] != self._unnamed else MAIN
 
@@ -207,15 +206,15 @@ class PythonProgram(InstanceProgram):
         return super().begin_instance(fiber, instance, _trap, error)
 
     def _fits(self, image: MemoryImage, fiber: Guest) -> bool:
-        """Whether a process has room for an image."""
+        """Return whether an image fits within a process's memory limit."""
         return image.size <= self.budget(fiber.limits.memory).memory_bytes
 
     def begin_with(self, name: str, image: MemoryImage | None) -> None:
-        """Have processes of this name begin with an image in which `load` was called; None ends that."""
+        """Make processes with this name start from an image taken after `load`. None undoes that."""
         self._preloaded = None if image is None else _Start(name, image, 1)
 
     def image_of(self, fiber: Guest) -> MemoryImage:
-        """The image that a process's memory begins with."""
+        """Return the image that a process's memory starts from."""
         start: _Start = fiber.keep
         return start.image
 
@@ -241,7 +240,7 @@ class PythonProgram(InstanceProgram):
         return self._begin_run(fiber, instance, error)
 
     def rest(self, fiber: Guest, instance: int, error: int) -> int:
-        """Have a process wait for its next request, with nothing on its stack."""
+        """Make a process wait for its next request, with an empty stack."""
         fiber.keep.close()
         if fiber.on_rest is not None and fiber.on_rest.prepared:
             take, fiber.on_rest = fiber.on_rest, None
@@ -251,7 +250,7 @@ class PythonProgram(InstanceProgram):
         return 0
 
     def _go_on(self, fiber: Guest, instance: int, error: int) -> int | None:
-        """Call a process that rests, once there is something to read; None before."""
+        """Call an idle process if it has input to read. Return None if it has none yet."""
         if fiber.inputs[0].available(fiber) is None:
             return None
         fiber.keep = call = Call([])
@@ -259,19 +258,19 @@ class PythonProgram(InstanceProgram):
         return 0
 
     def _keep_loaded(self, fiber: Guest) -> None:
-        """Keep the memory after `load` for later processes of this name, once `load` has run `MANY` times."""
+        """Snapshot the memory after `load` for later processes, once this name has been loaded often."""
         name = self.name_of(fiber)
         if self._loaded is not None and self._loaded.name == name:
             return
         loads = self._loads[name] = self._loads.get(name, 0) + 1
-        if loads == MANY:
+        if loads == LOADS_BEFORE_SNAPSHOT:
             self._loads.clear()
             if fiber.handles.given:  # the image would refer to resources that later processes lack
                 return
             image = self.engine.memories.copy(fiber).image()
-            if image.size == self._image.size:  # else it may not fit into later processes' memory
+            if image.size == self._image.size:  # a larger one might not fit later processes' limits
                 self._loaded = _Start(name, image, 1)
-        elif len(self._loads) > MANY_NAMES:
+        elif len(self._loads) > MAX_COUNTED_NAMES:
             self._loads.clear()
 
     def _begin_run(self, fiber: Guest, instance: int, error: int) -> int:
@@ -290,7 +289,10 @@ class PythonProgram(InstanceProgram):
         return call.begin(context, instance, _RUN, error)
 
     def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
-        """The exit reason; refused memory explains an abnormal end alone, as `outcome` judges the others."""
+        """Return the exit reason.
+
+        Refused memory explains only an abnormal exit; `outcome` handles the rest.
+        """
         fiber.refused_memory = fiber.refused_memory and not isinstance(reason, Exited)
         return super().final(fiber, reason)
 

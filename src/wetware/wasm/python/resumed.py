@@ -1,11 +1,11 @@
-"""Python processes that go on where another one rested, with its memory and its files.
+"""Snapshots idle Python processes, and resumes new processes from their memory and files.
 
-Rules that hold here:
+Invariants:
 
-1. A process is taken down between two calls, by the thread that owns it: its memory is all of its state then.
-   That thread copies what the process has written, and no more (`RestedProcess.state` does the rest).
-2. What goes along besides the memory: the files of its own tree, its clock, which stands still meanwhile, and
-   the processor time that it has used.
+1. A process is captured between two calls, when its memory is its entire state, by the thread that owns it.
+   That thread only copies the dirty pages; `RestedProcess.state` does the rest.
+2. Besides the memory, a snapshot has the in-memory files, the monotonic clock (which is paused meanwhile),
+   and the CPU time used.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ class State:
     """The state of a Python process between two calls.
 
     Attributes:
-        program: the program that it runs.
-        name: the program's name there (argument 0).
-        image: the content of its memory.
-        files: the files that it has in memory.
-        clock: nanoseconds of its monotonic clock.
-        cpu_ns: nanoseconds of processor time that it has used.
-        source: the file with the program, if it came with the state.
+        program: The program that it runs.
+        name: The program's name (argument 0).
+        image: The content of its memory.
+        files: Its in-memory files.
+        clock: Its monotonic clock, in nanoseconds.
+        cpu_ns: The CPU time that it has used, in nanoseconds.
+        source: The file with the program, if that came with the state.
     """
 
     program: PythonProgram
@@ -50,40 +50,40 @@ class State:
     source: HeldFile | None = None
 
 
-class _Taking:
-    """Takes down a process that rests, and tells it."""
+class _Capture:
+    """Captures an idle process, and passes the result to a callback."""
 
-    def __init__(self, told: Callable[[RestedProcess | Exception], object]) -> None:
-        self._told = told
+    def __init__(self, callback: Callable[[RestedProcess | Exception], object]) -> None:
+        self._callback = callback
         self.prepared = False
 
     def __call__(self, fiber: Guest) -> None:
         try:
-            self._told(RestedProcess(fiber))
+            self._callback(RestedProcess(fiber))
         except Exception as error:  # noqa: BLE001 - the process goes on, whatever the system refuses
-            self._told(error)
+            self._callback(error)
 
 
-def take_at_rest(fiber: Guest, told: Callable[[RestedProcess | Exception], object]) -> None:
-    """Take a process down when it rests after its next `prepare-rest` (`guest/runner/guest.wit`).
+def take_at_rest(fiber: Guest, callback: Callable[[RestedProcess | Exception], object]) -> None:
+    """Capture a process when it becomes idle after its next `prepare-rest` (`guest/runner/guest.wit`).
 
-    `told` is called by the thread that runs the process.
+    `callback` is called by the thread that runs the process.
     """
-    fiber.on_rest = _Taking(told)
+    fiber.on_rest = _Capture(callback)
 
 
 def files_of(fiber: Guest) -> tuple[Sequence[Saved], int]:
-    """The files that a process has in memory, and its clock in nanoseconds."""
+    """Return a process's in-memory files, and its clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
     if tree is not None:
         files: Sequence[Saved] = tree.saved()
-    else:  # it has not looked for any since it began
+    else:  # it has not accessed any since it started
         files = program.state.files if isinstance(program, ResumedProgram) else ()
     return files, time.monotonic_ns() - fiber.clock_base
 
 
 class RestedProcess:
-    """A process as it was when it rested, for whoever takes its state meanwhile."""
+    """The raw capture of an idle process, from which its state is built while the process continues."""
 
     def __init__(self, fiber: Guest) -> None:
         program = fiber.program
@@ -94,7 +94,7 @@ class RestedProcess:
         self._memory = program.engine.memories.copy(fiber)
 
     def state(self) -> State:
-        """The state, in any thread. Raises `OSError`."""
+        """Build the state. May run on any thread. Raises `OSError`."""
         program = self._program
         before = program.state if isinstance(program, ResumedProgram) else None
         return State(
@@ -109,7 +109,7 @@ class RestedProcess:
 
 
 class ResumedProgram(PythonProgram):
-    """A program whose processes go on from a state."""
+    """A program whose processes resume from a snapshot."""
 
     __slots__ = ("spent_ns", "state")
 
@@ -117,7 +117,7 @@ class ResumedProgram(PythonProgram):
         program = state.program
         super().__init__(program.bytecode, program.runner, program.cid, program.size, {})
         self.share(program)
-        self.reads_first = False  # what has begun ahead would go on from the state of the latest run
+        self.reads_first = False  # a prestarted process would resume from the previous run's state
         self.spent_ns = state.cpu_ns
         self.maps = program.maps + state.image.maps
         self.state = state

@@ -1,13 +1,13 @@
-"""The runner: the component that Python programs run in, built from source once, and kept on disk.
+"""The runner: the interpreter component for Python programs, built from source once and cached on disk.
 
-Rules that hold here:
+Invariants:
 
-1. The runner depends on its source files and the builder's series alone; their hash names the runner's files
-   in this user's private cache. After a change of the source, the runner is built anew.
-2. The builder, the package componentize-py, runs in a child process, in a directory of its own. Building
-   takes 10 s, and compiling the component takes as long. Both happen once.
-3. The runner's native code is found by the CIDs in the note among its files (`interpreter_files.py`): in an
-   installed package (`packaged.py`), or in the cache of compiled programs.
+1. The runner depends only on its source files and the builder's release series. Their hash names its files in
+   the user's private cache, so a source change triggers a rebuild.
+2. The builder, componentize-py, runs in a child process in its own directory. Building takes 10 s, and
+   compiling the component takes as long. Both happen once.
+3. The runner's native code is found by the CIDs in its manifest (`interpreter_files.py`), either in the
+   installed package (`packaged.py`) or in the cache of compiled programs.
 4. If several processes need the runner, one builds it and the others wait.
 """
 
@@ -72,24 +72,24 @@ __all__ = [
 _log = logging.getLogger(__name__)
 
 BUILD_SECONDS: Final = 300.0
-SPACE: Final = 1 << 30
-"""The most bytes in the builder's directory, into which code of linked libraries can write."""
-MEMORY: Final = 4 << 30
-"""The most bytes of memory for the builder; the interpreter without libraries takes 0.6 GB."""
+MAX_BUILD_DISK_BYTES: Final = 1 << 30
+"""The maximum size of the builder's directory, to which code from linked libraries can write."""
+MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
+"""The builder's memory limit. The interpreter without libraries needs 0.6 GB."""
 PACKAGED: Final = Path(__file__).parent / "packaged_interpreter"
-"""The folder of an installed package with the files of `packaged.write`."""
+"""The folder in an installed package that holds the files from `packaged.write`."""
 
 _BUILD: Final = f"""
 try:
     import resource
-    resource.setrlimit(resource.RLIMIT_DATA, ({MEMORY}, {MEMORY}))
+    resource.setrlimit(resource.RLIMIT_DATA, ({MAX_BUILD_MEMORY_BYTES}, {MAX_BUILD_MEMORY_BYTES}))
 except (ImportError, OSError, ValueError):  # not on this system
     pass
 from componentize_py import script
 script()
 """
-_LOOK_AGAIN: Final = 0.2
-_LOOK_AT_SIZE: Final = 2.0
+_LOCK_POLL_SECONDS: Final = 0.2
+_SIZE_POLL_SECONDS: Final = 2.0
 _PACKAGE: Final = Path(__file__).parent.parent.parent
 _RUNNER: Final = _PACKAGE / "guest" / "runner"
 _ROOMS: Final = (
@@ -104,25 +104,25 @@ _BUILDER: Final = "componentize-py"
 _SERIES: Final = "0.25"
 _MAX_MESSAGE: Final = 2_000
 _FORM: Final = "units-1 immortal-2 network-1"
-"""The version of the files, a part of the runner's name: after a change, older files are not used."""
+"""The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []
-"""The runners that are being made in this process."""
+"""The runners that this process is building."""
 
 
 class MissingBuilderError(LocalError):
-    """The interpreter for Python programs has to be built, and its builder is not installed."""
+    """The Python interpreter must be built, but its builder is not installed."""
 
 
 class Runner:
     """The compiled runner, with its imports resolved.
 
     Attributes:
-        cid: the CID of the runner's sources.
-        address: the address of the compiled component.
-        linkage: the maker of the linker, and of the resources of each process.
-        linker: the linker that resolves the component's imports.
-        modules: the core modules that the component imports, by the names of the imports.
-        parts: the parts besides the native code.
+        cid: The CID of the runner's sources.
+        address: The address of the compiled component.
+        linkage: Creates the linker, and the resources of each process.
+        linker: The linker that resolves the component's imports.
+        modules: The core modules that the component imports, by import name.
+        parts: The parts other than the native code.
     """
 
     __slots__ = ("address", "cid", "component", "linkage", "linker", "modules", "parts")
@@ -140,7 +140,7 @@ class Runner:
         self.address = component.address
         self.component = component
         self.modules = modules
-        self.linkage = linkage  # keeps the callbacks alive, whose addresses the linker has
+        self.linkage = linkage  # keeps alive the callbacks that the linker points to
         self.linker = linkage.linker(component.address, native=True, modules=modules)
 
     def __del__(self, delete: Callable[[int], int] = capi.component_linker_delete) -> None:
@@ -152,13 +152,13 @@ class Runner:
 
 
 def is_kept() -> bool:
-    """Whether the runner was built on this machine before, or came with the package."""
+    """Return whether the runner is already built on this machine, or came with the package."""
     name = f"{cid_of(sources())}.wasm"
     return (PACKAGED / name).is_file() or (cache_root() / "runners" / name).is_file()
 
 
 def how_to_install_builder() -> str:
-    """The command that installs the runner's builder; empty if the builder is installed."""
+    """Return the command that installs the builder, or "" if it is installed."""
     try:
         installed = metadata.version(_BUILDER)
     except metadata.PackageNotFoundError:
@@ -167,16 +167,16 @@ def how_to_install_builder() -> str:
 
 
 def is_building() -> bool:
-    """Whether the runner is being made now, which takes a minute, and not merely loaded."""
+    """Return whether the runner is being built, which takes a minute, rather than just loaded."""
     return bool(_building)
 
 
 async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
-    """The runner, from the package, from the cache or built anew.
+    """Return the runner from the package or the cache, or build it.
 
     Raises:
-        MissingBuilderError: the runner has to be built, and componentize-py is not installed.
-        BrokenError: building the runner failed.
+        MissingBuilderError: The runner must be built, but componentize-py is not installed.
+        BrokenError: The build failed.
     """
     files = await asyncio.to_thread(sources)
     cid = await asyncio.to_thread(cid_of, files)
@@ -188,7 +188,7 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
 
 
 async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
-    """The runner, if nothing has to be built or compiled for it; else None."""
+    """Return the runner if it needs no building or compiling, otherwise None."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     for path in (PACKAGED / f"{cid}.wasm", kept_path("runners", cid)):
         if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
@@ -197,7 +197,7 @@ async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
 
 
 async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
-    """The path of the runner's component, with its other files beside it. Raises what `obtain` raises."""
+    """Return the path of the runner's component, next to its other files. See `obtain` for errors."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     packaged = PACKAGED / f"{cid}.wasm"
     if read_parts(packaged) is not None:
@@ -211,7 +211,7 @@ async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
 
 
 def kept_path(folder: str, cid: Cid) -> Path | None:
-    """The path of a runner's component in this user's cache; None if nothing can be kept."""
+    """Return the path of a runner's component in the user's cache, or None if there is no cache."""
     try:
         return private_directory(cache_root() / folder) / f"{cid}.wasm"
     except UnsafeDirectoryError as error:
@@ -226,24 +226,24 @@ async def make(
     path: Path | None,
     write: Callable[[Path], Awaitable[Units]],
 ) -> Runner:
-    """The runner of these files, as it is kept or made anew.
+    """Load a runner from the cache, or create it.
 
     Args:
-        compiler: the node's compiler.
-        linkage: the node's linkage of interpreters.
-        cid: the runner's name.
-        path: the path of its component; None if nothing can be kept.
-        write: the function that writes its files, and returns what is to be compiled.
+        compiler: The node's compiler.
+        linkage: The node's linkage for interpreters.
+        cid: The runner's name.
+        path: The path of its component; None if there is no cache.
+        write: Writes its files, and returns the units to compile.
 
-    Raises what `write` and compiling raise.
+    Errors from `write` and from compilation propagate.
     """
     if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
         return runner
     _building.append(cid)
     try:
-        async with _alone(path):
+        async with _build_lock(path):
             if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
-                return runner  # another process has made it
+                return runner  # another process built it meanwhile
             with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
                 try:
                     units = await write(path or Path(scratch, "runner.wasm"))
@@ -260,7 +260,7 @@ async def make(
 
 
 async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Path) -> Runner | None:
-    """The runner, if its parts and all of its native code are kept; else None."""
+    """Return the runner if its parts and all its native code are cached, otherwise None."""
     parts = read_parts(path)
     component = None if parts is None else await _kept_component(compiler, parts.code)
     if parts is None or component is None:
@@ -278,7 +278,7 @@ async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Pa
 
 
 def _packaged(code: Cid) -> Path | None:
-    """The file with this code in an installed package; None if there is none."""
+    """Return the installed package's file with this native code, or None."""
     data = data_package.folder()
     places = [PACKAGED, *([] if data is None else [data / data_package.CODE])]
     return next((path for place in places if (path := place / f"{code}.cwasm").is_file()), None)
@@ -299,7 +299,7 @@ async def _kept_module(compiler: Compiler, code: Cid) -> Module | None:
 async def compiled(
     compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: Parts, units: Units
 ) -> Runner:
-    """The runner with native code that is kept, and compiled where it is not."""
+    """Return the runner, compiling whatever native code is not cached."""
     component = await compiler.compile_component(parts.code, units.component)
     modules: dict[str, Module] = {}
     for name, source in units.modules.items():
@@ -310,37 +310,37 @@ async def compiled(
 
 
 async def _built(files: Mapping[str, bytes], path: Path) -> Units:
-    """Write the files of the runner that is built from these sources, unless they are there."""
+    """Build the runner from these sources and write its files, unless they exist."""
     if read_parts(path) is not None:
-        with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a damaged file
+        with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(lambda: units_of(path.read_bytes()))
     return await asyncio.to_thread(write_parts, path, await _build(files))
 
 
 @contextlib.asynccontextmanager
-async def _alone(kept: Path | None) -> AsyncIterator[None]:
-    """Wait while another process builds the same runner: two builds at once take twice as long."""
+async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
+    """Hold the build lock, waiting for any other builder: two parallel builds take twice as long."""
     with contextlib.ExitStack() as cleanup:
         if kept is not None:
-            with contextlib.suppress(OSError):  # without a lock, as on a full disk, only time is lost
+            with contextlib.suppress(OSError):  # without a lock (a full disk, say), only time is lost
                 file = cleanup.enter_context(kept.with_suffix(".lock").open("wb"))
                 while not lock(file):  # noqa: ASYNC110 - another process has the lock
-                    await asyncio.sleep(_LOOK_AGAIN)
+                    await asyncio.sleep(_LOCK_POLL_SECONDS)
         yield
 
 
 @contextlib.asynccontextmanager
 async def kept_sources(cid: Cid) -> AsyncIterator[Units | None]:
-    """The units of a runner, as kept on this machine, for one process at a time; None without it."""
+    """Yield a runner's units from the local cache under the build lock, or None if it is missing."""
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
-    async with _alone(cache_root() / "runners" / f"{cid}-workers"):
+    async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
         yield None if found is None else await asyncio.to_thread(lambda: units_of(found.read_bytes()))
 
 
 # --- the source ---
 def sources() -> dict[str, bytes]:
-    """The source files of the runner, by their paths in the builder's directory."""
+    """Return the runner's source files, by their paths in the builder's directory."""
     check_installation()
     found = {"app.py": _RUNNER / "app.py", "guest.wit": _RUNNER / "guest.wit"}
     for path in (_PACKAGE / "__init__.py", _PACKAGE / "_moved.py", _PACKAGE / "errors.py"):
@@ -354,7 +354,7 @@ def sources() -> dict[str, bytes]:
 
 
 def cid_of(files: Mapping[str, bytes]) -> Cid:
-    """The name of the runner that is built from these files, with the present builder."""
+    """Return the name of the runner that the current builder would build from these files."""
     hasher = blake3()
     for part in (
         f"{_BUILDER} {_SERIES} {PREPARATION} {_FORM}".encode(),
@@ -366,11 +366,11 @@ def cid_of(files: Mapping[str, bytes]) -> Cid:
 
 # --- building ---
 async def build() -> tuple[Cid, bytes]:
-    """The CID of the present sources, and the component built from them.
+    """Build the current sources, and return their CID and the component.
 
     Raises:
         MissingBuilderError: componentize-py is not installed.
-        BrokenError: building the runner failed.
+        BrokenError: The build failed.
     """
     files = await asyncio.to_thread(sources)
     return cid_of(files), await _build(files)
@@ -406,7 +406,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
     command += ["--python-path", str(source)]
     command += ["--output", str(output), "app"]
     environment = {k: v for k, v in os.environ.items() if k not in {"VIRTUAL_ENV", "PYTHONHOME"}}
-    environment["TMPDIR"] = str(directory)  # a killed builder leaves its files, which go with this directory
+    environment["TMPDIR"] = str(directory)  # so that a killed builder's files are removed too
     environment["PYTHONPATH"] = os.pathsep.join(path for path in sys.path if path)
     starting = asyncio.create_subprocess_exec(
         *command,
@@ -415,11 +415,11 @@ async def _run_builder(directory: Path, output: Path) -> None:
         stderr=asyncio.subprocess.PIPE,
         cwd=directory,
         env=environment,
-        start_new_session=True,  # Ctrl-C is for this process, which then kills the child
+        start_new_session=True,  # Ctrl-C reaches only this process, which kills the child
     )
     unwanted: list[asyncio.subprocess.Process] = []
     try:
-        # a cancelled start would lose the process, which would run on
+        # Cancelling the start would leak a running process.
         child = await uninterrupted(starting, unwanted.append)
     except OSError as error:
         raise BrokenError(f"{_BUILDER} could not be started: {error.strerror or error}") from None
@@ -449,19 +449,19 @@ async def _run_builder(directory: Path, output: Path) -> None:
 
 async def _watch_size(child: asyncio.subprocess.Process, directory: Path) -> LimitError:
     """Kill the builder once it has written too much, and return the error."""
-    while (used := await asyncio.to_thread(_size, directory)) <= SPACE:  # noqa: ASYNC110 - as above
-        await asyncio.sleep(_LOOK_AT_SIZE)
+    while (used := await asyncio.to_thread(_size, directory)) <= MAX_BUILD_DISK_BYTES:  # noqa: ASYNC110 - as above
+        await asyncio.sleep(_SIZE_POLL_SECONDS)
     child.kill()
     return LimitError(
-        f"building the interpreter has written {used} bytes; {SPACE} are allowed",
+        f"building the interpreter has written {used} bytes; {MAX_BUILD_DISK_BYTES} are allowed",
         limit="build-bytes",
         used=used,
-        allowed=SPACE,
+        allowed=MAX_BUILD_DISK_BYTES,
     )
 
 
 def _size(directory: Path) -> int:
-    """The bytes of all files below a directory; files that vanish meanwhile are left out."""
+    """Return the total size of the files below a directory, ignoring files that vanish."""
     size = 0
     for folder, _, files in os.walk(directory):
         for name in files:

@@ -1,13 +1,13 @@
-"""Interpreters that came with the state of a process, and serve only such states.
+"""Interpreters that arrive with a snapshot, and are used only to resume snapshots.
 
-The memory of an interpreter depends on where and when it was built. So pages of a state fit the very
-interpreter that they were taken from, and that one travels with them.
+An interpreter's memory depends on where and when it was built. A snapshot's pages fit only the exact
+interpreter that they came from, so that interpreter travels with them.
 
-Rules that hold here:
+Invariants:
 
-1. Such an interpreter is a program as any other: it is checked, and compiled with the limits that hold for
-   whoever names it. Nothing else runs in it.
-2. It is kept under the hashes of its own bytes.
+1. Such an interpreter is untrusted like any program: it is validated, and compiled under the requester's
+   limits. Nothing else runs in it.
+2. It is cached under the hashes of its own bytes.
 """
 
 from __future__ import annotations
@@ -42,17 +42,17 @@ PAGE: Final = 65536
 
 
 class InvalidInterpreterError(LocalError):
-    """The bytes are no interpreter of Python programs that this version can run."""
+    """The bytes are not a Python interpreter that this version can run."""
 
 
 async def make_runner(
     compiler: Compiler, linkage: ComponentLinkage, component: HeldFile, image: HeldFile
 ) -> Runner:
-    """The interpreter of a component, and of the memory that it was built with.
+    """Create an interpreter from a component and its original memory image.
 
     Raises:
-        InvalidInterpreterError: one of the files is something else, or of another version.
-        LimitError: compiling it takes more than the caller's programs may take.
+        InvalidInterpreterError: A file is invalid, or from an incompatible version.
+        LimitError: Compiling it exceeds the caller's limits.
     """
     name, units, parts = await asyncio.to_thread(_read, component, image)
     try:
@@ -62,14 +62,14 @@ async def make_runner(
 
 
 def _read(component: HeldFile, image: HeldFile) -> tuple[Cid, Units, Parts]:
-    """The interpreter's name, what is to be compiled, and what is known of it."""
+    """Return the interpreter's name, the units to compile, and its parts."""
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
     try:
         info, units = read_component(source), units_of(source)
         if problems := check_component(info, runs="go-on"):
             raise problems[0]
         with mmap.mmap(image.descriptor, 0, access=mmap.ACCESS_READ) as content:
-            memory: Any = content  # which is read as bytes are
+            memory: Any = content  # it supports the interface of bytes
             landmarks = find_landmarks(memory)
             name = Cid.of(b"".join((Cid.of(source).binary, Cid.of(memory).binary)))
             size = len(content)
@@ -78,7 +78,7 @@ def _read(component: HeldFile, image: HeldFile) -> tuple[Cid, Units, Parts]:
     if landmarks is None or not info.memories or size < info.memories[0].minimum_bytes or size % PAGE:
         raise InvalidInterpreterError("the session has an interpreter of an unknown kind")
     made = MemoryImage(image)
-    # native modules lie behind the interpreter's own memory
+    # Native modules are placed after the interpreter's own memory.
     memories = [MemoryType(size // PAGE, None), *info.memories[1:]]
     modules = {name: Cid.of(module) for name, module in units.modules.items()}
     code = Cid.of(units.component)

@@ -1,18 +1,18 @@
-"""The description of a saved session: the file `session.json` of its blob, beside which the others lie.
+"""The format of a saved session: the description `session.json`, and the other files in its blob.
 
-    session.json        this description
+    session.json        the description
     program             the archive that the interpreter runs (`wasm/python/bundle.py`)
     interpreter.wasm    the interpreter
-    interpreter.image   the memory that it was built with
-    pages/N             pages that differ from that; a session shares these files with those saved before it
-    files               the content of the session's files, one behind the other
+    interpreter.image   its original memory image
+    pages/N             pages that differ from that image; shared with earlier snapshots
+    files               the concatenated content of the session's files
 
-Rules that hold here:
+Invariants:
 
-1. A description is checked whole before any of it is used: whoever sends one can write whatever he likes.
-   What passes leads to no page outside of the memory or of the files beside it.
-2. `VERSION` is the version of this form, `SPEAKS` that of what interpreters say to their host
-   (`guest/runner/guest.wit`, `guest/snippets.py`). A saved interpreter speaks as it did when it was built.
+1. A description is untrusted, and is fully validated before use. A valid one refers to no page outside the
+   memory or the blob's files.
+2. `VERSION` is the version of this format. `PROTOCOL_VERSION` is that of the protocol between interpreter and
+   host (`guest/runner/guest.wit`, `guest/snippets.py`); a saved interpreter keeps the one it was built with.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ __all__ = [
 ]
 
 VERSION: Final = 1
-SPEAKS: Final = 1
+PROTOCOL_VERSION: Final = 1
 DESCRIPTION: Final = "session.json"
 PROGRAM: Final = "program"
 COMPONENT: Final = "interpreter.wasm"
@@ -55,15 +55,15 @@ FILES: Final = "files"
 PAGES: Final = "pages/"
 
 PAGE: Final = 4096
-MOST_MEMORY: Final = 1 << 32
+MAX_MEMORY_BYTES: Final = 1 << 32
 _WASM_PAGE: Final = 1 << 16
 MAX_DESCRIPTION: Final = 32 << 20
 MAX_CONTENT: Final = 2 * MAX_FILE_BYTES
-"""The most bytes of a session's files."""
+"""The maximum total size of a session's files, in bytes."""
 MAX_RUNS: Final = 1 << 18
 MAX_SAVED: Final = 100_000
-"""The most files that a session has."""
-_MOST_NUMBER: Final = 1 << 62
+"""The maximum number of files in a session."""
+_MAX_NUMBER: Final = 1 << 62
 
 PlacedPages = tuple[int, int, int, int]
 """Pages that follow each other: the first one's number in the memory, their count, the number of the file of
@@ -71,21 +71,21 @@ pages, and the first one's number there."""
 
 
 class InvalidSessionError(LocalError):
-    """The bytes are no saved session, or a damaged one."""
+    """The data is not a saved session, or is corrupt."""
 
 
 @dataclass(frozen=True, slots=True)
 class Description:
-    """The description of a saved session, besides the content of its files.
+    """The description of a saved session.
 
     Attributes:
-        name: the name of its program (argument 0).
-        memory: the bytes of its memory.
-        pages: where the pages are that differ from the interpreter's, in the order of the memory.
-        files: its files; of each the size stands for the content.
-        clock: nanoseconds of its monotonic clock.
-        cpu_ns: nanoseconds of processor time that it has used.
-        limits: its limits.
+        name: The name of its program (argument 0).
+        memory: The size of its memory in bytes.
+        pages: The location of the pages that differ from the interpreter's image, sorted by offset.
+        files: Its files. In the JSON, each content is replaced by its size.
+        clock: Its monotonic clock, in nanoseconds.
+        cpu_ns: The CPU time that it has used, in nanoseconds.
+        limits: Its limits.
     """
 
     name: str
@@ -98,16 +98,16 @@ class Description:
 
 
 def pages_file(number: int) -> str:
-    """The path of a file of pages in a session's blob."""
+    """Return the path of a pages file in a session's blob."""
     return f"{PAGES}{number}"
 
 
 def encode(description: Description) -> bytes:
-    """The content of `session.json`."""
+    """Encode a description as `session.json`."""
     return json.dumps(
         {
             "version": VERSION,
-            "speaks": SPEAKS,
+            "speaks": PROTOCOL_VERSION,
             "name": description.name,
             "memory": description.memory,
             "pages": [list(run) for run in description.pages],
@@ -123,7 +123,7 @@ def encode(description: Description) -> bytes:
 
 
 def content_of(files: Iterable[Saved]) -> bytes:
-    """The content of `files`."""
+    """Return the content of `files`."""
     return b"".join(each.content for each in files if isinstance(each.content, bytes))
 
 
@@ -133,26 +133,26 @@ def _file(saved: Saved) -> list[object]:
 
 
 def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) -> Description:
-    """The description of a session, checked, with the content of its files.
+    """Decode and validate a session's description, including the content of its files.
 
     Args:
-        content: that of `session.json`.
-        files: that of `files`.
-        base: bytes of the interpreter's memory as it was built.
-        sizes: bytes of the files beside it, by their paths.
+        content: The content of `session.json`.
+        files: The content of `files`.
+        base: The size of the interpreter's original memory, in bytes.
+        sizes: The sizes of the blob's files, by path.
 
     Raises:
-        InvalidSessionError: it is damaged, or was never one.
-        LocalError: a later version of wetware has saved it.
+        InvalidSessionError: The description is corrupt or invalid.
+        LocalError: A later version of wetware saved it.
     """
     if len(content) > MAX_DESCRIPTION:
         raise InvalidSessionError("this is no saved session: its description is too long")
     try:
         found = json.loads(content)
         version, speaks = _number(found["version"]), _number(found["speaks"])
-        if version > VERSION or speaks > SPEAKS:
+        if version > VERSION or speaks > PROTOCOL_VERSION:
             raise LocalError("a later version of wetware has saved this session: go on with that one")
-        memory = _number(found["memory"], MOST_MEMORY)
+        memory = _number(found["memory"], MAX_MEMORY_BYTES)
         if memory < base or memory % _WASM_PAGE:
             raise ValueError("memory")
         return Description(
@@ -168,8 +168,8 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         raise InvalidSessionError(f"this is no saved session, or a damaged one ({error})") from None
 
 
-def _number(found: Any, most: int = _MOST_NUMBER) -> int:
-    if type(found) is not int or not 0 <= found <= most:
+def _number(found: Any, maximum: int = _MAX_NUMBER) -> int:
+    if type(found) is not int or not 0 <= found <= maximum:
         raise ValueError("a number")
     return found
 
@@ -177,7 +177,7 @@ def _number(found: Any, most: int = _MOST_NUMBER) -> int:
 def _text(found: Any) -> str:
     if not isinstance(found, str) or len(found) > _WASM_PAGE or "\0" in found:
         raise ValueError("a text")
-    found.encode()  # raises `ValueError` for what is no Unicode
+    found.encode()  # raises `ValueError` for lone surrogates
     return found
 
 
@@ -219,7 +219,7 @@ def _files(found: Any, content: bytes) -> list[Saved]:
 
 
 def _check_places(files: Iterable[Saved]) -> None:
-    """Raise `ValueError` for a file that lies in another one, or where there is one already."""
+    """Raise `ValueError` if a path is duplicated, or has a regular file as a parent."""
     kinds: dict[str, bool] = {}
     for file in files:
         if file.path in kinds:
@@ -234,7 +234,7 @@ def _check_places(files: Iterable[Saved]) -> None:
 def _limits(found: Any) -> Limits:
     known = {field.name for field in fields(Limits)}
     given = {name: value for name, value in found.items() if name in known}
-    # those without a limit are left out; and without a default, they have none
+    # Limits that are None are omitted. They have no default, so they are restored as None.
     nothing: dict[str, Any] = {name: None for name in known if getattr(Limits(), name) is None}
     try:
         return Limits(**{**nothing, **given})

@@ -1,12 +1,13 @@
-"""Wheels: packages for Python, of which a bundle takes those in pure Python and those for WASI.
+"""Reads pure-Python and WASI wheels for inclusion in a bundle.
 
-Rules that hold here:
+Invariants:
 
-1. No code of a package is run: a wheel is an archive, and is unpacked. Files that would be installed
-   elsewhere than beside the modules (scripts, headers, data) are left out.
-2. A wheel with code for a machine is refused, by its name and by its content. A wheel for WASI has native
-   modules that are linked into an interpreter (`own_interpreter.py`), and no other libraries.
-3. Two files of one name have the same content, or are an error: there is no silent choice.
+1. No package code is run: a wheel is only unpacked. Files that would not be installed next to the modules
+   (scripts, headers, data) are omitted.
+2. A wheel with native machine code is rejected, whether its name or its content reveals that. A WASI wheel
+   may have native modules, which are linked into an interpreter (`own_interpreter.py`), but no other
+   libraries.
+3. Two files with the same name must have the same content: neither is chosen silently.
 
 Source: the binary distribution format (packaging.python.org), its file names and its `.data` folders.
 """
@@ -42,16 +43,16 @@ __all__ = [
 ]
 
 PYTHON: Final = "3.14"
-"""The Python that programs run in."""
+"""The Python version of guests."""
 
 WASI: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
-"""The platform in the names of wheels for the sandbox: WASI's in two spellings, and the index's (PEP 783)."""
+"""The platform tags of wheels for the sandbox: two spellings of WASI, and the index's (PEP 783)."""
 LIBRARIES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
-"""The endings of the names of native modules that can be linked in."""
+"""The suffixes of native modules that can be linked."""
 _BROWSERS: Final = ".cpython-314-wasm32-emscripten.so"
-"""The ending in wheels of the index, whose native modules get the first of the others."""
+"""The suffix of native modules in index wheels, which is replaced by the first of `LIBRARIES`."""
 _NOT_FOR_PROGRAMS: Final = re.compile(r"(^|/)tests/|\.(pyi|h|hpp|pxd|pyx|a|c|cpp)$")
-"""Files in wheels of the index that serve those who build or test a package, and are half of numpy's."""
+"""Files in index wheels that are only for building or testing the package. They are half of numpy."""
 
 _WASM: Final = b"\0asm"
 _MACHINE: Final = re.compile(r"\.(so|pyd|dylib|dll|a|o)(\.\d+)*$")
@@ -66,7 +67,7 @@ WHY: Final = (
 
 
 class NativeCodeError(BundleError):
-    """A package holds code that was compiled for a machine."""
+    """A package contains native machine code."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,17 +90,17 @@ class Wheel:
 
 
 def normalized(name: str) -> str:
-    """A package's name in the one form that all its spellings have in common."""
+    """Return the normalized form of a package name."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
 def is_native(file: str) -> bool:
-    """Whether a file of a wheel holds code that was compiled for a machine, by its name."""
+    """Return whether a file name in a wheel indicates native machine code."""
     return _MACHINE.search(file) is not None
 
 
 def is_library(name: str, content: bytes) -> bool:
-    """Whether a file is a native module that can be linked in."""
+    """Return whether a file is a native module that can be linked."""
     return name.endswith(LIBRARIES) and content.startswith(_WASM)
 
 
@@ -113,7 +114,7 @@ def _parts(path: Path) -> tuple[str, str, str, str, str]:
 
 
 def native_tag(path: Path) -> str:
-    """The machine in a wheel's file name; empty for a wheel for any machine, or for WASI."""
+    """Return the platform tag in a wheel's file name, or "" for a pure-Python or WASI wheel."""
     _, _, _, abi, platform = _parts(path)
     if platform in WASI:
         return ""
@@ -124,9 +125,9 @@ def read_wheel(path: Path) -> Wheel:
     """Unpack a wheel.
 
     Raises:
-        NativeCodeError: the wheel holds code for a machine.
-        BundleError: the wheel cannot be read, or is for another Python.
-        LimitError: the wheel is larger than any bundle may be.
+        NativeCodeError: The wheel contains native machine code.
+        BundleError: The wheel cannot be read, or is for another Python version.
+        LimitError: The wheel exceeds the maximum size of a bundle.
     """
     name, version, python, _, _ = _parts(path)
     tag = native_tag(path)
@@ -179,7 +180,7 @@ def _unpack(content: bytes) -> dict[str, bytes]:
 
 
 def _place(name: str) -> str | None:
-    """The name in a bundle for a file of a wheel; None if the file is left out."""
+    """Return a wheel file's name in the bundle, or None if the file is omitted."""
     top, _, rest = name.partition("/")
     if top.endswith(".data"):
         scheme, _, inner = rest.partition("/")
@@ -190,10 +191,10 @@ def _place(name: str) -> str | None:
 
 
 def merge(program: Mapping[str, bytes], wheels: Iterable[Wheel]) -> dict[str, bytes]:
-    """The files of a program and of its packages together, by name.
+    """Merge the files of a program and its packages.
 
     Raises:
-        BundleError: two files of one name differ, or a module of the program hides a package.
+        BundleError: Two files with the same name differ, or a module of the program shadows a package.
     """
     files = dict(program)
     own = {module for name in program if (module := _module(name)) not in {None, "__main__"}}
@@ -214,7 +215,7 @@ def merge(program: Mapping[str, bytes], wheels: Iterable[Wheel]) -> dict[str, by
 
 
 def _module(name: str) -> str | None:
-    """The top-level module or package that a file defines; None if it defines none."""
+    """Return the top-level module or package that a file defines, or None."""
     top, slash, rest = name.partition("/")
     if not slash:
         return top[:-3] if top.endswith(".py") else None
