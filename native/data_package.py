@@ -1,9 +1,9 @@
-"""Makes the package `wetware-data`: numpy, pandas, pydantic and regex for the sandbox, compiled.
+"""Builds the package `wetware-data`: numpy, pandas, pydantic and regex, precompiled for the sandbox.
 
     python native/data_package.py [FOLDER]      # writes the wheel into FOLDER, by default dist/
 
-Wheels that are in FOLDER/data already are taken as they are; the one of pandas takes eight minutes to make
-(`pandas_wheel.py`), and compiling takes four. regex is there for nltk.
+Wheels that are already in FOLDER/data are reused. Building the pandas wheel takes eight minutes
+(`pandas_wheel.py`), and precompiling takes four. regex is included for nltk.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ EPOCH = (1980, 1, 1, 0, 0, 0)
 
 
 def say(line: str) -> None:
-    """Tell whoever waits."""
+    """Print a progress message."""
     print(f"==> {line}", flush=True)
 
 
 def gather_wheels(folder: Path) -> list[Path]:
-    """The wheels with native code, made or fetched where they are not there."""
+    """Return the wheels with native code, building or fetching the missing ones."""
     folder.mkdir(parents=True, exist_ok=True)
     for name in BUILT:
         if not any(folder.glob(f"{name}-*.whl")):
@@ -71,7 +71,7 @@ def gather_wheels(folder: Path) -> list[Path]:
 
 
 async def interpreter() -> Path:
-    """The files of the interpreter that the modules are linked to."""
+    """Return the path of the interpreter that the modules are linked to."""
     engine = Engine()
     other = engine.with_memories(ImageMemories())
     compiler = Compiler(other, open_cache(None))
@@ -83,7 +83,7 @@ async def interpreter() -> Path:
 
 
 def write_wheel(folder: Path, files: dict[str, bytes]) -> Path:
-    """The wheel of these files."""
+    """Pack files into a wheel, and return its path."""
     release = version("wetware")
     tag = f"py3-none-manylinux_2_17_{platform.machine()}"
     info = f"{NAME}-{release}.dist-info"
@@ -101,7 +101,7 @@ def write_wheel(folder: Path, files: dict[str, bytes]) -> Path:
 
 
 def main() -> None:
-    """Make the package."""
+    """Build the package."""
     folder = Path(sys.argv[1] if len(sys.argv) > 1 else HERE.parent / "dist").resolve()
     wheels = gather_wheels(folder / "data")
     base = asyncio.run(interpreter())
@@ -117,7 +117,7 @@ def main() -> None:
         units = write_linked(
             scratch / "all.wasm", base, {f"/{name}": libraries[name] for name in sorted(libraries)}
         )
-        largest = max(units.modules.values(), key=len)  # the interpreter's own, which wetware has
+        largest = max(units.modules.values(), key=len)  # the interpreter itself, which wetware already ships
         modules = [module for module in units.modules.values() if module is not largest]
         (scratch / CODE).mkdir()
         for path in compile_into(scratch / CODE, [], modules):

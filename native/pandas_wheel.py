@@ -1,9 +1,9 @@
-"""Makes the wheel of pandas for the sandbox from its source archive, until the index has one.
+"""Builds the pandas wheel for the sandbox from its source archive, because the index has none.
 
     python native/pandas_wheel.py [FOLDER]         # writes the wheel into FOLDER, by default dist/data
 
-The package's own build runs, for another machine: with the compiler of `ziglang` (`wasi_compiler.py`) and the
-headers of CPython 3.14. It takes eight minutes of a processor, and 300 MB of packages from the index.
+It cross-compiles with the package's own build system, the compiler of `ziglang` (`wasi_compiler.py`) and the
+headers of CPython 3.14. This takes eight minutes of CPU time, and downloads 300 MB of packages.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ endian = 'little'
 
 
 def use_headers_of_numpy(tools: Tools, scratch: Path) -> None:
-    """Replace the headers of the installed numpy by those for the sandbox, whose numbers have other sizes."""
+    """Replace the installed numpy's headers with the sandbox's, whose C types have other sizes."""
     target = [
         "--platform",
         "pyemscripten_2026_0_wasm32",
@@ -67,7 +67,7 @@ def use_headers_of_numpy(tools: Tools, scratch: Path) -> None:
 
 
 def build(scratch: Path, into: Path) -> Path:
-    """The wheel."""
+    """Build the wheel, and return its path."""
     tools = Tools(scratch)
     say(f"fetching the sources of pandas {VERSION}")
     source = fetch_source("pandas", VERSION, tools.pip, scratch / "sources")

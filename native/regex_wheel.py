@@ -1,4 +1,4 @@
-"""Makes the wheel of regex for the sandbox from its source archive, until the index has one; nltk needs it.
+"""Builds the regex wheel, which nltk needs, for the sandbox from its source archive.
 
 python native/regex_wheel.py [FOLDER]          # writes the wheel into FOLDER, by default dist/data
 """
@@ -16,7 +16,7 @@ VERSION = "2026.12.10"
 
 
 def build(scratch: Path, into: Path) -> Path:
-    """The wheel."""
+    """Build the wheel, and return its path."""
     tools = Tools(scratch)
     say(f"compiling regex {VERSION}")
     source = fetch_source("regex", VERSION, tools.pip, scratch / "sources")

@@ -1,6 +1,6 @@
-"""Wheels for the sandbox from source archives of the index, which has none for WebAssembly: the steps of all.
+"""The common steps for building sandbox wheels from source archives, if the index has none for WebAssembly.
 
-`pandas_wheel.py` and `regex_wheel.py` say what each package needs besides.
+`pandas_wheel.py` and `regex_wheel.py` add what each package needs.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ EPOCH = (1980, 1, 1, 0, 0, 0)
 
 
 def say(line: str) -> None:
-    """Tell whoever waits."""
+    """Print a progress message."""
     print(f"==> {line}", flush=True)
 
 
 def run(*words: str | Path, cwd: Path | None = None, **more: str) -> None:
-    """Run a command, whose output is shown if it fails."""
+    """Run a command, and show its output if it fails."""
     done = subprocess.run(
         [str(word) for word in words],
         cwd=cwd,
@@ -46,11 +46,11 @@ def run(*words: str | Path, cwd: Path | None = None, **more: str) -> None:
 
 
 class Tools:
-    """An environment with the tools that a package is built with.
+    """A virtual environment with a package's build tools.
 
     Attributes:
-        python, pip: the beginnings of commands.
-        environment: the variables with which a package's own build makes modules for the sandbox.
+        python, pip: The command prefixes that run them.
+        environment: The variables that make a package's build cross-compile for the sandbox.
     """
 
     def __init__(self, scratch: Path) -> None:
@@ -70,10 +70,10 @@ class Tools:
 
 
 def fetch_source(name: str, version: str, pip: list[str | Path], into: Path) -> Path:
-    """The unpacked source archive, which pip fetches and checks.
+    """Download, verify and unpack a source archive with pip, and return its folder.
 
-    pip asks the package's own build for its name, and that would compile all of it for this machine. So this
-    is called before the tools for that are there: pip fails, and leaves the source.
+    pip runs the package's build to get its name, which would compile everything for the host. So call this
+    before the build tools are installed: pip then fails, and leaves the source behind.
     """
     into.mkdir()
     command = [*pip, "download", "--no-deps", "--no-binary", name, "--no-build-isolation", "--no-clean"]
@@ -91,7 +91,7 @@ def fetch_source(name: str, version: str, pip: list[str | Path], into: Path) -> 
 
 
 def pack(name: str, version: str, installed: Path, metadata: bytes, into: Path) -> Path:
-    """The wheel of the installed files."""
+    """Pack the installed files into a wheel, and return its path."""
     path = into / f"{name}-{version}-{TAG}.whl"
     info = f"{name}-{version}.dist-info"
     files = {
@@ -111,7 +111,7 @@ def pack(name: str, version: str, installed: Path, metadata: bytes, into: Path) 
 
 
 def make(build: Callable[[Path, Path], Path]) -> None:
-    """Make a wheel: the function is given a folder for scratch, and the one in which the wheel is to be."""
+    """Run a wheel's `build` function with a scratch folder and an output folder."""
     into = Path(sys.argv[1] if len(sys.argv) > 1 else HERE.parent / "dist" / "data").resolve()
     into.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="ww-wheel-") as scratch:

@@ -1,10 +1,9 @@
-"""Builds the support library: what native modules need of a C and C++ runtime, and the interpreter lacks.
+"""Builds the support library: the parts of a C and C++ runtime that native modules need from the interpreter.
 
     python native/support.py         # writes src/wetware/wasm/linking/support.library
 
-Modules for Emscripten are linked against its libraries. The interpreter has the C library, without
-arithmetic on 128 bits and without C++. These come from sources that `ziglang` brings (LLVM's), and from those
-beside this file.
+Modules for Emscripten are linked against its libraries. The interpreter has libc, but lacks 128-bit
+arithmetic and C++. These are built from the LLVM sources in `ziglang`, and from the C files next to this one.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ OUTPUT = HERE.parent / "src" / "wetware" / "wasm" / "linking" / "support.library
 ZIG = [sys.executable, "-m", "ziglang"]
 TARGET = ["-target", "wasm32-wasi", "-Oz", "-fPIC", "-fvisibility=default", "-w"]
 CXX = ["-std=c++23", "-fno-exceptions", "-D_LIBCPP_BUILDING_LIBRARY", "-DLIBCXX_BUILDING_LIBCXXABI"]
-# Emscripten's library has this inner namespace, which is a part of every name
+# Emscripten's libc++ uses this inline namespace, which is part of every mangled name.
 CXX += ["-D_LIBCXXABI_BUILDING_LIBRARY", "-U_LIBCPP_ABI_NAMESPACE", "-D_LIBCPP_ABI_NAMESPACE=__2"]
 LIBRARY = (
     "string",
@@ -49,7 +48,7 @@ ARITHMETIC = (
     *(f"__{name}{kind}c3" for name in ("mul", "div") for kind in "sdt"),
     *("__muloti4", "__mulodi4", "__clzti2", "__ctzti2", "__popcountti2", "__popcountdi2", "__popcountsi2"),
 )
-"""The compiler's own functions, by the names that LLVM gives them."""
+"""The compiler runtime functions, by their LLVM names."""
 
 
 def run(*words: str | Path, **more: str) -> None:
@@ -74,7 +73,7 @@ def main() -> None:
         for source in sorted(HERE.glob("*.c")):
             objects.append(Path(scratch, f"{source.stem}.o"))
             run("cc", *TARGET, "-c", source, "-o", objects[-1])
-        # an empty program has the compiler make its archive of arithmetic
+        # Linking an empty program makes the compiler build its runtime archive.
         empty = Path(scratch, "empty.c")
         empty.write_text("int main(void) { return 0; }\n")
         cache = Path(scratch, "cache")

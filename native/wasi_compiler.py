@@ -1,9 +1,9 @@
-"""The compiler of `ziglang` for native modules of Python in the sandbox, as build systems call a compiler.
+"""A `cc` and `c++` wrapper around `ziglang`, for building native Python modules for the sandbox.
 
     python wasi_compiler.py cc|c++ ARGUMENTS
 
-What is compiled is left to the compiler. A shared library, which it does not link for WASI, is linked here:
-its unknown functions are those of the interpreter that it is for.
+Compilation is passed through. zig cannot link a shared library for WASI, so this wrapper does, leaving
+undefined symbols for the interpreter to resolve.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import sys
 ZIG = [sys.executable, "-m", "ziglang"]
 TARGET = ["-target", "wasm32-wasi", "-fPIC", "-D_WASI_EMULATED_SIGNAL", "-D_WASI_EMULATED_GETPID"]
 TARGET += ["-D_WASI_EMULATED_PROCESS_CLOCKS"]
-# the inner namespace of the C++ library that the interpreter's support library has (`support.py`)
+# The inline namespace of libc++ in the interpreter's support library (`support.py`).
 CXX = ["-Wno-macro-redefined", "-U_LIBCPP_ABI_NAMESPACE", "-D_LIBCPP_ABI_NAMESPACE=__2"]
 LINK = ["wasm-ld", "-shared", "--experimental-pic", "--unresolved-symbols=import-dynamic", "--strip-all"]
 LINK += ["-Bsymbolic"]
@@ -22,7 +22,7 @@ WITH_VALUE = frozenset({"-o", "-soname", "-h", "-rpath", "-L", "-z"})
 
 
 def link(arguments: list[str]) -> list[str]:
-    """The arguments of the linker: the files alone, since its options are those of other systems."""
+    """Return the linker's arguments: only the files, because the given options are for other systems."""
     files, output = [], "a.out"
     words = iter([part for word in arguments for part in word.removeprefix("-Wl,").split(",")])
     for word in words:
@@ -36,7 +36,7 @@ def link(arguments: list[str]) -> list[str]:
 
 
 def main() -> int:
-    """Compile or link; the exit code."""
+    """Compile or link, and return the exit code."""
     language, *arguments = sys.argv[1:]
     if "-shared" in arguments and "-c" not in arguments:
         command = [*ZIG, *LINK, *link(arguments)]

@@ -1,7 +1,7 @@
-"""The Python of WASI as build systems see it: this Python, with the headers and the names of that one.
+"""Makes this Python report the headers and extension suffix of the WASI Python to build systems.
 
-Build systems run Python to learn where its headers are and how its native modules are called. Every Python
-with this folder in `PYTHONPATH` gives these answers. `WASI_PYTHON_HEADERS` names the folder of the headers.
+Build systems run Python to find its headers and the names of native modules. Any Python with this folder in
+`PYTHONPATH` reports the WASI ones. `WASI_PYTHON_HEADERS` names the folder of the headers.
 """
 
 import os
@@ -17,7 +17,7 @@ _paths = sysconfig.get_paths
 
 
 def get_paths(*arguments: Any, **named: Any) -> dict[str, str]:
-    """The paths of this Python, but for its headers."""
+    """Return this Python's paths, with the WASI headers instead of its own."""
     return _paths(*arguments, **named) | {"include": HEADERS, "platinclude": HEADERS}
 
 

@@ -158,7 +158,7 @@ def test_starting_a_subprocess_gets_a_hint(python, source):
 
 def test_scrypt_hint_suggests_pbkdf2(python):
     hint = python("import hashlib; hashlib.scrypt(b'', salt=b'', n=2, r=8, p=1)")
-    assert hint.startswith("hint: a guest has no scrypt: keep passwords with PBKDF2")
+    assert hint.startswith("hint: a guest has no scrypt: hash passwords with PBKDF2")
 
 
 def test_signal_alarm_hint_suggests_a_timeout(python):
@@ -403,7 +403,7 @@ def test_non_wasm_file_is_identified_with_a_hint(tmp_path, name, content, says, 
     done = ww("run", name, cwd=tmp_path)
     assert done.returncode == 126
     error, advice = done.stderr.splitlines()
-    assert error.startswith(f"ww: error: {name}: this is no WebAssembly but {says}")
+    assert error.startswith(f"ww: error: {name}: this is not WebAssembly but {says}")
     assert hint in advice
 
 

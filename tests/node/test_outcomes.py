@@ -217,7 +217,7 @@ async def test_missing_file_raises_not_found(node, tmp_path):
 async def test_directory_and_fifo_are_not_runnable(node, tmp_path):
     os.mkfifo(tmp_path / "fifo")
     for path in (tmp_path, tmp_path / "fifo"):
-        with pytest.raises(NotRunnableError, match=r"no regular file|no __main__.py"):
+        with pytest.raises(NotRunnableError, match=r"not a regular file|no __main__.py"):
             await node.spawn(path)
 
 

@@ -323,7 +323,7 @@ async def test_damaged_and_forged_sessions_are_contained(node, tmp_path):
     result = await go_on(await node.blobs.put(copy))
     assert not result.ok, "it has run in a memory of random bytes"
     pages.write_bytes(content[:PAGE])
-    with pytest.raises(InvalidSessionError, match="no saved session, or a damaged one"):
+    with pytest.raises(InvalidSessionError, match="not a saved session, or it is corrupt"):
         await go_on(await node.blobs.put(copy))
     (copy / "interpreter.wasm").write_bytes(b"\0asm\r\0\1\0")
     with pytest.raises(LocalError, match="no interpreter that can run here"):

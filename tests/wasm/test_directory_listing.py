@@ -57,7 +57,7 @@ def test_partial_listing_is_not_treated_as_complete():
 
 
 def test_cached_listings_are_bounded(monkeypatch):
-    monkeypatch.setattr(listing, "KEPT", 3 * len(raw(100)))
+    monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 3 * len(raw(100)))
     listings = Listings()
     for descriptor in range(10):
         listings.keep(descriptor, Listing(0, raw(100), complete=True))

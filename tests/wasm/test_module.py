@@ -252,7 +252,7 @@ WRONG = {
     b"MZ\x90\0": (NotWasmError, "native Windows program"),
     b"\x1f\x8b\x08\0": (NotWasmError, "decompress"),
     b"#!/bin/sh": (NotWasmError, "a script"),
-    b"hello": (NotWasmError, "no WebAssembly but text"),
+    b"hello": (NotWasmError, "not WebAssembly but text"),
     EMPTY + b"\1": (TruncatedModuleError, "after 9 bytes"),
     EMPTY + b"\1\5\1": (TruncatedModuleError, "after 11 bytes"),
     EMPTY + b"\x0e\0": (MalformedModuleError, "section of number 14"),

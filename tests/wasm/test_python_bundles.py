@@ -214,7 +214,7 @@ def test_folder_requirements_are_found(app, files, source, requirements):
 )
 def test_requirements_that_need_a_build_are_refused(app, line):
     folder = app({"requirements.txt": f"tiny\n{line}  # why\n", "more.txt": "tiny\n./x\n-r requirements.txt"})
-    with pytest.raises(BundleError, match="which is no wheel, and making one runs its code"):
+    with pytest.raises(BundleError, match="which is not a wheel, and making one runs its code"):
         declared(folder)
 
 

@@ -86,7 +86,7 @@ def test_requirements_file_options_are_not_packages(project):
         "-i https://example.invalid/simple\n-f wheels\n-c constraints.txt\n--pre\nshapes>=1; os_name > ''\n"
     )
     assert project(text, "requirements.txt").source is not None
-    with pytest.raises(BundleError, match=r"names -e \., which is no wheel"):
+    with pytest.raises(BundleError, match=r"names -e \., which is not a wheel"):
         project("-e .\n", "requirements.txt")
 
 
@@ -107,5 +107,5 @@ def test_nearly_valid_script_metadata_is_read_or_reported(tmp_path):
     "text", ["tool = 1", "project = 2", "tool.poetry = 3", "x =", "project.dependencies = 'six'"]
 )
 def test_invalid_pyproject_is_reported(project, text):
-    with pytest.raises(BundleError, match=r"pyproject\.toml cannot be read: .*; mend it"):
+    with pytest.raises(BundleError, match=r"pyproject\.toml cannot be read: .*; correct it"):
         project(text)

@@ -74,7 +74,7 @@ _mprotect.argtypes = (_size, _size, ctypes.c_int)
 
 READ_WRITE: Final = mmap.PROT_READ | mmap.PROT_WRITE
 ANONYMOUS: Final = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | getattr(mmap, "MAP_NORESERVE", 0x4000)
-PROT_NONE: Final = 0  # PROT_NONE
+PROT_NONE: Final = 0
 _MREMAP_FLAGS: Final = 3
 """MREMAP_MAYMOVE and MREMAP_FIXED."""
 

@@ -1,8 +1,8 @@
-"""Bytes as text, which the engine hands over whole, in a form that is written and read quickly on both sides.
+"""Encodes bytes as text, which the engine copies in one piece, in a form that is fast on both sides.
 
-A string reaches and leaves a component as one copy, if it is UTF-8. So bytes go as they are where all of them
-are ASCII, and as hexadecimal digits else; a last character says which (`PLAIN`, `DIGITS`). Latin-1 would be
-shorter, but Python and the engine look at each of its characters.
+A UTF-8 string crosses the component boundary as a single copy. So pure ASCII bytes are sent unchanged, and
+anything else as hexadecimal digits; a final character says which (`PLAIN`, `DIGITS`). Latin-1 would be
+shorter, but Python and the engine would process it character by character.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ DIGITS: Final = b"x"
 
 
 def text_of(content: bytes) -> bytes:
-    """The text for some bytes."""
+    """Encode bytes as text."""
     return content + PLAIN if content.isascii() else b2a_hex(content) + DIGITS
 
 
 def bytes_of(text: bytes) -> bytes:
-    """The bytes that a text stands for. Raises ValueError for any other text."""
+    """Decode text from `text_of`. Raises `ValueError` for any other text."""
     try:
         return a2b_hex(text[:-1]) if text.endswith(DIGITS) else text[:-1]
     except Error:
@@ -30,16 +30,15 @@ def bytes_of(text: bytes) -> bytes:
 
 
 def byte_count(text: bytes) -> int:
-    """The number of bytes that a text stands for."""
+    """Return the number of bytes that a text encodes."""
     return (len(text) - 1) // 2 if text.endswith(DIGITS) else len(text) - 1
 
 
 def writer(name: str, source: str, target: str) -> str:
-    """A function in WebAssembly's text form that writes bytes as text, and returns the text's length.
+    """Return a WAT function that encodes bytes as text, and returns the text's length.
 
-    The function's parameters are the addresses of the text and of the bytes, and the number of bytes.
-    `source` and `target` name the memories of the bytes and of the text. Up to 32 bytes behind the text may
-    be overwritten.
+    Its parameters are the addresses of the text and the bytes, and the number of bytes. `source` and `target`
+    name the memories of the bytes and the text. It may overwrite up to 32 bytes after the text.
     """
     table = " ".join(str(digit) for digit in b"0123456789abcdef")
     first = " ".join(f"{i} {i + 16}" for i in range(8))
@@ -94,11 +93,11 @@ def writer(name: str, source: str, target: str) -> str:
 
 
 def reader(name: str, source: str, target: str) -> str:
-    """Functions in WebAssembly's text form that decode a text into bytes.
+    """Return WAT functions that decode a text into bytes.
 
-    The parameters of `$name` are the addresses of the bytes and of the text, the text's length, and the
-    number of bytes, which `${name}_size` computes from a text's address and length. Up to 32 bytes behind the
-    text may be read, too.
+    The parameters of `$name` are the addresses of the bytes and the text, the text's length, and the number
+    of bytes, which `${name}_size` computes from the text's address and length. It may read up to 32 bytes
+    after the text.
     """
 
     def digits(at: int) -> str:

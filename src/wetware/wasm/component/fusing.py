@@ -1,16 +1,15 @@
-"""Merges the core modules that a component links together into one, by `loading/merging.py`.
+"""Merges the core modules that a component links together into one, using `loading/merging.py`.
 
-A component that was linked from shared libraries has an instance for each library, and one with nothing but
-the memory, the table and the addresses that the libraries share. wit-component adds a module with a table of
-functions (`_SHIMS`), through which the libraries call host functions that need their memory, and a module
-that fills the table at the end. These two modules stay.
+A component linked from shared libraries has one instance per library, and one with only the shared memory,
+table and addresses. wit-component adds a module with a function table (`_SHIMS`), through which the libraries
+call host functions that need their memory, and a module that fills that table last. Those two are not merged.
 
-Rules that hold here:
+Invariants:
 
 1. The component behaves as before, with the same imports and exports.
-2. The component's own definitions keep their indices. The definitions of core modules are written anew,
-before the first lifted function.
-3. A component with a definition that is not known here is returned unchanged.
+2. Component-level definitions keep their indices. Core definitions are rewritten, before the first lifted
+   function.
+3. A component with an unknown definition is returned unchanged.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ __all__ = ["fuse"]
 
 _SHIMS: Final = "$imports"
 _POINTERS: Final = "GOT.func"
-"""The name under which libraries import the places of functions in the table."""
+"""The module name under which libraries import the table slots of functions."""
 _CORE_GLOBAL: Final = 0x03
 _INSTANCE: Final = 0x12
 _LIFT: Final = 0
@@ -51,16 +50,16 @@ _BUNDLE, _ONE = -2, -1
 
 
 class _Canon(NamedTuple):
-    """A canonical definition: of a lifted or lowered function, or of an operation on resources."""
+    """A canonical definition: a lifted or lowered function, or a resource operation."""
 
     section: int
     raw: bytes
     types: int
-    """The number of types that are defined before."""
+    """The number of types defined before it."""
 
 
 class _Definitions(IndexSpaces):
-    """The index spaces of a component, with the bytes of the definitions that are to be written anew."""
+    """A component's index spaces, with the bytes of the definitions that must be rewritten."""
 
     def __init__(self, data: Buffer) -> None:
         self.core_globals: list[Alias | None] = []
@@ -90,16 +89,16 @@ class _Definitions(IndexSpaces):
         super()._define(sort, core, alias)
 
     def item(self, sort: int, index: int) -> Alias | Lowered | None:
-        """The origin of a core definition: an instance's export, or a lowered function; None for others."""
+        """Return a core definition's origin: an instance's export, a lowered function, or None."""
         if sort == CORE_FUNCTION:
             return self.core_functions[index]
         return (self.core_tables, self.core_memories, self.core_globals)[sort - 1][index]
 
 
 def fuse(source: bytes, shared: Shared | None = None) -> bytes:
-    """The component with its linked core modules merged; the component itself where that is impossible.
+    """Merge a component's linked core modules. Return it unchanged if that is not possible.
 
-    `shared` is what to fill for modules that are linked later.
+    `shared` is filled in for modules that are linked later.
     """
     try:
         return _Fusing(view_of(source), shared).run()
@@ -117,7 +116,7 @@ class _Fusing:
         self.exports: dict[str, Item] = {}
         self.one = -1  # the instance of the new module
         self.functions: dict[int, int] = {}  # new indices, by old ones
-        self.others: dict[tuple[int, int], int] = {}  # likewise, of tables and memories
+        self.others: dict[tuple[int, int], int] = {}  # the same for tables and memories
         self.instances: dict[int, int] = {}
         self.modules = 0
 
@@ -159,13 +158,13 @@ class _Fusing:
         )
 
     def _check(self, border: int) -> None:
-        """Raise `UnmergeableError` if a core function is defined behind the first lifted functions."""
+        """Raise `UnmergeableError` if a core function is defined after the first lifted function."""
         for canon in self.all.lowered.values():
             if canon.section > border:
                 raise UnmergeableError("a function that is lowered late")
 
     def _component_section(self, at: int, place: Section) -> None:
-        """Copy a section of the component itself; of aliases, leave out those of core definitions."""
+        """Copy a component-level section, omitting aliases of core definitions."""
         if place.number == ALIAS:
             if found := self.all.aliases.get(at):
                 self.out += section(ALIAS, leb(len(found)) + b"".join(found))
@@ -216,7 +215,7 @@ class _Fusing:
         return merge(parts, self.exports, self.shared)
 
     def _source(self, instance: int) -> Buffer:
-        """The bytes of an instance's module."""
+        """Return the bytes of an instance's module."""
         module = self.all.core_instances[instance].module
         place = None if module is None else self.all.modules[module]
         if place is None:
@@ -224,7 +223,7 @@ class _Fusing:
         return self.data[place.start : place.end]
 
     def _given(self, instance: int, name: str) -> Item:
-        """The source of an import that a module takes, by this name, from an instance."""
+        """Resolve an import that a module takes from an instance under this name."""
         if instance in self.merged:
             return Item(self.merged[instance], name)
         bundle = self.all.core_instances[instance]
@@ -235,11 +234,11 @@ class _Fusing:
         if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
             return Item(self.merged[found.instance], found.name)
         if sort != CORE_FUNCTION:
-            raise UnmergeableError("something from outside that is no function")
+            raise UnmergeableError("an external import that is not a function")
         return Item(-1, index)
 
     def _needs(self, instance: int, wanted: set[tuple[int, int]]) -> None:
-        """Add to `wanted` the definitions that an instance that stays depends on."""
+        """Add the definitions that an unmerged instance depends on to `wanted`."""
         of = self.all.core_instances[instance]
         for sort, index in of.items.values():
             if of.module is not None or sort == _INSTANCE:
@@ -258,10 +257,10 @@ class _Fusing:
         self.one = self.instances[_ONE] = bundle + 1
         self.out += section(CORE_INSTANCE, b"\1\0" + leb(number) + b"\1\0\x12" + leb(bundle))
 
-    # --- definitions that are written anew, each after the definitions that it needs
+    # --- rewritten definitions, each after its dependencies
     def _instance(self, old: int) -> int:
         if old in self.merged:
-            raise UnmergeableError("an instance that is merged is given away whole")
+            raise UnmergeableError("a merged instance is passed on as a whole")
         if old not in self.instances:
             of = self.all.core_instances[old]
             if of.module is None:
@@ -313,7 +312,7 @@ class _Fusing:
         self.out += section(ALIAS, b"\1\0" + bytes([sort]) + b"\1" + leb(instance) + name_bytes(name))
 
     def _canon(self, raw: bytes, wanted: set[tuple[int, int]] | None = None) -> bytes:
-        """A definition with its new indices; or, with `wanted`, add its old indices to that set."""
+        """Return a definition with its new indices or, given `wanted`, collect its old indices there."""
 
         def new(sort: int, index: int) -> bytes:
             if wanted is None:

@@ -1,12 +1,12 @@
-"""The resources that one process holds, as objects of the host.
+"""The resource table of one process, which maps handles to host objects.
 
-Rules that hold here:
+Invariants:
 
-1. A component names a resource by a number that it was given, and the engine lets no other number through;
-   here each number stands for one object.
-2. A process holds at most `MAX_HANDLES` resources at a time: one more ends it with `limit(handles)`.
-3. A component drops a resource while its own code runs: the number is noted, and the object is closed at the
-   next host call, or with the process.
+1. A component refers to a resource by a number that it was given, and the engine rejects any other number.
+   Each number maps to one object here.
+2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`.
+3. A component drops a resource while its own code is running. So the number is only recorded, and the object
+   is closed at the next host call, or at exit.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ class Handles:
     """The objects behind a process's resources, by number.
 
     Attributes:
-        files: the store of the granted directories; None without any.
-        tree: the process's own files in memory, made at its first look for files; None before.
-        told: the content of the tree's changed files, while the process prints it.
+        files: The file store of the granted directories; None if there are none.
+        tree: The process's in-memory files; None until it first accesses a file.
+        told: The content of the tree's changed files, while the process is printing it.
     """
 
     __slots__ = ("_dropped", "_next", "_objects", "files", "told", "tree")
@@ -48,7 +48,7 @@ class Handles:
         self._dropped: list[int] = []
 
     def add(self, resource: Any) -> int:
-        """Store an object, and return its new number. Raises `EndOfProcess` past the limit."""
+        """Store an object, and return its new number. Raises `EndOfProcess` beyond the limit."""
         if len(self._objects) >= MAX_HANDLES:
             self.collect()
             if len(self._objects) >= MAX_HANDLES:
@@ -69,12 +69,12 @@ class Handles:
         return self._objects[number]
 
     def __iter__(self) -> Iterator[Any]:
-        """The objects of the resources that the guest has not dropped."""
+        """Yield the objects of the resources that the guest has not dropped."""
         self.collect()
         return iter(self._objects.values())
 
     def drop(self, number: int) -> None:
-        """Note the number of a resource that the guest drops; called on the guest's stack (rule 3)."""
+        """Record that the guest has dropped a resource. Runs on the guest's stack (invariant 3)."""
         self._dropped.append(number)
 
     def __len__(self) -> int:
@@ -89,14 +89,14 @@ class Handles:
             _close(self._objects.pop(dropped.pop(), None))
 
     def close(self) -> None:
-        """Close all objects and files: the process has ended."""
+        """Close all objects and files, because the process has ended."""
         self._dropped.clear()
         for resource in self._objects.values():
             _close(resource)
         self._objects.clear()
         if self.files is not None:
             self.files.release()
-        if self.tree is not None:  # this object may live on with its process, and must not keep the files
+        if self.tree is not None:  # this object may outlive the run, and must not keep the files alive
             self.tree.release()
             self.tree = None
 

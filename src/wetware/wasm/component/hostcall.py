@@ -1,17 +1,16 @@
-"""Host functions of components: as `wasm/hostcall.py`, for typed values in place of numbers.
+"""Host functions for components: like `wasm/hostcall.py`, but with typed values instead of integers.
 
-Rules that hold here:
+Invariants:
 
-1. The callback runs on the fiber's own stack: it writes the continuation first, then records the arguments
-   and the address of the result, and returns. The engine frees the arguments then, so the callback decodes
-   them; the address of the result stays valid while the fiber is suspended in the call.
-2. The size of the arguments is bounded: by the engine, which lets 128 MiB through in one call, and by
-   `MAX_ITEMS` for a list of anything but bytes.
-3. An attempt returns the result, or `BLOCKED` after it has arranged for the fiber to be woken.
-4. A function that needs few steps, and hardly ever waits, is attempted in the callback at once (`inline`),
-   which saves the fiber's suspension. No attempt is made for a process that is to end.
-5. A `QuickFunction` is answered in the callback itself, which saves the fiber's suspension. It may only read
-   a number, and change nothing: a process that is to end may still call it.
+1. The callback runs on the fiber's own stack. It first writes the continuation, then records the arguments
+   and the result's address, and returns. The engine frees the arguments at that point, so the callback
+   decodes them. The result's address stays valid while the fiber is suspended in the call.
+2. Arguments are bounded: the engine allows 128 MiB per call, and `MAX_ITEMS` limits lists other than bytes.
+3. An attempt returns the result, or `BLOCKED` after arranging for the fiber to be woken.
+4. A cheap function that rarely blocks is first attempted inside the callback (`inline`), which avoids
+   suspending the fiber. No attempt is made for a process that has been asked to end.
+5. A `QuickFunction` runs entirely inside the callback. It must only read a number and have no side effects,
+   because a process that has been asked to end can still call it.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ __all__ = ["BLOCKED", "ComponentFunction", "QuickFunction", "destructor"]
 
 
 class _Blocked:
-    """The type of `BLOCKED`, the answer of an attempt that has to be made again."""
+    """The type of `BLOCKED`, the result of an attempt that must be retried."""
 
 
 BLOCKED: Final = _Blocked()
@@ -45,12 +44,12 @@ class ComponentFunction:
     """A host function that components import.
 
     Args:
-        attempt: the function that does the work, given the fiber and the arguments.
-        result: the shape that encodes the result; None for a function without one.
-        again: the function for the attempts after a blocked one; by default `attempt`.
-        takes: a decoder of the arguments (`parameters`), quicker than the general one.
-        inline: whether the first attempt is made in the callback (rule 4).
-        cut: the function that computes the answer from the arguments if an interrupted process would wait.
+        attempt: Performs the call, given the fiber and the arguments.
+        result: The shape that encodes the result; None if there is no result.
+        again: Retries a blocked call; by default `attempt`.
+        takes: A specialised argument decoder (`parameters`), faster than the general one.
+        inline: Whether the first attempt is made inside the callback (invariant 4).
+        cut: Computes the result from the arguments if an interrupted process would block.
     """
 
     __slots__ = ("_again", "_attempt", "_callback", "_cut", "_result")
@@ -93,7 +92,8 @@ class ComponentFunction:
         ) -> None:
             try:
                 caller = current[ident()]
-                # Must come first: if decoding failed before, the engine would call an unset continuation.
+                # This must come first: if decoding failed before it, the engine would call an unset
+                # continuation.
                 memmove(continuation, caller.continuation, 24)
                 caller.pend()
                 caller.results = 0
@@ -148,7 +148,7 @@ class QuickFunction:
 
     def __init__(self, number: Callable[[Caller], int], result: Shape) -> None:
         current, ident, memmove, size = CURRENT, get_ident, ctypes.memmove, capi.COMPONENT_VAL_SIZE
-        nothing: Any = None  # the caller, which shapes of numbers ignore
+        nothing: Any = None  # a stand-in for the caller, which number shapes ignore
         zero = result(0, nothing, 0)
 
         def callback(
@@ -170,12 +170,12 @@ class QuickFunction:
 
 
 def _drop(_env: int, _context: int, representation: int) -> int:
-    with contextlib.suppress(BaseException):  # nothing may leave a callback; the process's end closes all
+    with contextlib.suppress(BaseException):  # nothing may escape a callback; exit closes everything
         CURRENT[get_ident()].handles.drop(representation)
     return 0
 
 
-# Kept here for ever: the engine has only the address, and ctypes frees callbacks without references.
+# Keep this alive forever: the engine has only its address, and ctypes frees unreferenced callbacks.
 _destructor: Final = capi.RESOURCE_DESTRUCTOR(_drop)
 destructor: Final = ctypes.cast(_destructor, ctypes.c_void_p).value or 0
-"""The address of the function that notes a dropped resource; the same for all types."""
+"""The address of the destructor that records a dropped resource, for all types."""

@@ -1,10 +1,10 @@
-"""Removes the initial memory content from a component, whose host gives it a memory with that content.
+"""Extracts a component's data segments, so that the host can supply them as a memory image instead.
 
-Rules that hold here:
+Invariants:
 
-1. With a memory that begins with the bytes of `content`, the component computes the same as before.
-2. A component that could notice the difference is left alone: one with several memories, or with data that
-   its code copies itself.
+1. Given a memory that starts with the extracted content, the component behaves as before.
+2. A component that could notice the difference is left unchanged: one with several memories, or whose code
+   copies data segments itself.
 
 Source: WebAssembly core specification 3.0, 5.5 (sections), and `design/mvp/Binary.md` of the component model.
 """
@@ -28,7 +28,7 @@ _I32_CONST, _END = 0x41, 0x0B
 
 
 def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
-    """The component without its data segments, and the memory content; None where they have to stay."""
+    """Return the component without its data segments, and their content; None if they must stay."""
     memories = read_component(component).memories
     if len(memories) != 1:
         return None
@@ -41,7 +41,7 @@ def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
             continue
         module: list[Buffer] = [data[start : start + 8]]
         for inner, inner_begin, inner_start, inner_end in _sections(data, start + 8, end):
-            if inner == _DATA_COUNT:  # the code may copy segments itself, and would miss them
+            if inner == _DATA_COUNT:  # the code may copy segments itself, and would need them
                 return None
             if inner != _DATA:
                 module.append(data[inner_begin:inner_end])
@@ -52,7 +52,7 @@ def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
 
 
 def _sections(data: Buffer, start: int, end: int) -> Iterator[tuple[int, int, int, int]]:
-    """The number, begin, begin of the content, and end of each section."""
+    """Yield the id, start, content start and end of each section."""
     cursor = Cursor(data, start, end)
     while cursor.pos < end:
         begin = cursor.pos
@@ -62,7 +62,7 @@ def _sections(data: Buffer, start: int, end: int) -> Iterator[tuple[int, int, in
 
 
 def _place(section: Cursor, content: bytearray) -> bool:
-    """Copy data segments into the content; False if one has no constant address within the content."""
+    """Copy data segments into `content`. Return False if one lacks a constant address within it."""
     for _ in range(section.unsigned()):
         if section.byte() or section.byte() != _I32_CONST:
             return False

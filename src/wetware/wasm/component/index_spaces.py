@@ -1,10 +1,9 @@
-"""The definitions of a component, in their order: the index spaces, which new definitions continue.
+"""Parses a component's definitions into its index spaces, so that new definitions can be appended.
 
-Rules that hold here:
+Invariants:
 
-1. Indices are counted exactly or not at all: a definition that is not known here is an
-   `UnknownDefinitionError`.
-2. Components inside the component are not read.
+1. Indices are either exact or not computed at all: an unknown definition raises `UnknownDefinitionError`.
+2. Nested components are not parsed.
 
 Source: the component model's binary format (github.com/WebAssembly/component-model, `design/mvp/Binary.md`).
 """
@@ -40,9 +39,9 @@ __all__ = [
 ]
 
 CORE_MODULE, CORE_INSTANCE, ALIAS, TYPE, CANON, IMPORT, EXPORT = 1, 2, 6, 7, 8, 10, 11
-"""Sections."""
+"""Section ids."""
 CORE_FUNCTION, CORE_TABLE, CORE_MEMORY = 0x00, 0x01, 0x02
-"""The sorts of things that core instances export."""
+"""The sorts of core exports."""
 _CORE_MODULE_SORT, _CORE_INSTANCE_SORT = 0x11, 0x12
 _CORE, _FUNCTION, _TYPE_SORT, _INSTANCE = 0, 1, 3, 5
 _MEMORY_OPTION, _REALLOC_OPTION = 3, 4
@@ -53,7 +52,7 @@ class UnknownDefinitionError(Exception):
 
 
 class Section(NamedTuple):
-    """A section: its number, where it begins, and where its content begins and ends."""
+    """A section: its id, its start, and the start and end of its content."""
 
     number: int
     begin: int

@@ -1,13 +1,9 @@
-"""The types of imported instances: their functions, with the types of parameters and results.
+"""Parses the types of imported instances: their functions, with parameter and result types.
 
-A type is read as a tuple: its kind, and those of its parts that are needed here. A value's type is the name
-of a primitive type, or the index of another type.
+A type is parsed to a tuple of its kind and the parts that are needed here. A value type is the name of a
+primitive type, or the index of another type. An unknown kind of type raises `UnknownDefinitionError`.
 
-Rules that hold here:
-
-1. An unknown kind of type is an `UnknownDefinitionError`.
-
-Source: as of `index_spaces.py`.
+Source: see `index_spaces.py`.
 """
 
 from __future__ import annotations
@@ -56,7 +52,7 @@ class InstanceType:
         if kind == 1:
             self.types.append(_read_type(cursor))
         elif kind == 2:
-            if (cursor.byte(), cursor.byte()) != (3, 2):  # anything but a type of the component around it
+            if (cursor.byte(), cursor.byte()) != (3, 2):  # anything but a type of the enclosing component
                 raise UnknownDefinitionError
             cursor.unsigned()
             cursor.unsigned()
@@ -73,12 +69,12 @@ class InstanceType:
             raise UnknownDefinitionError
 
     def of(self, kind: ValueType) -> Any:
-        """The type that a value's type refers to; a primitive type is returned as it is."""
+        """Resolve a value type to its definition. A primitive type is returned unchanged."""
         return self.types[kind] if isinstance(kind, int) else kind
 
 
 def read_types(cursor: Cursor) -> list[Type | InstanceType]:
-    """The types of a section."""
+    """Read the types of a section."""
     return [_read_type(cursor, top=True) for _ in range(cursor.unsigned())]
 
 

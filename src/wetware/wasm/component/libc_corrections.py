@@ -1,13 +1,13 @@
-"""Replacements for functions of wasi-libc, for use in a linked interpreter.
+"""Wrappers that correct functions of wasi-libc in a linked interpreter.
 
-Some break POSIX. The others are for processes that begin with the memory of another one, and have to forget
-that one's resources: the functions by which the library gives up resources get a mode in which they do
-nothing; and those that take the network, which the library keeps in memory, take this process's own.
+Some fix deviations from POSIX. The others are for processes that resume from a snapshot, and must forget the
+original process's resources. The functions that drop resources get a mode in which they do nothing, and those
+that take libc's cached network handle get the current process's instead.
 
-Rules that hold here:
+Invariants:
 
-1. A correction calls the function that it replaces: where that function is right, nothing changes.
-2. A component without this library, or with another form of it, is linked unchanged.
+1. A wrapper calls the function that it replaces, so nothing changes if that function is already correct.
+2. A component without this library, or with a different layout of it, is linked unchanged.
 
 Source: wasi-libc, `libc-bottom-half/sources/file.c`, `file_utils.h`, `preopens.c` and `sockets_utils.c`.
 """
@@ -26,13 +26,13 @@ if TYPE_CHECKING:
 __all__ = ["CORRECTED", "DISOWN", "FORGET", "FORGETS", "USERS", "corrections", "is_corrected", "is_libc"]
 
 FORGETS: Final = "__wasilibc_reset_preopens"
-"""The library's function that forgets directories; its name also identifies the library."""
+"""The libc function that resets the preopened directories. Its name also identifies the library."""
 FORGET: Final = "forget-directories"
-"""The function of `guest.wit` whose calls go to `FORGETS`."""
+"""The function in `guest.wit` whose calls are redirected to `FORGETS`."""
 DISOWN: Final = "disown"
-"""The function of `guest.wit` whose calls go to the corrections."""
+"""The function in `guest.wit` whose calls are redirected to the wrappers."""
 DROP: Final = "[resource-drop]"
-"""The beginning of the names of the host's functions by which a module gives up resources."""
+"""The name prefix of the host functions that drop resources."""
 NETWORK: Final = "instance-network"
 USE_NETWORK: Final = {
     "[method]tcp-socket.start-bind": 1,
@@ -40,7 +40,7 @@ USE_NETWORK: Final = {
     "[method]udp-socket.start-bind": 1,
     "resolve-addresses": 0,
 }
-"""The host's functions that take the network, and the place of that among their parameters."""
+"""The host functions that take the network handle, with the position of that parameter."""
 HASH_AT: Final = "[method]descriptor.metadata-hash-at"
 """The host's function from which `stat` takes `st_ino`; its second parameter says whether to follow links."""
 CORRECTED: Final = frozenset({"lseek", "write", "stat", "lstat", "fstat", "fstatat"})
@@ -132,7 +132,7 @@ _MODULE: Final = f"""
       (if (i32.and (i32.lt_s (local.get $written) (i32.const 0))
             (i32.eq (i32.load (call $errno)) (i32.const {_IO_ERROR}))) (then
         (if (call $fsync (local.get $descriptor)) (then
-          (if (i32.eq (i32.load (call $errno)) (i32.const {_INVALID})) (then  ;; it is no file
+          (if (i32.eq (i32.load (call $errno)) (i32.const {_INVALID})) (then  ;; it is not a file
             (i32.store (call $errno) (i32.const {_IO_ERROR}))))))))
       (local.get $written))"""
 
@@ -144,14 +144,14 @@ _OWN_NETWORK: Final = """
 
 
 def is_libc(module: Buffer) -> bool:
-    """Whether a core module is wasi-libc."""
+    """Return whether a core module is wasi-libc."""
     return any(each.name == FORGETS for each in read_module(module).exports)
 
 
 def corrections(libc: Buffer) -> str:
-    """The module of the replacements, in text form.
+    """Return the wrapper module in text form.
 
-    It imports from "libc", and the host's functions under the names by which the library imports them.
+    It imports from "libc", and imports the host's functions under the same names as the library does.
     """
     imports, functions = [], []
     for number, each in enumerate(read_module(libc).imports):
@@ -176,5 +176,5 @@ def corrections(libc: Buffer) -> str:
 
 
 def is_corrected(name: str) -> bool:
-    """Whether a function that the library imports goes through the corrections."""
+    """Return whether a function that the library imports goes through a wrapper."""
     return name.startswith(DROP) or name in USE_NETWORK or name == HASH_AT

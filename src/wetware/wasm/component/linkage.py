@@ -1,11 +1,11 @@
-"""Resolves a component's imports: by a linker of its own, under the exact names that the component uses.
+"""Resolves a component's imports with a dedicated linker, under the exact names that the component uses.
 
-Rules that hold here:
+Invariants:
 
-1. Everything comes from the table of interfaces (`wasi2/interfaces.py`); a component that imports another
-   interface was refused before (`check_component`).
-2. A function without an entry in the table ends the process that calls it.
-3. Linkers keep the addresses of callbacks, so the callbacks live as long as this object, which is closed
+1. Everything comes from the interface table (`wasi2/interfaces.py`). A component that imports any other
+   interface has already been rejected (`check_component`).
+2. Calling a function that has no entry in the table ends the process.
+3. Linkers hold the addresses of callbacks, so the callbacks live as long as this object, which is closed
    before the engine.
 """
 
@@ -44,15 +44,15 @@ class UnknownInterfaceError(LocalError):
 
 
 class WrongWorldError(LocalError):
-    """The component is no command: it lacks the export that is to be run."""
+    """The component is not a command: it lacks the export to run."""
 
 
 def check_component(info: ComponentInfo, *, runs: str = RUN) -> list[LocalError]:
-    """All reasons why a component cannot run here; an empty list if it can run.
+    """Return all reasons why a component cannot run here, or an empty list.
 
     Args:
-        info: the component's declarations.
-        runs: the interface that the component has to export.
+        info: The component's declarations.
+        runs: The interface that the component must export.
     """
     problems: list[LocalError] = [
         UnknownInterfaceError(_not_given(name, kind))
@@ -98,9 +98,9 @@ class ComponentLinkage:
         self._lock = threading.Lock()
 
     def handles(self, fiber: Guest) -> Handles:
-        """The resources of a new process, with its files.
+        """Create the resource table of a new process, with its files.
 
-        Raises `LocalError` for a directory that cannot be opened.
+        Raises `LocalError` if a directory cannot be opened.
         """
         files = self.get_ready(fiber)
         if files is None or fiber.wasi is None:
@@ -108,7 +108,7 @@ class ComponentLinkage:
         return Handles(files.open(fiber, fiber.wasi))
 
     def get_ready(self, fiber: Guest) -> FileStores | None:
-        """The file stores, compiled at first use; None for a process without directories."""
+        """Return the file stores, compiled on first use; None for a process without directories."""
         if not fiber.has_files:
             return None
         with self._lock:
@@ -119,17 +119,16 @@ class ComponentLinkage:
     def linker(
         self, component: int, *, native: bool, modules: Mapping[str, Module] = MappingProxyType({})
     ) -> int:
-        """A linker with everything that a component imports; the caller deletes it.
+        """Create a linker for a component's imports. The caller must delete it.
 
-        `modules` are the core modules that the component imports, by name.
-
-        With `native`, the linker has the `NATIVE` interfaces, too. The engine ends the whole OS process if a
-        store without WASI state calls one of them.
+        `modules` are the core modules that the component imports, by name. With `native`, the linker also has
+        the `NATIVE` interfaces. The engine aborts the OS process if a store without WASI state calls one of
+        those.
         """
         linker = capi.component_linker_new(self.engine.address)
         if native:
             capi.component_linker_allow_shadowing(linker, True)
-            # Our functions, defined below, replace all of wasmtime's but the `NATIVE` ones.
+            # The functions defined below replace all of wasmtime's except the `NATIVE` ones.
             capi.check(capi.component_linker_add_wasip2(linker))
         kind = capi.component_type(component)
         root = capi.component_linker_root(linker)
@@ -150,7 +149,7 @@ class ComponentLinkage:
         return linker
 
     def _items(self, of: int, count: Any, nth: Any) -> Iterator[tuple[str, ctypes.Array[ctypes.c_char]]]:
-        """The names and types of a type's imports or exports; a type is valid until the next step."""
+        """Yield the names and types of a type's imports or exports. Each is valid until the next."""
         engine = self.engine.address
         name, size, extern = ctypes.c_size_t(), ctypes.c_size_t(), ctypes.c_size_t()
         outs = [ctypes.addressof(out) for out in (name, size, extern)]

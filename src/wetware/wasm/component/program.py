@@ -1,13 +1,11 @@
-"""Compiled components that can be run, above all commands of WASI 0.2.
+"""Runnable compiled components, mainly WASI 0.2 commands.
 
-Rules that hold here:
+Invariants:
 
-1. One linker, made with the program, resolves the program's imports; each process has its own resources
-   (`handles`).
-2. A command's process is one call of `run` in the interface `wasi:cli/run`; if `run` returns an error, the
-   exit code is 1.
-3. The memory limit bounds the sum of all memories and tables in the component, each counted once: a component
-   that instantiates a module with a memory of its own more than once is refused to start.
+1. One linker, created with the program, resolves its imports. Each process has its own resources (`handles`).
+2. A command's process is one call of `run` in `wasi:cli/run`. If that returns an error, the exit code is 1.
+3. The memory limit bounds the sum of all memories and tables in the component, each counted once. A component
+   that instantiates a module with its own memory more than once fails to start.
 """
 
 from __future__ import annotations
@@ -57,7 +55,7 @@ class Call:
         self.result = ctypes.create_string_buffer(capi.COMPONENT_VAL_SIZE)
 
     def begin(self, context: int, instance: int, path: list[bytes], error: int) -> int:
-        """Begin the call of the export at the end of a path, and return the call's future."""
+        """Start calling the export at `path`, and return the call's future."""
         index = 0
         for name in path:
             inner = capi.component_instance_get_export_index(instance, context, index, name, len(name))
@@ -70,14 +68,14 @@ class Call:
         found = capi.component_instance_get_func(instance, context, index, function)
         capi.component_export_index_delete(index)
         if not found:
-            raise RuntimeError(f"export {path[-1].decode()} is no function")
+            raise RuntimeError(f"export {path[-1].decode()} is not a function")
         return capi.component_func_call_async(
             *(function, context, ctypes.addressof(self.arguments), self.count),
             *(ctypes.addressof(self.result), int(self.returns), error),
         )
 
     def close(self) -> None:
-        """Free the values of the arguments and the result; to be called after the store's end."""
+        """Free the argument and result values. Call this after the store is deleted."""
         start = ctypes.addressof(self.arguments)
         for index in range(self.count):
             capi.component_val_delete(start + index * capi.COMPONENT_VAL_SIZE)
@@ -110,20 +108,20 @@ class InstanceProgram(Program):
         super().__init__(engine, bytecode, cid, size, partial(memory_budget, memories, tables))
         self.counts = (-1, len(tables), len(memories))
         self.maps = maps_for(len(memories))
-        self._linkage = linkage  # keeps the callbacks alive, whose addresses the linker has
+        self._linkage = linkage  # keeps alive the callbacks that the linker points to
         self._linker = linker
         self._native = native  # whether the linker has `NATIVE` interfaces
         self._address = address
 
     def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
-        """Begin the call, and return its future; `fiber.keep` holds the call's memory until the end."""
+        """Start the call, and return its future. `fiber.keep` holds the call's memory until the end."""
         raise NotImplementedError
 
     def get_ready(self, fiber: Guest) -> None:
         self._linkage.get_ready(fiber)
 
     def prepare(self, fiber: Guest) -> None:
-        fiber.open_channel(abi.CHANNEL)  # a component has no descriptors that could be taken for others
+        fiber.open_channel(abi.CHANNEL)  # a component has no descriptor numbers that could clash
         fiber.handles = self._linkage.handles(fiber)
         capi.check(capi.context_set_wasi(fiber.context, capi.wasi_config_new()))  # for `NATIVE`
 
@@ -139,7 +137,7 @@ class InstanceProgram(Program):
         return False
 
     def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
-        """The reason of an abnormal end; if memory or a file was refused before, the limit that did."""
+        """Return the reason for an abnormal exit: the limit that refused memory or a file, if any."""
         files = fiber.handles.files if fiber.handles is not None else None
         if not fiber.refused_memory and files is not None and files.refused:
             return Limit("descriptors", None, fiber.limits.descriptors, str(reason))

@@ -1,11 +1,11 @@
-"""Host calls that carry bytes, or answer with many numbers, in forms that the engine hands over quickly.
+"""Rewrites a component's host calls that carry bytes or records into forms that the engine passes faster.
 
-The engine's C API makes a value of 32 bytes of each byte of a `list<u8>`, and several allocations of a
-record. A string is handed over whole, and a tuple of numbers in one piece. So a component calls such
-functions under other types (`FORMS`), which are added to the types of the imported instances: bytes travel
-as text (`bytes_as_text.py`), and a result with a record in it as the words that the record has in memory. At
-the end of the component, small modules convert between the two forms. Their functions replace the old ones
-in the table through which the component's modules call the host:
+The engine's C API turns each byte of a `list<u8>` into a 32-byte value, and a record into several
+allocations. A string, or a tuple of numbers, is passed in one piece. So the component calls such functions
+under other types (`FORMS`), which are added to the types of the imported instances. Bytes are passed as text
+(`bytes_as_text.py`), and a record result as the words of its memory layout. Small modules appended to the
+component convert between the two forms. Their functions replace the originals in the table through which the
+component calls the host:
 
     (core instance $buffer (instantiate $memory))
     (alias export $streams "ww-read" (func $read))
@@ -13,12 +13,13 @@ in the table through which the component's modules call the host:
     (core instance $given (export "t" (table $table)) (export "m" (memory $m)) (export "0" (func $quick)) …)
     (core instance (instantiate $functions (with "" (instance $given)) (with "buffer" (instance $buffer))))
 
-Rules that hold here (a change of the forms is one of `PREPARATION`):
+Invariants:
 
-1. No index in the component changes: everything is added at the end, of the component and of types.
-2. A program sees no difference (`test_quick_calls.py`), even in the calls of its allocator.
-3. The table comes from wit-component, which all known tools use. A component without such a table, or with a
-   definition that is not known here, is returned unchanged.
+1. No index in the component changes: everything is appended, to the component and to its types.
+2. A program sees no difference, even in the calls to its allocator.
+3. The table comes from wit-component, which all known toolchains use. A component without it, or with an
+   unknown definition, is returned unchanged.
+4. Changing a form requires changing `PREPARATION`, so that cached code is not reused.
 """
 
 from __future__ import annotations
@@ -51,11 +52,11 @@ __all__ = ["quicken"]
 _SHIMS: Final = "$imports"
 """The name that wit-component gives the table."""
 
-MOST: Final = 128 * 1024
-"""The most bytes that one call moves."""
+MAX_BYTES: Final = 128 * 1024
+"""The maximum number of bytes that one call transfers."""
 _TEXT: Final = 64
-"""The address of the text in the buffer; the call's result is at the buffer's beginning."""
-_PAGES: Final = (2 * MOST + _TEXT) // 65536 + 1
+"""The address of the text in the buffer. The call's result is at address 0."""
+_PAGES: Final = (2 * MAX_BYTES + _TEXT) // 65536 + 1
 _BUFFER: Final = f"""(module (memory (export "m") {_PAGES} {_PAGES})
     (func (export "r") (param i32 i32 i32 i32) (result i32) (i32.const {_TEXT})))""".encode()
 
@@ -109,11 +110,11 @@ class _Form:
 
     @property
     def is_buffered(self) -> bool:
-        """Whether bytes travel as text."""
+        """Whether bytes are passed as text."""
         return not isinstance(self.gives, int)
 
     def declare(self, types: _Types, was: int) -> bool:
-        """Add the quick function to its instance's type; False if the original has an unexpected type."""
+        """Add the fast function to its instance's type. Return False if the original's type is unexpected."""
         instance = types.instance
         kind, parameters, result = instance.types[was]
         if kind != "function" or len(parameters) != 1 + len(self.takes):
@@ -208,7 +209,7 @@ FORMS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class _Call:
-    """A slot of a table of shims, with the quick form that replaces the core function `old` there."""
+    """A slot in a shim table, with the fast form that replaces the core function `old` in it."""
 
     table: int
     slot: int
@@ -225,7 +226,7 @@ class _Rewriting:
         self.types: dict[int, _Types] = {}  # by instance
 
     def run(self) -> bytes | None:
-        """The rewritten component; None if it calls no function that has a quick form."""
+        """Return the rewritten component, or None if it calls no function that has a fast form."""
         calls = [call for call in self._calls() if self._declare(call)]
         if not calls:
             return None
@@ -258,7 +259,7 @@ class _Rewriting:
         return found
 
     def _fills(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
-        """Whether a module does nothing but put the functions of a bundle into its table, by their names."""
+        """Return whether a module only fills its table with a bundle's functions, by name."""
         place = None if instance.module is None else self.spaces.modules[instance.module]
         if place is None:
             return False
@@ -366,7 +367,7 @@ class _Rewriting:
 
 
 def _functions(calls: dict[int, _Call]) -> str:
-    """The module whose functions replace the old ones in the table."""
+    """Return the module whose functions replace the originals in the table."""
     imports, bodies, elements = [], [], []
     for n, call in calls.items():
         form = call.form
@@ -390,13 +391,13 @@ def _functions(calls: dict[int, _Call]) -> str:
 
 
 def _reading(n: int, form: _Form) -> str:
-    """The body of a function that reads text into the buffer, and decodes it into newly allocated memory."""
+    """Return a function body that reads text into the buffer, and decodes it into new memory."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(1, last))
     answer = f"(local.get {last})"
     text, length = "(i32.load $buffer offset=4 (i32.const 0))", "(i32.load $buffer offset=8 (i32.const 0))"
     return f"""(local $to i32) (local $size i32)
-        (if (i64.gt_u (local.get 1) (i64.const {MOST})) (then (local.set 1 (i64.const {MOST}))))
+        (if (i64.gt_u (local.get 1) (i64.const {MAX_BYTES})) (then (local.set 1 (i64.const {MAX_BYTES}))))
         (call $new{n} (local.get 0) {rest} (i32.const 0))
         (memory.copy $guest $buffer {answer} (i32.const 0) (i32.const {form.size}))
         (if (i32.load8_u $buffer (i32.const 0)) (then (return)))
@@ -408,12 +409,12 @@ def _reading(n: int, form: _Form) -> str:
 
 
 def _writing(n: int, form: _Form) -> str:
-    """The body of a function that writes bytes as text; for more than `MOST`, it calls the old function."""
+    """Return a function body that writes bytes as text, or calls the original for large writes."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(3, last))
     arguments = " ".join(f"(local.get {index})" for index in range(last + 1))
     return f"""
-        (if (i32.gt_u (local.get 2) (i32.const {MOST})) (then (call $old{n} {arguments}) (return)))
+        (if (i32.gt_u (local.get 2) (i32.const {MAX_BYTES})) (then (call $old{n} {arguments}) (return)))
         (call $new{n} (local.get 0) (i32.const {_TEXT})
           (call $as_text (i32.const {_TEXT}) (local.get 1) (local.get 2)) {rest} (i32.const 0))
         (memory.copy $guest $buffer (local.get {last}) (i32.const 0) (i32.const {form.size}))"""
@@ -424,7 +425,7 @@ def _reference(kind: ValueType) -> bytes:
 
 
 def quicken(source: bytes) -> bytes:
-    """The component with quick host calls; unchanged if it has none, or cannot be rewritten."""
+    """Rewrite a component to use fast host calls. Return it unchanged if that is not possible."""
     try:
         return _Rewriting(view_of(source)).run() or source
     except (UnknownDefinitionError, WetwareError, LookupError, ValueError):

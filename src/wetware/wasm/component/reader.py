@@ -1,15 +1,14 @@
-"""The imports, exports and memories of a component, read from its bytes without an engine.
+"""Reads the imports, exports and memories of a component from its bytes, without an engine.
 
-Rules that hold here:
+Invariants:
 
-1. As for core modules (`module.py`): for any bytes, the answer is a `ComponentInfo` or one of
-   the errors of `read_module`, in bounded time and memory; and this is no validation.
-2. The names of the component's own imports and exports are read; the types in between are skipped.
-3. Every core module inside counts with all memories and tables that it defines, once: how often it is
-   instantiated is bounded when it runs (`ComponentInfo.modules`).
+1. As for core modules (`module.py`), any input gives a `ComponentInfo` or one of the errors of `read_module`,
+   in bounded time and memory. This does not validate the component.
+2. Only the names of the component's own imports and exports are read; their types are skipped.
+3. The memories and tables of each core module are counted once. The number of its instantiations is limited
+   at run time (`ComponentInfo.modules`).
 
-Source: the component model's binary format (github.com/WebAssembly/component-model,
-`design/mvp/Binary.md`).
+Source: the component model's binary format (github.com/WebAssembly/component-model, `design/mvp/Binary.md`).
 """
 
 from __future__ import annotations
@@ -92,7 +91,7 @@ def _read_core(data: Buffer, start: int, end: int, info: ComponentInfo) -> None:
         raise _too_many("core modules", info.modules, MAX_MODULES)
     inside = memoryview(data)[start:end]
     if kind_of(inside) is not ModuleKind.CORE:
-        raise MalformedModuleError("a core module of the component is none; build the program again")
+        raise MalformedModuleError("a core module of the component is invalid; build the program again")
     module = read_module(inside)
     imported = [item.kind for item in module.imports]
     info.memories += module.memories[imported.count("memory") :]
@@ -109,7 +108,7 @@ def _too_many(what: str, used: int, allowed: int) -> ModuleTooLargeError:
 
 
 def read_name(cursor: Cursor) -> str:
-    """The name of an import or export."""
+    """Read the name of an import or export."""
     form = cursor.byte()
     if form > 2:
         raise cursor.wrong(f"has a name of form {form}, which is not known")
@@ -122,7 +121,7 @@ def read_name(cursor: Cursor) -> str:
 
 
 def read_description(cursor: Cursor) -> str:
-    """The sort of an import or export, in words."""
+    """Read the description of an import or export, and return the name of its sort."""
     sort = cursor.byte()
     if sort >= len(_SORTS):
         raise cursor.wrong(f"has a thing of sort {sort}, which is not known")

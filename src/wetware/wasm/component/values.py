@@ -1,19 +1,19 @@
-"""Values of the component model, between Python and the engine.
+"""Converts component model values between Python and the engine.
 
-A value of the engine (`wasmtime_component_val_t`) is 32 bytes: its kind at 0, at 8 a number, or pointers
-to what the engine has allocated for it.
+An engine value (`wasmtime_component_val_t`) is 32 bytes: its kind at offset 0, and at 8 either a number or
+pointers to data that the engine has allocated.
 
-Rules that hold here:
+Invariants:
 
-1. Arguments are decoded by the kinds in their own bytes: the engine has checked them against the function's
-   type. A `list<u8>` becomes bytes, a string text, a record or tuple a tuple, a variant a pair of its case
-   and value, flags a set, a resource its object in `Handles`. An empty list is b"" whatever its type.
-2. Results are encoded by a *shape*: a function from a Python value (with the process and its store) to those
-   32 bytes. Memory that these bytes point to belongs to the engine from then on, so a shape allocates with
-   the engine's own functions, and an encoded value is handed over exactly once.
-3. Text that goes to the engine is valid UTF-8: any other text would make the engine end this program (`text`
-   replaces surrogates).
-4. Lists of bytes are copied with strides, not byte by byte: 64 KiB take a fraction of a millisecond.
+1. Arguments are decoded by their own kind tags, which the engine has checked against the function's type. A
+   `list<u8>` becomes bytes, a string text, a record or tuple a tuple, a variant a (case, value) pair, flags a
+   set, and a resource its object in `Handles`. An empty list is b"" whatever its type.
+2. Results are encoded by a *shape*: a function from a Python value (plus the process and its store) to those
+   32 bytes. The engine takes ownership of the memory that they point to. So a shape allocates with the
+   engine's functions, and an encoded value must be handed over exactly once.
+3. Text passed to the engine must be valid UTF-8, or the engine aborts the program. `text` replaces
+   surrogates.
+4. Byte lists are copied with strides rather than byte by byte: 64 KiB take a fraction of a millisecond.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ __all__ = [
 ]
 
 MAX_ITEMS: Final = 10_000
-"""The most items of a list, except a list of bytes."""
+"""The maximum length of a list, other than a list of bytes."""
 
 Shape = Callable[[Any, "Caller", int], bytes]
 """A function that encodes a value, given the value, the process, and the context of its store."""
@@ -106,9 +106,9 @@ _VARIANT_LAYOUT: Final = struct.Struct("<B7xQQQ")
 
 # --- from the engine ---
 def decode(address: int, caller: Caller, context: int) -> Any:
-    """The Python form of the value at an address.
+    """Decode the value at an address.
 
-    Raises `EndOfProcess` for a list of more than `MAX_ITEMS`.
+    Raises `EndOfProcess` for a list longer than `MAX_ITEMS`.
     """
     raw = ctypes.string_at(address, _SIZE)
     kind = raw[0]
@@ -155,10 +155,10 @@ def decode(address: int, caller: Caller, context: int) -> Any:
 
 
 def parameters(*kinds: str) -> Parameters:
-    """A function that decodes parameters of these kinds, all at once.
+    """Return a function that decodes parameters of these kinds in one step.
 
-    The kinds are "u32", "u64", "s64", "string", "resource", and "text" for the bytes of a string in
-    UTF-8. The kinds in the parameters' own bytes are ignored: the function's type fixes them.
+    The kinds are "u32", "u64", "s64", "string", "resource", and "text" for a string's UTF-8 bytes. The
+    values' own kind tags are ignored, because the function's type determines them.
     """
     layout = struct.Struct("<" + "".join([_PARAMETERS[kind].format[1:] for kind in kinds]))
     size, unpack, string_at = layout.size, layout.unpack, ctypes.string_at
@@ -184,7 +184,7 @@ def _name(raw: bytes) -> str:
 
 
 def _representation(resource: int, context: int) -> int:
-    """The number by which the host knows a resource; a borrowed resource is given back by this."""
+    """Return the host's number for a resource. This also releases a borrowed resource."""
     host = ctypes.c_size_t()
     error = capi.component_resource_any_to_host(context, resource, ctypes.addressof(host))
     if error:
@@ -218,24 +218,24 @@ _TEXT: Final = struct.pack("<Q", _STRING)
 
 
 def text(value: str, _caller: Caller, _context: int) -> bytes:
-    """A string."""
+    """Encode a string."""
     return _VECTOR.pack(_STRING, *_bytes_vector(value.encode(errors="replace")))
 
 
 def put_text(address: int, value: str) -> None:
-    """Write a string of the engine to this address."""
+    """Write an engine-owned string at this address."""
     content = value.encode(errors="replace")
     ctypes.memmove(address, _TEXT, 8)
     capi.byte_vec_new(address + 8, len(content), content)
 
 
 def encoded_text(value: bytes, _caller: Caller, _context: int) -> bytes:
-    """A string, given as UTF-8, whose validity the caller guarantees (rule 3)."""
+    """Encode a string from UTF-8 bytes, which the caller guarantees to be valid (invariant 3)."""
     return _VECTOR.pack(_STRING, *_bytes_vector(value))
 
 
 def enumeration(value: str, _caller: Caller, _context: int) -> bytes:
-    """A case of an enum, by its name."""
+    """Encode an enum case by its name."""
     return _VECTOR.pack(_ENUM, *_bytes_vector(value.encode()))
 
 
@@ -248,15 +248,15 @@ def _vector(kind: int, new: Callable[..., int], content: bytes, count: int) -> b
 
 
 _ONE_BYTE: Final = bytes([_U8]) + bytes(31)
-_AT_ONCE: Final = 64 * 1024
+_CHUNK_BYTES: Final = 64 * 1024
 
 
 def byte_list(value: bytes, _caller: Caller, _context: int) -> bytes:
-    """A `list<u8>`, written piece by piece: each byte takes 32 bytes in the engine's form."""
+    """Encode a `list<u8>` in chunks, because each byte takes 32 bytes in the engine's form."""
     vector = capi.ByteVec()
     capi.component_vallist_new_uninit(ctypes.addressof(vector), len(value))
-    for begin in range(0, len(value), _AT_ONCE):
-        piece = value[begin : begin + _AT_ONCE]
+    for begin in range(0, len(value), _CHUNK_BYTES):
+        piece = value[begin : begin + _CHUNK_BYTES]
         content = bytearray(_ONE_BYTE) * len(piece)
         content[8::_SIZE] = piece
         source = (ctypes.c_char * len(content)).from_buffer(content)
@@ -265,7 +265,7 @@ def byte_list(value: bytes, _caller: Caller, _context: int) -> bytes:
 
 
 def list_of(shape: Shape) -> Shape:
-    """A list of values of one shape."""
+    """Return the shape of a list."""
 
     def encode(values: Collection[Any], caller: Caller, context: int) -> bytes:
         content = b"".join([shape(value, caller, context) for value in values])
@@ -275,7 +275,7 @@ def list_of(shape: Shape) -> Shape:
 
 
 def tuple_of(*shapes: Shape) -> Shape:
-    """A tuple with one value for each shape."""
+    """Return the shape of a tuple, with one value for each shape."""
 
     def encode(values: Sequence[Any], caller: Caller, context: int) -> bytes:
         content = b"".join(
@@ -287,7 +287,7 @@ def tuple_of(*shapes: Shape) -> Shape:
 
 
 def words(count: int) -> Shape:
-    """A tuple of `count` numbers of 64 bits."""
+    """Return the shape of a tuple of `count` 64-bit integers."""
     layout, kinds = struct.Struct("<" + "8xQ16x" * count), bytes([_U64]) * count
 
     def encode(values: Sequence[int], _caller: Caller, _context: int) -> bytes:
@@ -299,7 +299,7 @@ def words(count: int) -> Shape:
 
 
 def record(**fields: Shape) -> Shape:
-    """A record; its values come as a sequence in the order of the fields."""
+    """Return the shape of a record, whose values are given as a sequence in field order."""
     names = [name.replace("_", "-").encode() for name in fields]
     shapes = list(fields.values())
 
@@ -316,19 +316,19 @@ def record(**fields: Shape) -> Shape:
 
 
 def flags(values: Collection[str], _caller: Caller, _context: int) -> bytes:
-    """A set of flags, by their names."""
+    """Encode a set of flags by their names."""
     content = b"".join([_NAME.pack(*_bytes_vector(value.encode())) for value in values])
     return _vector(_FLAGS, capi.component_valflags_new_uninit, content, len(values))
 
 
 def _boxed(content: bytes) -> int:
-    """The address of a new value of the engine, which takes over this content."""
+    """Allocate an engine value that takes ownership of this content, and return its address."""
     source = ctypes.create_string_buffer(content, _SIZE)
     return capi.component_val_new(ctypes.addressof(source))
 
 
 def option(shape: Shape) -> Shape:
-    """An option; None is the empty one."""
+    """Return the shape of an option, in which None is the empty case."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
         return _POINTER.pack(_OPTION, 0 if value is None else _boxed(shape(value, caller, context)))
@@ -337,7 +337,7 @@ def option(shape: Shape) -> Shape:
 
 
 def result(ok: Shape | None, error: Shape | None) -> Shape:
-    """A result: a pair of whether it is ok, and the value or the error."""
+    """Return the shape of a result, given as (is ok, value or error)."""
 
     def encode(value: tuple[bool, Any], caller: Caller, context: int) -> bytes:
         is_ok, inner = value
@@ -349,7 +349,7 @@ def result(ok: Shape | None, error: Shape | None) -> Shape:
 
 
 def variant(**cases: Shape | None) -> Shape:
-    """A variant: a pair of the case's name and its value."""
+    """Return the shape of a variant, given as (case name, value)."""
     shapes = {name.replace("_", "-"): shape for name, shape in cases.items()}
 
     def encode(value: tuple[str, Any], caller: Caller, context: int) -> bytes:
@@ -362,7 +362,7 @@ def variant(**cases: Shape | None) -> Shape:
 
 
 def own(resource: int) -> Shape:
-    """A new resource that the guest owns, of the type with this number; the value is its object here."""
+    """Return the shape that gives the guest a new owned resource of this type, for a host object."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
         representation = caller.handles.add(value)

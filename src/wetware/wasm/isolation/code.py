@@ -113,7 +113,7 @@ class WorkerCodes:
     async def _core(self, program: CoreProgram) -> WorkerCode:
         source = self._bytecode.get(program.cid)
         if source is None:
-            raise LocalError("the source of this program is kept no more; load it again")
+            raise LocalError("the source of this program is no longer cached; load it again")
         file = await self._compiler.compile_for_workers(program.cid, source)
         needs, budget = program.needs, program.budget
         return WorkerCode(file, lambda memory: CoreRecipe(needs, budget(memory)))

@@ -349,7 +349,7 @@ class IsolatedGuest:
         from wetware.wasm.isolation.rested import RestedGuest
 
         if self._rest is None:
-            raise MessageError("a state that nobody has asked for")
+            raise MessageError("an unrequested snapshot")
         (file, callback), self._rest = self._rest, None
         program: Any = self.program
         try:

@@ -189,5 +189,5 @@ def reason_of(fields: Any) -> ExitReason:
                     float(number)  # also rejects an integer too large to format
             return Limit(str(fields["which"])[:64], used, allowed, str(fields["then"])[:_MAX_TEXT_LENGTH])
     except (KeyError, TypeError, ValueError, OverflowError, LocalError) as error:
-        raise MessageError(f"an end that is none ({error!r})") from None
+        raise MessageError(f"invalid exit reason ({error!r})") from None
     raise MessageError(f"an end of kind {kind!r}")

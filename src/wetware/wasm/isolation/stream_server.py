@@ -320,6 +320,6 @@ class StreamServer:
         try:
             reported = json.loads(content)
         except (ValueError, RecursionError):
-            raise MessageError("an end that is no JSON") from None
+            raise MessageError("the exit reason is not JSON") from None
         self.close()
         self._listener.ended(reported)

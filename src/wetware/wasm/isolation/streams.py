@@ -51,7 +51,7 @@ class Link:
         self._socket = connection
         self._rest = b""
         self._sent = 0
-        self._received = Messages(most=1 << 32)
+        self._received = Messages(max_bytes=1 << 32)
         self.outputs: dict[int, NodeOutput] = {}
         self.stdin: NodeInput | None = None
         self.code = NodeCode(self)

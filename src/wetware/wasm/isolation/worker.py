@@ -348,7 +348,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
 
 def receive_task(connection: socket.socket) -> tuple[Task, list[int]]:
     """Wait for the task and the files that come with it, and return both."""
-    received = messages.Messages(most=1 << 32)
+    received = messages.Messages(max_bytes=1 << 32)
     files: list[int] = []
     while True:
         content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVE_BYTES, _MAX_DESCRIPTORS)

@@ -1,13 +1,12 @@
-"""Adapters for C functions that CPython calls with other parameters than they declare.
+"""Adapters for C functions that CPython calls with a different signature than they declare.
 
-C tolerates that on machines, and CPython for browsers handles it; here such a call ends the program. So
-each slot of a method, a getter or a setter whose function has another type gets a pointer to an adapter,
-which leaves out parameters or fills in zeros. The function keeps its own place in the table for code that
-calls it by its real type.
+Native C tolerates that, and CPython for browsers works around it, but here such a call traps. So each method,
+getter or setter slot whose function has the wrong type is pointed at an adapter, which drops parameters or
+fills in zeros. The function keeps its own table slot for code that calls it with its real type.
 
-A slot is told by its structure in the data, as CPython's headers define it: `PyMethodDef` (name, function,
-flags, text) and arrays of `PyGetSetDef` (name, getter, setter, text, closure), which end in zeros. Tables
-that are made at run time are not found.
+Slots are recognised by their layout in the data, as CPython's headers define it: `PyMethodDef` (name,
+function, flags, doc) and zero-terminated arrays of `PyGetSetDef` (name, getter, setter, doc, closure). Tables
+that are built at run time are not found.
 """
 
 from __future__ import annotations
@@ -27,13 +26,13 @@ if TYPE_CHECKING:
 __all__ = ["adapt_functions"]
 
 _METHODS: Final = {0x1: 2, 0x3: 3, 0x4: 2, 0x8: 2, 0x80: 3, 0x82: 4, 0x282: 5}
-"""The number of parameters of a method by its flags, which say how it is called."""
+"""A method's number of parameters, by its calling convention flags."""
 _OTHER_FLAGS: Final = 0x70
-"""Flags that change nothing about the call: of class methods, of static ones, and METH_COEXIST."""
+"""Flags that do not affect the call: METH_CLASS, METH_STATIC and METH_COEXIST."""
 _GETTER, _SETTER = 2, 3
 _GETSET: Final = 20
 """The size of a `PyGetSetDef`."""
-_LONGEST_NAME: Final = 120
+_MAX_NAME_BYTES: Final = 120
 _MEMORY, _TABLE = f"env.{MEMORY_BASE}", f"env.{TABLE_BASE}"
 
 
@@ -62,7 +61,7 @@ class _Slots:
         base, start = self._pointers.get(at, ("", 0))
         if base != _MEMORY or not 0 <= start < len(self._image):
             return False
-        end = self._image.find(b"\0", start, start + _LONGEST_NAME)
+        end = self._image.find(b"\0", start, start + _MAX_NAME_BYTES)
         return end > start and all(0x20 < byte < 0x7F for byte in self._image[start:end])
 
     def _is_getset(self, at: int) -> bool:
@@ -75,13 +74,13 @@ class _Slots:
         )
 
     def _ends(self, at: int) -> bool:
-        """Whether an array of getters and setters has its end."""
+        """Return whether an array of getters and setters is zero-terminated."""
         while self._is_getset(at):
             at += _GETSET
         return all(map(self._is_null, range(at, at + _GETSET, 4)))
 
     def find(self) -> Iterator[tuple[int, int]]:
-        """The places of the pointers, and with how many parameters each function is called."""
+        """Find the addresses of the pointers, and the number of arguments that each is called with."""
         for at in sorted(self._pointers):
             if not self._is_name(at):
                 continue
@@ -100,7 +99,7 @@ class _Slots:
 
 
 def adapt_functions(library: SharedLibrary) -> int:
-    """Give each slot whose function has another type an adapter; returns how many there are."""
+    """Add an adapter for each slot whose function has the wrong type, and return their number."""
     pointers = read_pointers(library)
     if not pointers:
         return 0
@@ -120,7 +119,7 @@ def adapt_functions(library: SharedLibrary) -> int:
             continue
         count = given[1]
         if given != b"\x60" + leb(count) + bytes([I32]) * count + b"\1" + bytes([I32]):
-            continue  # CPython's own adapters know numbers of 32 bits alone, too
+            continue  # CPython's own adapters also handle only 32-bit parameters
         if (function, parameters) not in places:
             places[function, parameters] = len(library.elements)
             library.elements.append(imported + len(library.functions))

@@ -1,10 +1,9 @@
-"""Leaves the instructions for exceptions out of a library: in their old form, the engine refuses them.
+"""Removes legacy exception handling instructions, which the engine rejects, from a library.
 
-A block that catches becomes a block, and what is thrown ends the program (`native/no_exceptions.c` says so
-on standard error). Nothing else changes.
+A `try` becomes a plain block, and a `throw` ends the program (`native/no_exceptions.c` says so on standard
+error). Nothing else changes.
 
-Source: the proposal of WebAssembly's exception handling in its first form
-(`proposals/exception-handling/legacy`).
+Source: the first form of WebAssembly's exception handling proposal (`proposals/exception-handling/legacy`).
 """
 
 from __future__ import annotations
@@ -27,11 +26,11 @@ _NESTING: Final = frozenset((_BLOCK, _LOOP, _IF, _END))
 
 
 def leave_out_exceptions(library: SharedLibrary) -> None:
-    """Leave out the instructions, and the imported tags that they name."""
+    """Remove the exception instructions, and the imported tags that they refer to."""
     if not any(each.kind == TAG for each in library.imports):
         return
     library.imports = [each for each in library.imports if each.kind != TAG]
-    finder = GrowthFinder(steps=1 << 62)  # the bytes of a library are bounded
+    finder = GrowthFinder(steps=1 << 62)  # a library's size is already bounded
     library.bodies = [_without(body, finder) for body in library.bodies]
 
 
@@ -57,8 +56,8 @@ def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
         return body
     run = skipping(_NESTING)
     out: list[Buffer] = [body[: cursor.pos]]
-    blocks = [False]  # whether each open block is one that catches
-    left_out = 0  # the number of open blocks in a part that is left out, with the one that caught
+    blocks = [False]  # whether each open block is a `try`
+    left_out = 0  # the depth inside a removed handler, including its `try`
     while cursor.pos < cursor.end:
         start = cursor.pos
         found = run.match(body, start, cursor.end)
@@ -86,7 +85,7 @@ def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
             new = bytes([_END])
             if left_out:
                 left_out -= 1
-                continue  # the block that caught has had its end
+                continue  # the `try` has already been closed
             if not blocks:
                 raise cursor.wrong("has more ends than blocks")
             blocks.pop()
@@ -95,13 +94,13 @@ def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
             if code == _CATCH:
                 cursor.unsigned()
             if left_out:
-                continue  # a second clause, or one of a block that is left out
+                continue  # a second handler, or one in a removed block
             if not blocks.pop():
                 raise cursor.wrong("catches outside a block for that")
             left_out, new = 1, bytes([_END])
             out.append(new)
             continue
-        else:  # what throws
+        else:  # an instruction that throws
             cursor.pos += 1
             cursor.unsigned()
             new = bytes([_UNREACHABLE])

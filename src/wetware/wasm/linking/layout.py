@@ -1,11 +1,11 @@
-"""The places of libraries in the interpreter's memory and table, and the sources of what they import.
+"""Assigns libraries their addresses in the interpreter's memory and table, and resolves their imports.
 
-Rules that hold here:
+Invariants:
 
-1. A library finds a name in itself, in the interpreter, in the support library, or in another library, in
-   this order. A name that nobody has is an `UnlinkableError`, which lists it.
-2. What a library is made into depends on the library alone, not on its place or on the other libraries: so
-   its native code is compiled once for all programs. Places are given to it as globals (`PLACES`).
+1. A symbol is looked up in the library itself, the interpreter, the support library, and the other libraries,
+   in that order. An unresolved symbol raises `UnlinkableError`, which lists it.
+2. A rewritten library depends on neither its address nor the other libraries, so its native code is compiled
+   once for all programs. It receives its addresses as globals (`PLACES`).
 """
 
 from __future__ import annotations
@@ -58,13 +58,13 @@ class Interpreter:
 
 @dataclass(slots=True)
 class Layout:
-    """The places of libraries, of which the first is the support library.
+    """The layout of a set of libraries, of which the first is the support library.
 
     Attributes:
-        places: the values of all globals that libraries import, by name.
-        functions: functions that get a place of their own in the table: the module and name of each.
-        indirect: functions that a library imports from itself, by the name of the import.
-        memory, table: the end of the used memory and table.
+        places: The values of all globals that libraries import, by name.
+        functions: The functions that get their own table slot, each as (module, name).
+        indirect: The functions that a library imports from itself, by import name.
+        memory, table: The end of the used memory and table.
     """
 
     interpreter: Interpreter
@@ -100,11 +100,11 @@ class Layout:
             )
 
     def needs(self, library: SharedLibrary) -> set[str]:
-        """The names of libraries whose functions or data a library uses."""
+        """Return the names of the libraries whose functions or data a library uses."""
         return self._needs.get(library.name, set())
 
     def _resolve(self, library: SharedLibrary) -> set[str]:
-        """Have a library import each name from its source; returns the names without one."""
+        """Point each of a library's imports at its source, and return the unresolved names."""
         missing = set()
         for index, each in enumerate(library.imports):
             if each.kind == GLOBAL and each.name in (MEMORY_BASE, TABLE_BASE):
@@ -120,7 +120,7 @@ class Layout:
                     library.imports[index] = Imported(*found, FUNCTION, each.description)
             else:
                 found = INTERPRETER, each.name
-                # the sizes that the library asks for are made before it comes
+                # The memory and table sizes that the library requires are provided beforehand.
                 description = {TABLE: b"\x70\0\0", MEMORY: b"\0\0"}.get(each.kind, each.description)
                 library.imports[index] = Imported(*found, each.kind, description)
             if found is None:
@@ -128,7 +128,7 @@ class Layout:
         return missing
 
     def _source(self, library: SharedLibrary, name: str) -> tuple[str, str] | None:
-        """The module and the name of a function."""
+        """Resolve a function to its module and name."""
         if library.exports.get(name, (-1, 0))[0] == FUNCTION:  # no instance can import from itself
             key = f"{name} of {library.name}"
             self.indirect[key] = library, name
@@ -143,14 +143,14 @@ class Layout:
         return None
 
     def _place(self, source: str, name: str) -> int:
-        """The place in the table that a function gets here."""
+        """Return the table slot that is assigned to a function."""
         if (source, name) not in self.functions:
             self.functions[source, name] = self.table
             self.table += 1
         return self.functions[source, name]
 
     def _pointer(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
-        """The global that holds the address of data, or the place of a function in the table."""
+        """Return the global that holds a data address or a function's table slot."""
         name = wanted.name
         is_function = wanted.module == FUNCTIONS
         known = self.interpreter.places if is_function else self.interpreter.addresses

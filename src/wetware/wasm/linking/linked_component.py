@@ -45,7 +45,7 @@ class Linked:
 
 
 def main_module(component: Buffer) -> tuple[int, bytes]:
-    """The interpreter's core module in its component, which is the largest one: its index, and its bytes."""
+    """Return the index and bytes of the interpreter's core module, the largest in its component."""
     spaces = IndexSpaces(component)
     index, place = max(
         ((index, each) for index, each in enumerate(spaces.modules) if each is not None),
@@ -63,16 +63,16 @@ def _prepared(name: str, content: bytes) -> SharedLibrary:
 
 
 def link(component: Buffer, interpreter: Interpreter, libraries: Mapping[str, bytes]) -> Linked:
-    """Link libraries to an interpreter; the first one is the support library.
+    """Link libraries to an interpreter. The first must be the support library.
 
     Args:
-        component: the interpreter's component, of which `interpreter` describes the core module.
-        interpreter: what the interpreter offers.
-        libraries: the libraries by name, which is also the path by which `dlopen` finds each.
+        component: The interpreter's component.
+        interpreter: The interface of its core module.
+        libraries: The libraries by name, which is also the path by which `dlopen` finds each.
 
     Raises:
-        UnlinkableError: a library has an unknown form, or needs what nobody has.
-        LocalError: a library is damaged.
+        UnlinkableError: A library has an unsupported structure, or an unresolved symbol.
+        LocalError: A library is corrupt.
     """
     data = view_of(component)
     layout = Layout(interpreter, [_prepared(name, content) for name, content in libraries.items()])
@@ -108,11 +108,11 @@ class _Growing:
         self.added: list[Buffer] = []
 
     def instance_of(self, module: int) -> int:
-        """The only instance of a core module."""
+        """Return the only instance of a core module."""
         return next(n for n, each in enumerate(self._spaces.core_instances) if each.module == module)
 
     def add(self, module: bytes, given: Mapping[str, int]) -> int:
-        """Add a module, and its instance that is given these instances; returns the index of the instance."""
+        """Add a module and instantiate it with the `given` instances. Return the new instance's index."""
         arguments: Iterable[bytes] = (
             name_bytes(name) + bytes([_INSTANCE_SORT]) + leb(instance) for name, instance in given.items()
         )

@@ -1,7 +1,7 @@
-"""The pointers in a library's data: which function or place each word points to.
+"""Finds the relocations in a library's data: the function or address that each pointer refers to.
 
-A library writes its pointers itself, when it knows where it is (`__wasm_apply_data_relocs`). That function is
-run here on symbols instead of numbers.
+A library writes its own pointers once it knows its address (`__wasm_apply_data_relocs`). This module executes
+that function symbolically.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ _I32_CONST, _I32_ADD, _I32_SUB, _CALL, _RETURN, _END = 0x41, 0x6A, 0x6B, 0x10, 0
 
 
 class Pointer(NamedTuple):
-    """A number that is known when the library has its place: the value of a global, and what is added to it.
+    """A symbolic value that is known once the library is placed: a global plus an offset.
 
-    `base` is the name of an imported global, behind its module; empty for a plain number.
+    `base` is an imported global's module and name, or empty for a plain number.
     """
 
     base: str
@@ -34,7 +34,7 @@ class Pointer(NamedTuple):
 
 
 def read_pointers(library: SharedLibrary) -> dict[int, Pointer]:
-    """The pointers of a library by their place in its data; raises `UnlinkableError`."""
+    """Return a library's pointers by their offset in its data. Raises `UnlinkableError`."""
     found: dict[int, Pointer] = {}
     if RELOCATE in library.exports:
         _run(library, library.exports[RELOCATE][1], found, set())
@@ -63,7 +63,7 @@ def _run(library: SharedLibrary, function: int, found: dict[int, Pointer], runni
             stack.append(Pointer(names[index] if index < len(names) else f"own {index}", 0))
         elif code == _LOCAL_GET:
             stack.append(local.get(cursor.unsigned(), Pointer("", 0)))
-        elif code == _CALL:  # the compiler cuts a long function into several
+        elif code == _CALL:  # the compiler splits a long function into several
             _run(library, cursor.unsigned(), found, running)
         elif code in (_END, _RETURN):
             break

@@ -1,9 +1,9 @@
-"""The two small modules around linked libraries: one gives them their places, one tells `dlopen` of them.
+"""Two small modules around linked libraries: one provides their addresses, one registers them with `dlopen`.
 
-A library is made ready when the first of its modules is opened: its pointers are written, and its
-constructors run. A flag in the memory says that it was done, so that an image of the memory has it done, too.
+A library is initialized when the first of its modules is opened: its relocations are applied, and its
+constructors run. The flag that records this is in linear memory, so that snapshots include it.
 
-Source: `crates/wit-component/dl` of bytecodealliance/wasm-tools, whose `dlopen` the interpreter has.
+Source: `crates/wit-component/dl` of bytecodealliance/wasm-tools, whose `dlopen` the interpreter uses.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 __all__ = ["opening_module", "places_module"]
 
 _MODULES: Final = ("PyInit_", "PyModExport_")
-"""The beginnings of the names of functions by which Python imports a module."""
+"""The name prefixes of the functions through which Python imports a native module."""
 _CONSTRUCTORS: Final = ("_initialize", "__wasm_call_ctors")
 _TYPES: Final = {0x7F: "i32", 0x7E: "i64", 0x7D: "f32", 0x7C: "f64", 0x7B: "v128"}
 _TABLE: Final = f'(import "{INTERPRETER}" "__indirect_function_table" (table 0 funcref))'
@@ -37,7 +37,7 @@ def _quoted(name: str) -> str:
 
 
 def places_module(layout: Layout, more: int) -> bytes:
-    """The module that makes the table larger by `more`, and exports each library's places as globals.
+    """Return the module that grows the table by `more`, and exports each library's addresses as globals.
 
     It also exports the functions that libraries import from themselves, which it calls through the table.
     """
@@ -80,7 +80,7 @@ class _Opening:
         return f"(call ${label})"
 
     def library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
-        """Add a library; returns the functions that open its modules, with their places in the table."""
+        """Add a library. Return the functions that open its modules, with their table slots."""
         names = [each.name for each in self.layout.libraries]
         flag = f"(i32.const {self.flags + number})"
         steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.needs(library))]
@@ -102,7 +102,7 @@ class _Opening:
         return found
 
     def text(self, libraries: int) -> str:
-        """The whole module; `libraries` is the address of the list that `dlopen` reads."""
+        """Return the module's text. `libraries` is the address of the list that `dlopen` reads."""
         begins = [
             self._imported(library.name, BEGIN, f"begin{number}")
             for number, library in enumerate(self.layout.libraries)
@@ -123,7 +123,7 @@ class _Opening:
 
 
 def opening_module(layout: Layout) -> tuple[bytes, bytes, int]:
-    """The module that opens libraries, the data that it needs behind theirs, and the new end of the table."""
+    """Return the module that opens libraries, the data to place after theirs, and the new table end."""
     opening = _Opening(layout)
     start = layout.memory
     content = bytearray(-(-len(layout.libraries) // 4) * 4)  # the flags
@@ -134,7 +134,7 @@ def opening_module(layout: Layout) -> tuple[bytes, bytes, int]:
         return place
 
     def named(names: Iterable[tuple[bytes, bytes]]) -> bytes:
-        """Entries that begin with their names, in the order of these."""
+        """Encode entries that start with their names, sorted by name."""
         return b"".join(struct.pack("<2I", len(name), put(name)) + rest for name, rest in sorted(names))
 
     libraries = []

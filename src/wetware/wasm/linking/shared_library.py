@@ -1,10 +1,10 @@
-"""Shared libraries of WebAssembly, in parts that can be changed and written again.
+"""Parses WebAssembly shared libraries into parts that can be modified and encoded again.
 
-Rules that hold here:
+Invariants:
 
-1. A library may come from anyone: what is malformed or not known here raises an error of this room, and never
-   another one. The engine validates what is written.
-2. Only what compilers make for Python is known: one segment of functions, and data at constant places.
+1. Libraries are untrusted. Malformed or unsupported input raises only this package's errors, and the engine
+   validates the output.
+2. Only what compilers produce for Python is supported: one element segment, and data at constant offsets.
 
 Source: WebAssembly core specification 3.0, chapter 5; WebAssembly/tool-conventions, `DynamicLinking.md`.
 """
@@ -42,11 +42,11 @@ _INTERFACE: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _EXPORT))
 _GLOBAL_GET, _I32_CONST, _I32_ADD, _END = 0x23, 0x41, 0x6A, 0x0B
 _MAX_NAME: Final = 100_000
 _MAX_BYTES: Final = 1 << 30
-"""The most bytes of memory, and elements of the table, that a library may ask for."""
+"""The maximum memory size and number of table elements that a library may request."""
 
 
 class UnlinkableError(LocalError):
-    """A native module has a form that cannot be linked to the interpreter."""
+    """A native module cannot be linked to the interpreter."""
 
 
 class Imported(NamedTuple):
@@ -91,13 +91,13 @@ class SharedLibrary:
     # --- reading
     @classmethod
     def read(cls, name: str, source: Buffer, *, interface: bool = False) -> SharedLibrary:
-        """Read a library; or, with `interface`, only what a module of any kind imports and exports.
+        """Parse a library or, with `interface`, only the imports and exports of any module.
 
         Raises `UnlinkableError`, and the errors of `Cursor`.
         """
         library, data = cls(name), view_of(source)
         if bytes(data[:8]) != b"\0asm\1\0\0\0":
-            raise library.unlinkable("it is no module of WebAssembly")
+            raise library.unlinkable("it is not a WebAssembly module")
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < cursor.end:
             number, size = cursor.byte(), cursor.unsigned()
@@ -105,11 +105,11 @@ class SharedLibrary:
             if not interface or number in _INTERFACE:
                 library._section(number, content)
         if not library.memory[0] and library.data:
-            raise library.unlinkable("it is no shared library: its section dylink.0 is missing")
+            raise library.unlinkable("it is not a shared library: its section dylink.0 is missing")
         return library
 
     def unlinkable(self, why: str) -> UnlinkableError:
-        """The error for a part that is not known here."""
+        """Return the error for an unsupported feature."""
         return UnlinkableError(f"the native module {self.name} cannot be linked: {why}")
 
     def _section(self, number: int, content: Cursor) -> None:
@@ -119,7 +119,7 @@ class SharedLibrary:
         elif number == _START:
             self.start = content.unsigned()
         elif number in (_DATA_COUNT, _TAG):
-            pass  # of segments that go into the memory's image; of exceptions, which are left out
+            pass  # not needed: data goes into the memory image, and exceptions are removed
         else:
             readers = {
                 _TYPE: self._type,
@@ -150,7 +150,7 @@ class SharedLibrary:
     def _type(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
-            raise self.unlinkable("it has a type that is none of a function")
+            raise self.unlinkable("it has a non-function type")
         for _ in range(2):
             cursor.skip(cursor.unsigned())
         self.types.append(bytes(cursor.data[start : cursor.pos]))
@@ -184,7 +184,7 @@ class SharedLibrary:
         self.exports[name] = cursor.byte(), cursor.unsigned()
 
     def _place(self, cursor: Cursor, base: str) -> int:
-        """The constant distance of a place from `base`, an imported global."""
+        """Read a constant offset from the imported global `base`."""
         code, index = cursor.byte(), cursor.unsigned()
         given = [each.name for each in self.imports if each.kind == GLOBAL]
         found = 0
@@ -217,20 +217,20 @@ class SharedLibrary:
             raise self.unlinkable("it has more data than memory")
         self.data.append((place, content))
 
-    # --- asking
+    # --- queries
     def imported(self, kind: int) -> list[Imported]:
-        """The imports of one kind, by their index."""
+        """Return the imports of one kind, in index order."""
         return [each for each in self.imports if each.kind == kind]
 
     def type_of(self, function: int) -> bytes:
-        """The type of a function, in binary form."""
+        """Return the type of a function, in binary form."""
         given = self.imported(FUNCTION)
         own = function - len(given)
         index = read_index(given[function].description) if own < 0 else self.functions[own]
         return self.types[index]
 
     def data_address(self, name: str) -> int:
-        """The place of exported data in the library's part of the memory."""
+        """Return the offset of exported data within the library's memory."""
         own = self.exports[name][1] - len(self.imported(GLOBAL))
         if not 0 <= own < len(self.globals):
             raise self.unlinkable(f"it exports {name} in an unknown way")
@@ -240,14 +240,14 @@ class SharedLibrary:
         return cursor.signed(32) & 0xFFFF_FFFF
 
     def type_index(self, of: bytes) -> int:
-        """The index of a type, which is added if it is not there."""
+        """Return the index of a type, adding the type if necessary."""
         if of not in self.types:
             self.types.append(of)
         return self.types.index(of)
 
     # --- writing
     def encoded(self) -> bytes:
-        """The module, without its data, which is in the memory when it starts."""
+        """Encode the module without its data, which the memory image already has."""
         imports = [
             name_bytes(each.module) + name_bytes(each.name) + bytes([each.kind]) + each.description
             for each in self.imports
@@ -270,7 +270,7 @@ class SharedLibrary:
             if entries:
                 count = len(self.bodies) if number == _CODE else len(entries)
                 content += _section(number, [leb(count), *entries])
-        # traces show this name
+        # Backtraces show this name.
         named = name_bytes(self.name)
         return b"".join([*content, *_section(_CUSTOM, [name_bytes("name"), b"\0", leb(len(named)), named])])
 
@@ -281,5 +281,5 @@ def _section(number: int, content: Iterable[Buffer]) -> list[Buffer]:
 
 
 def read_index(description: bytes) -> int:
-    """The index of a type, with which the description of a function begins."""
+    """Read the type index at the start of a function's description."""
     return Cursor(description, 0, len(description)).unsigned()

@@ -1,8 +1,8 @@
-"""The start function of a library, which runs in each process, without what may happen once only.
+"""Rewrites a library's start function, which runs in every process, to skip one-time initialization.
 
-It computes the library's own addresses, which each instance keeps in globals. It also clears the memory of
-variables without a value. That memory is clear in the image that processes begin with; in an image that was
-taken later, the variables have their values.
+The start function computes the library's addresses, which each instance keeps in globals. It also zeroes the
+uninitialized variables. Those are already zero in the initial image, and in a later snapshot they must keep
+their values.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _FILL: Final = b"\xfc\x0b"
 
 
 def begin_without_clearing(library: SharedLibrary) -> None:
-    """Make the start function an export that clears nothing. Raises `UnlinkableError`."""
+    """Turn the start function into an export that zeroes nothing. Raises `UnlinkableError`."""
     if library.start is not None:
         _change(library, library.start, set())
         library.exports[BEGIN] = FUNCTION, library.start

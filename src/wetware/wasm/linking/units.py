@@ -1,8 +1,8 @@
-"""The units in which an interpreter is compiled: its larger core modules, and the component around them.
+"""Splits an interpreter into compilation units: its larger core modules, and the component around them.
 
-    (import "module1" (core module $module1 …))     ;; in the place of the module that it was
+    (import "module1" (core module $module1 …))     ;; replaces the embedded module
 
-So a package costs what compiling its own modules takes, once, in whichever company it is used.
+So a package's modules are compiled once, whichever other packages they are combined with.
 
 Source: the component model's binary format (github.com/WebAssembly/component-model, `design/mvp/Binary.md`).
 """
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Units", "units_of"]
 
-_LARGE: Final = 32 * 1024
-"""Bytes of code from which on a module is a unit of its own."""
+_MIN_UNIT_BYTES: Final = 32 * 1024
+"""The code size from which a module becomes a separate unit."""
 _CORE_TYPE: Final = 3
 _MODULE_SORT: Final = 0x11
 
@@ -51,7 +51,7 @@ class Units:
 
 
 def units_of(component: Buffer) -> Units:
-    """The units of a component. Raises what reading malformed bytes raises."""
+    """Split a component into units. Raises the errors for malformed bytes."""
     data = view_of(component)
     spaces = IndexSpaces(data)
     contents = [b"" if each is None else bytes(data[each.start : each.end]) for each in spaces.modules]
@@ -60,7 +60,7 @@ def units_of(component: Buffer) -> Units:
     modules: dict[str, bytes] = {}
     replaced: dict[int, list[Buffer]] = {}
     for index, place in enumerate(spaces.modules):
-        if place is not None and read_module(contents[index]).code_bytes >= _LARGE:
+        if place is not None and read_module(contents[index]).code_bytes >= _MIN_UNIT_BYTES:
             name = f"module{index}"
             kind = _interface(declared[index], contents[index], sorted(used[index]))
             described = b"\1\0" + name_bytes(name) + b"\0" + bytes([_MODULE_SORT]) + leb(len(modules))
@@ -73,7 +73,7 @@ def units_of(component: Buffer) -> Units:
 
 
 def _used(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[int, set[str]]:
-    """The exports of each core module that the component, or another core module, uses."""
+    """Return the exports of each core module that the component or another core module uses."""
     used: dict[int, set[str]] = defaultdict(set)
 
     def note(instance: int, name: str) -> None:
@@ -92,7 +92,7 @@ def _used(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[int, set[s
 
 
 def _interface(module: SharedLibrary, content: bytes, exports: Iterable[str]) -> bytes:
-    """The type of a core module: all of its imports, and some of its exports."""
+    """Return the type of a core module, with all its imports and the given exports."""
     types: dict[bytes, int] = {}
     declared: list[bytes] = []
     info = read_module(content)

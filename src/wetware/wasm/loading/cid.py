@@ -138,7 +138,7 @@ def _what_is_wrong(binary: bytes) -> str:
     if binary[:2] == b"\x12\x20":
         return "this is a CID of version 0; programs have version 1"
     if binary[:1] != b"\x01":
-        return "these bytes are no CID of version 1"
+        return "these bytes are not a CID of version 1"
     if binary[1:3] != _PREFIX[1:3]:
         return f"the CID is of other content: its codec is not {CODEC}, that of programs"
     if binary[3:5] != _PREFIX[3:5]:

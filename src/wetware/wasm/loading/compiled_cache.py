@@ -222,7 +222,7 @@ class CompiledCache:
         with os.fdopen(descriptor, "rb") as file:
             found = os.fstat(descriptor)
             if not stat.S_ISREG(found.st_mode):
-                return "it is no file"
+                return "it is not a regular file"
             shared = found.st_mode & 0o022 and not in_private_volume(path)
             if hasattr(os, "geteuid") and (found.st_uid != os.geteuid() or shared):
                 return "others could have written it"

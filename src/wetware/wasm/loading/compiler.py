@@ -270,7 +270,7 @@ class Compiler:
                 native, interpreted = compiling.WORKER, compiling.INTERPRETING_WORKER
             else:
                 native = compiling.FOR_COMMAND if self._engine.command else compiling.COMPILER
-                interpreted = compiling.INTERPRETER_TIMEOUT_SECONDS
+                interpreted = compiling.INTERPRETER
             compiler = interpreted if self._engine.interpreted else native
             await self._processes.compile(
                 source, scratch, allowance, compiler=compiler, code_bytes=code_bytes

@@ -300,7 +300,7 @@ class Loader:
         """Return the bytes of a running program. Raises `LocalError` if they are no longer cached."""
         source = self._bytecode.get(program.cid)
         if source is None:
-            raise LocalError("the source of this program is kept no more; begin the session anew")
+            raise LocalError("the source of this program is no longer cached; start a new session")
         return source
 
     def owns(self, program: Program) -> bool:
@@ -465,7 +465,7 @@ def _bundle(path: str) -> bytes:
 def _read(path: str) -> bytes:
     try:
         if not Path(path).is_file():
-            raise NotRunnableError([LocalError(f"{path} is no regular file")])
+            raise NotRunnableError([LocalError(f"{path} is not a regular file")])
         size = Path(path).stat().st_size
         if size > DEFAULT_MAX_MODULE_BYTES:
             raise ModuleTooLargeError(

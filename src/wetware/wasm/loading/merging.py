@@ -135,7 +135,7 @@ class Part:
     def _type(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
-            raise UnmergeableError("a type that is none of a function")
+            raise UnmergeableError("a non-function type")
         for _ in range(2):
             for _ in range(cursor.unsigned()):
                 self._value_type(cursor)
@@ -244,7 +244,7 @@ class _Merging:
             part, name = found[index]
             if part < 0:
                 if kind != FUNCTION or not isinstance(name, int):
-                    raise UnmergeableError("an import from outside that is no function")
+                    raise UnmergeableError("an external import that is not a function")
                 return _Place(-1, name)
             actual, index = self.parts[part].exports[str(name)]
             if actual != kind:

@@ -288,9 +288,9 @@ def _not_a_module(head: bytes, size: int, kind: ModuleKind) -> LocalError:
         return TruncatedModuleError(f"the module ends after {size} bytes; copy or fetch it again")
     what = what_instead(head)
     if what is not None:
-        return NotWasmError(f"this is no WebAssembly but {what}")
+        return NotWasmError(f"this is not WebAssembly but {what}")
     return NotWasmError(
-        "this is no WebAssembly: a module begins with the bytes 00 61 73 6d, text with a bracket"
+        "this is not WebAssembly: a module begins with the bytes 00 61 73 6d, text with a bracket"
     )
 
 

@@ -104,7 +104,7 @@ def declared(path: Path) -> Declared:
     except OSError as error:
         raise BundleError(f"{error.filename or source} cannot be read: {error.strerror}") from None
     except (ValueError, TypeError, LocalError) as error:  # not text, not TOML, or malformed
-        raise BundleError(f"{source} cannot be read: {error}; mend it") from None
+        raise BundleError(f"{source} cannot be read: {error}; correct it") from None
     for requirement in requirements:
         _check_is_package(requirement, source, folder)
     return Declared(source if requirements else None, folder, requirements, wheels, ignored)
@@ -143,7 +143,7 @@ def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
             wrong = (folder / place).is_dir() and (folder / place / _PROJECT).exists()
     if wrong:
         raise BundleError(
-            f"{source.name} names {named}, which is no wheel, and making one runs its code: do that yourself "
+            f"{source.name} names {named}, which is not a wheel, and making one runs its code: build it "
             "(pip wheel --no-deps -w wheels …), and name the package"
         )
 
@@ -168,14 +168,14 @@ def _of_project(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]
 def _table(tree: dict[str, Any], name: str) -> dict[str, Any]:
     found = tree.get(name, {})
     if not isinstance(found, dict):
-        raise TypeError(f"{name} is no table")
+        raise TypeError(f"{name} is not a table")
     return found
 
 
 def _strings(table: object) -> tuple[str, ...]:
     found = table.get("dependencies", []) if isinstance(table, dict) else None
     if not isinstance(found, list) or not all(isinstance(each, str) for each in found):
-        raise ValueError("its dependencies are no list of strings")
+        raise ValueError("its dependencies are not a list of strings")
     return tuple(found)
 
 

@@ -61,7 +61,7 @@ def _refuse_sources(*, index_only: bool) -> None:
 
     def prepare_wheel(self: Any, wanted: Any, *more: Any, **named: Any) -> Any:
         if not wanted.link.is_wheel:
-            raise failed(f"{wanted} is no wheel, and making one runs its code")
+            raise failed(f"{wanted} is not a wheel, and making one runs its code")
         if index_only and wanted.original_link is not None:
             raise failed(f"{wanted} is named by an address, and packages come from the index alone")
         return prepare(self, wanted, *more, **named)

@@ -101,7 +101,7 @@ class Interpreters:
                     return
                 quick = await runner.compiled(compiler, linkage, checked.cid, checked.parts, units)
         except (WetwareError, OSError) as error:
-            _log.warning("Python programs go on with checks of memory, which are slower: %s", error)
+            _log.warning("Python programs keep using slower code with bounds checks: %s", error)
             return
         finally:
             timer.cancel()

@@ -19,7 +19,7 @@ def requirements_of(dependencies: Any) -> tuple[str, ...]:
         TypeError, ValueError: A dependency has no pip equivalent; the message names it.
     """
     if not isinstance(dependencies, dict):
-        raise TypeError("[tool.poetry.dependencies] is no table")
+        raise TypeError("[tool.poetry.dependencies] is not a table")
     found = []
     for name, spec in dependencies.items():
         if name.lower() != "python":
@@ -60,7 +60,7 @@ def _limit(name: str, text: str) -> str:
         return ""
     found = re.fullmatch(r"([<>=!~^]*)v?([0-9].*)", text)
     if found is None:
-        raise ValueError(f"{name} = {text!r} is no version that is understood")
+        raise ValueError(f"{name} = {text!r} is not a supported version constraint")
     sign, version = found.groups()
     if sign not in {"^", "~"}:
         return (

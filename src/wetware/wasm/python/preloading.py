@@ -66,7 +66,9 @@ def imports_file(names: Iterable[str]) -> bytes:
     found = sorted({str(name) for name in names})
     for name in found:
         if not _MODULE.fullmatch(name):
-            raise LocalError(f'{name[:80]!r} is no module: name one as in an import, such as "email.mime"')
+            raise LocalError(
+                f'{name[:80]!r} is not a module name: write it as in an import, such as "email.mime"'
+            )
     if len(found) > MAX_IMPORTS:
         raise LocalError(f"{len(found)} modules are to be imported ahead; {MAX_IMPORTS} may be")
     return "\n".join(found).encode()
@@ -103,7 +105,7 @@ class Preloading:
             try:
                 directory = private_directory(cache_root() / "preloaded")
             except UnsafeDirectoryError as error:
-                _log.warning("imports are not kept: %s", error)
+                _log.warning("cannot cache preloaded imports: %s", error)
         with tempfile.TemporaryDirectory(prefix="ww-preload-") as scratch:
             kept = (directory or Path(scratch)) / f"{code_key(program.cid, program.runner.cid)}.image"
             problem = "" if kept.exists() else await self._import(program, imports, kept)

@@ -215,7 +215,7 @@ def kept_path(folder: str, cid: Cid) -> Path | None:
     try:
         return private_directory(cache_root() / folder) / f"{cid}.wasm"
     except UnsafeDirectoryError as error:
-        _log.warning("the interpreter for Python programs is not kept: %s", error)
+        _log.warning("cannot cache the Python interpreter: %s", error)
         return None
 
 
@@ -248,7 +248,7 @@ async def make(
                 try:
                     units = await write(path or Path(scratch, "runner.wasm"))
                 except OSError as error:
-                    _log.warning("the interpreter for Python programs is not kept: %s", error.strerror)
+                    _log.warning("cannot cache the Python interpreter: %s", error.strerror)
                     path = None
                     units = await write(Path(scratch, "runner.wasm"))
                 parts = read_parts(path or Path(scratch, "runner.wasm"))

@@ -66,8 +66,7 @@ MAX_SAVED: Final = 100_000
 _MAX_NUMBER: Final = 1 << 62
 
 PlacedPages = tuple[int, int, int, int]
-"""Pages that follow each other: the first one's number in the memory, their count, the number of the file of
-pages, and the first one's number there."""
+"""A run of pages: first page in the memory, page count, number of the pages file, first page in that file."""
 
 
 class InvalidSessionError(LocalError):
@@ -146,12 +145,12 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         LocalError: A later version of wetware saved it.
     """
     if len(content) > MAX_DESCRIPTION:
-        raise InvalidSessionError("this is no saved session: its description is too long")
+        raise InvalidSessionError("this is not a saved session: its description is too long")
     try:
         found = json.loads(content)
         version, speaks = _number(found["version"]), _number(found["speaks"])
         if version > VERSION or speaks > PROTOCOL_VERSION:
-            raise LocalError("a later version of wetware has saved this session: go on with that one")
+            raise LocalError("a later version of wetware saved this session: resume it with that version")
         memory = _number(found["memory"], MAX_MEMORY_BYTES)
         if memory < base or memory % _WASM_PAGE:
             raise ValueError("memory")
@@ -165,7 +164,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
             limits=_limits(found["limits"]),
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
-        raise InvalidSessionError(f"this is no saved session, or a damaged one ({error})") from None
+        raise InvalidSessionError(f"this is not a saved session, or it is corrupt ({error})") from None
 
 
 def _number(found: Any, maximum: int = _MAX_NUMBER) -> int:

@@ -1,1 +1,1 @@
-"""WASI preview 1: the functions that wetware answers itself, and the way of the others to wasmtime."""
+"""WASI preview 1: the functions that wetware implements, and the routing of the others to wasmtime."""

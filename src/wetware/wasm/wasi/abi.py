@@ -1,4 +1,4 @@
-"""The numbers of WASI preview 1: error codes, file types, rights, and every function's signature.
+"""The constants of WASI preview 1: error codes, file types, rights, and every function's signature.
 
 Source: the witx files of `wasi_snapshot_preview1`.
 """
@@ -38,7 +38,7 @@ EROFS: Final = 69
 ESPIPE: Final = 70
 EXDEV: Final = 75
 ENOTCAPABLE: Final = 76
-NOT_READ: Final = 79  # not of WASI: has the router read the directory anew
+NOT_READ: Final = 79  # not in WASI: asks the router to read the directory again
 
 # filetype
 FILETYPE_UNKNOWN: Final = 0
@@ -132,10 +132,10 @@ SIGNATURES: Final = {
 # descriptors: the standard streams, then the channel to the host, if any, and the connection accepted there
 CHANNEL: Final = 3
 REQUESTS: Final = -1
-"""The key of a serving program's stream of requests, which is no descriptor for the guest."""
+"""The key of a web application's request stream. The guest has no descriptor for it."""
 ACCEPTED: Final = 1 << 20
 
-# functions answered by wasmtime in native code: none blocks, or reaches beyond the store's own setup
+# The functions that wasmtime implements natively. None of them blocks, or reaches outside the store.
 NATIVE: Final = frozenset(
     {
         "args_get",

@@ -1,27 +1,26 @@
-"""Two small modules that route a guest's calls on files to wasmtime, and calls on streams to this host.
+"""Two small modules that route a guest's file calls to wasmtime, and its stream calls to this host.
 
-A host function in Python cannot forward a call to wasmtime's WASI, which finds the memory through the calling
-instance: Python has no instance. So a process with directories gets two more instances: *trampolines*, which
-the guest imports in place of the functions on descriptors, and the *router*, which re-exports the guest's
-memory as its own, looks at the descriptor, and calls wasmtime's function or the host's. The trampolines call
-through a table that the router fills later: the router needs the guest's memory, so it can only be made after
-the guest, and the guest only after its imports.
+A Python host function cannot forward a call to wasmtime's WASI, which finds the memory through the calling
+instance. So a process with directories gets two extra instances. The guest imports the *trampolines* instead
+of the descriptor functions. The *router* re-exports the guest's memory as its own, inspects the descriptor,
+and calls either wasmtime's function or the host's. The router needs the guest's memory, and the guest needs
+its imports, so the trampolines call through a table that the router fills afterwards.
 
-Rules that hold here:
+Invariants:
 
-1. Wasmtime numbers all descriptors. The number of a host's stream (stdio, the channel) is also open in
-   wasmtime, as an unused file: so numbers are assigned, reused and renumbered as on any other host. `$ours`
+1. Wasmtime assigns all descriptor numbers. A host stream (stdio, the channel) also occupies its number in
+   wasmtime, as an unused file, so numbers are assigned, reused and renumbered as on any other host. `$ours`
    has a bit for each number that is a stream; numbers from `ACCEPTED` on are always streams.
-2. A process that was granted nothing to talk with (`late`) finds its first directory on descriptor 3, as on
-   any other host. Once the process reads, writes or accepts there, 3 is its channel until it closes the
-   channel; functions that only directories have reach the directory all the time.
-3. The router counts open descriptors; at the process's limit `path_open` answers EMFILE and counts the
-   refusal, which an abnormal end is then put down to.
-4. `path_open` opens regular files and directories alone: a FIFO, a device or a socket would block the thread
-   that opens it. The router asks for the type first. The answer needs 64 bytes of the guest's memory, at its
-   end, whose content is restored afterwards.
-5. Only functions that the guest imports are generated.
-6. A directory is read whole, into a memory of the trampolines, and its entries are served from `listing.py`.
+2. A process without granted capabilities (`late`) finds its first directory on descriptor 3, as on any other
+   host. Once it reads, writes or accepts there, 3 is its channel until it closes that. Directory-only
+   functions always reach the directory.
+3. The router counts open descriptors. At the limit, `path_open` returns EMFILE and counts the refusal, which
+   is then reported as the cause of an abnormal exit.
+4. `path_open` opens only regular files and directories, because a FIFO, device or socket could block the
+   thread. The router checks the type first, borrowing and then restoring the last 64 bytes of the guest's
+   memory.
+5. Only the functions that the guest imports are generated.
+6. A directory is read completely into the trampolines' memory, and `listing.py` serves its entries.
 """
 
 from __future__ import annotations
@@ -42,27 +41,27 @@ ROUTED: Final = frozenset(name for name in abi.SIGNATURES if name.startswith(("f
 FILES: Final = ROUTED | frozenset(name for name in abi.SIGNATURES if name.startswith("path_"))
 """The functions that reach wasmtime in such a process, through the router or directly."""
 
-# directories take no flags: a guest that sets flags on descriptor 3 will accept there, as Go's guests do
+# Directories have no flags, so a guest that sets flags on descriptor 3 is about to accept there, as Go does.
 _TALKING: Final = frozenset(
     {"fd_fdstat_set_flags", "fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"}
 )
 _OF_DIRECTORIES: Final = frozenset({"fd_prestat_dir_name", "fd_prestat_get"})
 _BITS: Final = 64
-"""The number of bits of `$ours`: lower descriptors can be streams."""
+"""The number of bits in `$ours`. Only lower descriptors can be streams."""
 _TYPES: Final = {"i": "i32", "l": "i64"}
 
 
 def modules(
     imported: frozenset[str], streams: int, directories: int, limit: int, *, late: bool
 ) -> tuple[str, str]:
-    """The text of the trampolines and of the router.
+    """Return the text of the trampolines and of the router.
 
     Args:
-        imported: the routed functions that the guest imports.
-        streams: the number of the host's streams at the start, which have the lowest descriptors.
-        directories: the number of granted directories, which are open from the start, too.
-        limit: the number of descriptors that may be open.
-        late: whether descriptor 3 becomes the channel once the guest talks there (rule 2).
+        imported: The routed functions that the guest imports.
+        streams: The initial number of host streams, which have the lowest descriptors.
+        directories: The number of granted directories, which are also open from the start.
+        limit: The maximum number of open descriptors.
+        late: Whether descriptor 3 becomes the channel only once the guest uses it as one (invariant 2).
     """
     names = sorted(imported)
     reads = "fd_readdir" in imported
@@ -155,7 +154,7 @@ def _body(name: str, arguments: str, limit: int) -> str:
 
 
 def _readdir(ours: str, theirs: str, arguments: str) -> str:
-    """The body of `fd_readdir`: entries of a listing, for which the directory is read whole (rule 6)."""
+    """Return the body of `fd_readdir`, which serves entries from a complete listing (invariant 6)."""
     return f"""(local $errno i32)
         (local.set $errno {ours})
         (if (i32.ne (local.get $errno) (i32.const {abi.NOT_READ})) (then (return (local.get $errno))))
@@ -168,7 +167,7 @@ def _readdir(ours: str, theirs: str, arguments: str) -> str:
 LISTING_DATA: Final = 65536
 """The address of the entries in the trampolines' memory; the length of all entries is at 0."""
 _LISTING_PAGES: Final = (1 + (1 << 20) // 65536, 1 + WINDOW // 65536)
-"""The memory's pages for a first reading, enough for most directories, and the most pages."""
+"""The memory's initial page count, which is enough for most directories, and its maximum."""
 
 _LIST: Final = f"""
     (import "{abi.MODULE}" "fd_readdir" (func $readdir (param i32 i32 i32 i64 i32) (result i32)))
@@ -240,7 +239,7 @@ _RENUMBER: Final = f"""(local $errno i32) (local $from_ours i32) (local $to_ours
 
 
 def _may_open() -> str:
-    """The function that checks a file's type before it is opened (rule 4)."""
+    """Return the function that checks a file's type before it is opened (invariant 4)."""
     words = range(0, 64, 8)
     save = " ".join(f"(local.set $w{i} (i64.load offset={i} (local.get $at)))" for i in words)
     restore = " ".join(f"(i64.store offset={i} (local.get $at) (local.get $w{i}))" for i in words)

@@ -1,14 +1,13 @@
-"""The WASI functions of this host: streams, the end of the process, and all functions that could block.
+"""The WASI functions that this host implements: streams, exit, and every function that could block.
 
-Rules that hold here:
+Invariants:
 
-1. Each function is an attempt: it returns an errno, or None after it has arranged for the fiber to be woken.
-   The function is then called again.
+1. Each function is an attempt: it returns an errno, or None after arranging for the fiber to be woken, in
+   which case it is retried.
 2. The descriptors here are the standard streams and the channel to the host. A process without a granted
-   directory has no others, so a call on any other descriptor returns EBADF. A process with directories
-   reaches wasmtime's functions through the router, and these functions for the streams alone.
-3. Addresses, numbers and lengths from a guest are checked before use; a length is cut to a bound, as POSIX
-   allows.
+   directory has no others, so any other descriptor gives EBADF. A process with directories reaches wasmtime's
+   functions through the router, and these functions only for streams.
+3. Addresses, counts and lengths from a guest are checked before use. Lengths are capped, as POSIX allows.
 """
 
 from __future__ import annotations
@@ -31,10 +30,10 @@ __all__ = ["EndOfProcess", "errno_of", "give_entries", "host_functions", "put"]
 
 MAX_VECTORS: Final = 1024
 MAX_TRANSFER: Final = 256 * 1024
-"""The most bytes that one read or write moves; the guest's library asks again for the rest."""
+"""The maximum number of bytes per read or write. The guest's libc calls again for the rest."""
 
 CHANNEL_NAME: Final = b"ww:host"
-"""The channel's name for programs that take the channel for a directory; no path begins so."""
+"""The channel's name for programs that mistake it for a directory. No real path starts with it."""
 
 _ERRNO: Final = {
     host_errno.EPIPE: abi.EPIPE,
@@ -46,12 +45,12 @@ _ERRNO: Final = {
 
 
 def errno_of(error: OSError) -> int:
-    """The errno of WASI for an error of this machine; EIO for errors that are not listed."""
+    """Convert a host error to a WASI errno. Unlisted errors become EIO."""
     return _ERRNO.get(error.errno or 0, abi.EIO)
 
 
-class EndOfProcess(Exception):  # noqa: N818 - a control signal of this room, never seen outside it
-    """The signal of a host call that ends its process, with the exit reason."""
+class EndOfProcess(Exception):  # noqa: N818 - control flow, internal to this package
+    """Raised by a host call to end its process with an exit reason."""
 
     def __init__(self, reason: ExitReason) -> None:
         super().__init__(reason)
@@ -77,11 +76,11 @@ def _vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int, int]]:
 
 
 def put(caller: Caller, output: Output, content: bytes) -> int | None:
-    """Write to an output, within the limit on what a process may print; as `Output.write`.
+    """Write to an output like `Output.write`, enforcing the process's output limit.
 
-    Raises `EndOfProcess` past the limit.
+    Raises `EndOfProcess` beyond the limit.
     """
-    if type(output) is Writer:  # the channel to the host, which the limit does not count
+    if type(output) is Writer:  # the channel to the host does not count towards the limit
         return output.write(caller, content)
     limit = caller.limits.output
     over = limit is not None and caller.output_used + len(content) > limit
@@ -102,7 +101,7 @@ def fd_write(caller: Caller, fd: int, vectors: int, count: int, written: int) ->
     if output is None:
         return abi.EBADF
     if caller.gathered is not None and caller.gathered.lost is not None:
-        # An earlier, gathered write has failed after its call had returned: the next write reports that.
+        # An earlier buffered write failed after its call had returned, so this write reports it.
         error, caller.gathered.lost = caller.gathered.lost, None
         return errno_of(error)
     if count == 1:  # the usual case, which needs no list
@@ -225,8 +224,8 @@ def fd_filestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
 def fd_prestat_get(caller: Caller, fd: int, pointer: int) -> int | None:
     if fd != abi.CHANNEL or not _is_open(caller, fd) or not caller.has_files:
         return abi.EBADF
-    # EBADF would end the guest's search for granted directories, which have higher numbers. The channel is no
-    # directory: C and Go see that by the type, but Zig ignores the type, and asks for a name.
+    # EBADF would end the guest's search for granted directories, which have higher numbers. C and Go see from
+    # the type that the channel is not a directory, but Zig ignores the type and asks for a name.
     write_memory(caller, pointer, struct.pack("<B3xI", abi.PREOPENTYPE_DIR + 1, len(CHANNEL_NAME)))
     return abi.SUCCESS
 
@@ -241,7 +240,7 @@ def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> i
 
 
 def fd_readdir(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """The next entries of a directory's listing; `NOT_READ` has the router read the directory."""
+    """Return the next entries of a directory's listing. `NOT_READ` makes the router read it."""
     if _is_open(caller, fd) and (fd != abi.CHANNEL or caller.streams > abi.CHANNEL):
         return abi.ENOTSUP
     if caller.keep is None:  # no router, and so no directories
@@ -250,7 +249,7 @@ def fd_readdir(caller: Caller, fd: int, pointer: int, length: int, cookie: int, 
 
 
 def give_entries(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """Write entries of a kept listing into the guest's memory; `NOT_READ` if the listing lacks them."""
+    """Copy entries from a cached listing to the guest. Return `NOT_READ` if it lacks them."""
     if pointer + length > caller.size:
         return abi.EFAULT
     piece = caller.keep.listings.piece(fd, cookie, length)
@@ -316,7 +315,7 @@ def sock_shutdown(caller: Caller, fd: int, how: int) -> int | None:
 
 
 def _not_a_connection(caller: Caller, fd: int) -> int | None:
-    """The errno for a descriptor that is no connection; None for a connection."""
+    """Return the errno for a descriptor that is not a connection, or None if it is one."""
     stream = caller.inputs.get(fd) or caller.outputs.get(fd)
     if stream is None:
         return abi.EBADF
@@ -326,7 +325,7 @@ def _not_a_connection(caller: Caller, fd: int) -> int | None:
 
 
 def _on_stream(answer: int) -> Attempt:
-    """A function that streams do not support: this errno for a stream, EBADF for other descriptors."""
+    """Return a function that streams do not support: it gives this errno for a stream, else EBADF."""
 
     def attempt(caller: Caller, fd: int = -1, *_arguments: int) -> int | None:
         return answer if fd in caller.inputs or fd in caller.outputs else abi.EBADF
@@ -363,7 +362,7 @@ _OURS: Final[dict[str, Attempt]] = {
 
 
 def host_functions(*, inline: bool = False) -> dict[str, HostFunction]:
-    """One host function for each name of preview 1 that wasmtime does not answer natively."""
+    """Create a host function for each preview 1 function that wasmtime does not handle natively."""
     other = _on_stream(abi.ENOTSUP)
     return {
         name: HostFunction(

@@ -1,18 +1,18 @@
-"""Listings of directories: each directory is read whole at first, and its entries are served from memory.
+"""Directory listings: each directory is read completely once, and its entries are served from memory.
 
-Wasmtime reads the directory anew for every piece that a guest asks for, and counts from the directory's
-beginning. So a listing would take time that grows with the square of the number of files, and a guest that
-removes the files it has seen would skip as many others.
+Wasmtime rereads a directory from the start for every chunk that a guest requests. Listing would therefore
+take quadratic time, and a guest that deletes the files it has seen would skip as many others.
 
-Rules that hold here:
+Invariants:
 
-1. A listing begins with cookie 0, and has the entries of that moment.
-2. A listing that was served to its end is forgotten, and so is the oldest one once all hold more than `KEPT`
-   bytes. A guest that goes on with a forgotten listing gets the directory's present entries from there on.
-3. A directory with more than `WINDOW` bytes of entries is read in pieces of that size.
+1. A listing starts at cookie 0, and has the entries of that moment.
+2. A listing is dropped once it has been served to its end, and the oldest is dropped if all together exceed
+   `MAX_CACHED_BYTES`. A guest that continues a dropped listing gets the directory's current entries from
+   there on.
+3. A directory with more than `WINDOW` bytes of entries is read in chunks of that size.
 
-An entry begins with 24 bytes: the next entry's cookie, the file's number, the name's length and the type.
-Then comes the name.
+An entry is a 24-byte header (the next entry's cookie, the inode, the name's length and the type) and the
+name.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ from typing import Final
 __all__ = ["WINDOW", "Listing", "Listings", "entries"]
 
 WINDOW: Final = 16 * 1024 * 1024
-"""The most bytes of entries that are read at a time: some 400,000 files."""
-KEPT: Final = 2 * WINDOW
+"""The maximum size of the entries that are read at once: about 400,000 files."""
+MAX_CACHED_BYTES: Final = 2 * WINDOW
 HEAD: Final = struct.Struct("<QQIBxxx")
 
 
 def entries(raw: bytes, at: int = 0) -> Iterator[tuple[int, int, int, int]]:
-    """For each complete entry: the next entry's cookie, the type, and the begin and end of the name."""
+    """Yield each complete entry's next cookie, its type, and the start and end of its name."""
     while at + HEAD.size <= len(raw):
         following, _, length, kind = HEAD.unpack_from(raw, at)
         begin = at + HEAD.size
@@ -62,9 +62,9 @@ class Listing:
         return len(self._raw)
 
     def piece(self, cookie: int, length: int) -> bytes | None:
-        """The entries from a cookie on, cut off at the length; fewer bytes mean the directory's end.
+        """Return up to `length` bytes of entries from a cookie on. Fewer bytes mean the directory's end.
 
-        None if the listing lacks some of these entries.
+        Returns None if the listing lacks some of these entries.
         """
         at = self._places.get(cookie)
         if at is None:
@@ -90,7 +90,7 @@ class Listings:
         self._open: dict[int, Listing] = {}
 
     def piece(self, descriptor: int, cookie: int, length: int) -> bytes | None:
-        """The entries from a cookie on, as `Listing.piece` returns them; None without a listing, too."""
+        """Like `Listing.piece`, but also return None if the descriptor has no listing."""
         listing = self._open.get(descriptor)
         piece = None if listing is None else listing.piece(cookie, length)
         if piece is not None and len(piece) < length:
@@ -100,5 +100,5 @@ class Listings:
     def keep(self, descriptor: int, listing: Listing) -> None:
         self._open.pop(descriptor, None)
         self._open[descriptor] = listing
-        while len(self._open) > 1 and sum(kept.size for kept in self._open.values()) > KEPT:
+        while len(self._open) > 1 and sum(kept.size for kept in self._open.values()) > MAX_CACHED_BYTES:
             del self._open[next(iter(self._open))]

@@ -20,10 +20,10 @@ __all__ = ["poll_oneoff"]
 
 MAX_SUBSCRIPTIONS: Final = 1024
 WRITABLE: Final = 4096
-"""The bytes that a writable stream is said to take; a promise of progress, not of a size."""
+"""The size reported for a writable stream. It promises progress, not that many bytes."""
 
 _NO_CLOCK: Final = -(1 << 80)
-"""The mark of a clock without a deadline: a clock of processor time, or an unknown one."""
+"""The marker for a clock without a deadline: a CPU time clock, or an unknown one."""
 
 _HEAD: Final = struct.Struct("<QB")
 _CLOCK: Final = struct.Struct("<I4xQQH")
@@ -87,12 +87,12 @@ def _events(caller: Caller, subscriptions: list[_Subscription]) -> list[bytes]:
 
 
 def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, done: int) -> int | None:
-    """Report the subscriptions that are due; if there are none, have the fiber woken at the first one."""
+    """Report the subscriptions that are ready. If none is, arrange to be woken for the first."""
     if not 0 < count <= MAX_SUBSCRIPTIONS:
         return abi.EINVAL
     subscriptions = caller.waiting_for
-    if subscriptions is None:  # the first attempt: relative times are fixed here
-        # also for a poll with timeout 0: these callbacks may bring the answer to an earlier write
+    if subscriptions is None:  # the first attempt converts relative times to absolute ones
+        # Even with a zero timeout: these callbacks may deliver the response to an earlier write.
         caller.run_loop_callbacks()
         if caller.moves_to_loop():
             return None

@@ -16,12 +16,12 @@ __all__ = ["Directory", "WasiSetup", "granted"]
 
 @record(frozen=True, slots=True)
 class Directory:
-    """A directory of the host that a process may use; directories above or beside it stay out of reach.
+    """A host directory that a process may use. Its parents and siblings remain inaccessible.
 
     Attributes:
-        host: the directory's path on the host.
-        guest: the directory's path for the guest; the path on the host by default.
-        writable: whether the guest may change the directory's content.
+        host: The directory's path on the host.
+        guest: The directory's path in the guest; by default the host path.
+        writable: Whether the guest may modify its content.
     """
 
     host: Path
@@ -31,7 +31,7 @@ class Directory:
     def __init__(self, host: str | Path, guest: str | None = None, *, writable: bool = False) -> None:
         path = Path(host)
         if not path.is_dir():
-            raise LocalError(f"{path} is no directory, and only directories can be granted")
+            raise LocalError(f"{path} is not a directory, and only directories can be granted")
         seen = guest if guest is not None else str(host)
         resolved = path.resolve()
         _text(str(resolved), "path of a granted directory")
@@ -42,12 +42,12 @@ class Directory:
 
 
 def granted(dirs: Sequence[Directory] | Mapping[str, Any] | None) -> Sequence[Directory]:
-    """The directories of a spawn, given as a sequence or by the paths at which the guest finds them.
+    """Normalize a spawn's `dirs`, which is a sequence or a mapping keyed by guest path.
 
     Raises:
-        LocalError: the value for a path is no directory of this machine.
+        LocalError: A value is not a local directory.
     """
-    if not dirs:  # most spawns: to ask whether it is a mapping takes ten times as long
+    if not dirs:  # the common case; the mapping check takes ten times as long
         return ()
     if not isinstance(dirs, Mapping):
         return dirs
@@ -59,13 +59,13 @@ def granted(dirs: Sequence[Directory] | Mapping[str, Any] | None) -> Sequence[Di
             found.append(Directory(given, path))
         else:
             raise LocalError(
-                f"{given!r} is no directory for {path}: on this machine give a Dir, or a Path to be read only"
+                f"{given!r} is not a directory for {path}: on this machine give a Dir, or a Path (read-only)"
             )
     return found
 
 
 class WasiSetup:
-    """Arguments, environment and directories of one process, checked, ready to be applied to its store."""
+    """The validated arguments, environment and directories of a process, ready to apply to its store."""
 
     __slots__ = ("_argv", "_env", "directories")
 
@@ -79,7 +79,7 @@ class WasiSetup:
         ]
         for name in env or ():
             if not name or "=" in name:
-                raise LocalError(f"{name!r} is no name of an environment variable: empty, or with a '='")
+                raise LocalError(f"invalid environment variable name {name!r}: it is empty or contains '='")
         self.directories = tuple(directories)
         for directory in self.directories:
             if not directory.host.is_dir():
@@ -90,7 +90,7 @@ class WasiSetup:
         self._argv[:2] = [str(pid).encode(), str(ppid).encode()]
 
     def is_only(self, name: str) -> bool:
-        """Whether the program's own name is the only argument, without environment and directories."""
+        """Return whether `name` is the only argument, and there is no environment and no directory."""
         return self._argv == [name.encode()] and not self._env and not self.directories
 
     @property
@@ -104,13 +104,13 @@ class WasiSetup:
         return [(name.decode(), value.decode()) for name, value in self._env]
 
     def apply(self, context: int, *, reserved: int = 0) -> None:
-        """Set a store's WASI state. Raises `LocalError` for a directory that cannot be opened.
+        """Set a store's WASI state. Raises `LocalError` if a directory cannot be opened.
 
         Args:
-            context: the context of the store.
-            reserved: the number of descriptors from 3 on that belong to the host's streams. Wasmtime numbers
-                directories from 3 on, so the first directory is opened that many times more: a call that
-                reaches wasmtime under such a number finds a directory that the guest has anyway.
+            context: The store's context.
+            reserved: The number of descriptors from 3 on that belong to host streams. Wasmtime numbers
+                directories from 3, so the first directory is opened that many extra times. A call that
+                reaches wasmtime under such a number then finds a directory that the guest has anyway.
         """
         config = capi.wasi_config_new()
         if self._argv:
@@ -139,4 +139,4 @@ def _text(value: str, what: str) -> bytes:
     try:
         return value.encode()
     except UnicodeEncodeError:
-        raise LocalError(f"the {what} {value!r} is no valid Unicode; WASI passes UTF-8 only") from None
+        raise LocalError(f"the {what} {value!r} is not valid Unicode; WASI passes UTF-8 only") from None

@@ -1,1 +1,1 @@
-"""WASI 0.2 for components: the host functions of all interfaces but randomness (`interfaces.py`)."""
+"""WASI 0.2 for components: the host functions of every interface except randomness (`interfaces.py`)."""

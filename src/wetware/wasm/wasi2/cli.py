@@ -1,4 +1,4 @@
-"""`wasi:cli`: arguments, environment, standard streams, and the end.
+"""`wasi:cli`: arguments, environment, standard streams and exit.
 
 Source: `wasi:cli@0.2.9` (github.com/WebAssembly/WASI, `wasip2/cli`).
 """
@@ -52,7 +52,7 @@ def _output(descriptor: int) -> Callable[[Caller], OutputStream]:
 
 
 class _Terminal:
-    """The mark of a stream that is a terminal; it has no methods."""
+    """The resource that marks a stream as a terminal. It has no methods."""
 
 
 _TERMINAL: Final = _Terminal()

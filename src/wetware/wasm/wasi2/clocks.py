@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 __all__ = ["MONOTONIC", "WALL"]
 
 NANOSECONDS: Final = 1_000_000_000
-FAR: Final = 1 << 62
-"""A time that never comes; later times are cut to it."""
+FAR_FUTURE_NS: Final = 1 << 62
+"""A time that is never reached. Later times are clamped to it."""
 
 
-# --- the monotonic clock begins with the process ---
+# --- the monotonic clock starts at zero with the process ---
 def _now(caller: Caller) -> int:
     return max(0, time.monotonic_ns() - caller.clock_base)
 
@@ -33,11 +33,11 @@ def _resolution(_caller: Caller) -> int:
 
 
 def _at(caller: Caller, instant: int) -> Deadline:
-    return Deadline(min(caller.clock_base + instant, FAR))
+    return Deadline(min(caller.clock_base + instant, FAR_FUTURE_NS))
 
 
 def _after(_caller: Caller, duration: int) -> Deadline:
-    return Deadline(min(time.monotonic_ns() + duration, FAR))
+    return Deadline(min(time.monotonic_ns() + duration, FAR_FUTURE_NS))
 
 
 def _wall(_caller: Caller) -> tuple[int, int]:

@@ -20,19 +20,19 @@ if TYPE_CHECKING:
 __all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "Saved", "Space", "folder_of", "time_zones"]
 
 _DEVICE: Final = 1 << 40
-"""The device number of all files in memory, which no disk has."""
+"""The device number of all in-memory files, which no disk has."""
 MODIFIED: Final = 315_532_800 * 1_000_000_000
-"""The time of all files that come with a program: 1980-01-01, as in archives."""
+"""The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
 
 
 class Saved(NamedTuple):
-    """A saved file.
+    """A file in a snapshot.
 
     Attributes:
-        path: the path, without a slash at its beginning.
-        inode: the number by which programs tell files apart.
-        modified: the time of the last change in nanoseconds.
-        content: the bytes; the target of a symbolic link as text; None for a folder.
+        path: The path, without a leading slash.
+        inode: The inode number.
+        modified: The modification time in nanoseconds.
+        content: The bytes of a file, the target of a symbolic link as text, or None for a folder.
     """
 
     path: str
@@ -42,11 +42,11 @@ class Saved(NamedTuple):
 
 
 class Space:
-    """A part of a tree, with its own right to write and its own limit.
+    """A part of a tree with its own write permission and size limit, like a mounted file system.
 
     Args:
-        size: the most bytes of content; None if only the process's memory bounds them.
-        writable: whether files and folders of the space can be changed.
+        size: The maximum bytes of content; None if only the process's memory limit applies.
+        writable: Whether its files and folders can be modified.
     """
 
     __slots__ = ("size", "used", "writable")
@@ -61,13 +61,13 @@ class Node:
     """A file, folder, symbolic link or device.
 
     Attributes:
-        kind: the type, as preview 1 numbers file types.
-        content: the bytes of a file, the nodes of a folder by name, or the target of a link; for a device,
-            the function that returns its bytes, given their number.
-        packed: the content of a program's file in the engine's form, until the first access; then None.
-        names: the number of names that lead to the node.
-        users: the number of open descriptors.
-        version: the number of changes.
+        kind: The preview 1 file type.
+        content: A file's bytes, a folder's nodes by name, a link's target, or for a device a function that
+            returns a given number of bytes.
+        packed: A program file's content in the engine's form until the first access, then None.
+        names: The number of hard links.
+        users: The number of open descriptors.
+        version: The number of modifications.
     """
 
     __slots__ = (
@@ -95,7 +95,7 @@ class Node:
         return len(self.unpacked()) if self.kind in (abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK) else 0
 
     def unpacked(self) -> Any:
-        """The node's content; a program's file is decoded at the first access."""
+        """Return the node's content, decoding a program's file on first access."""
         if self.packed is not None:
             self.content = self.packed.decode().encode("latin-1")
             self.packed = None
@@ -106,13 +106,13 @@ class Node:
         return Stat((_DEVICE, self.inode, self.kind, self.names, self.size, *times))
 
     def touch(self) -> None:
-        """Note a change of the content at this moment."""
+        """Record that the content was modified now."""
         self.modified = self.changed = time.time_ns()
         self.version += 1
 
 
 def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
-    """A folder with a program's files, given by path and packed content."""
+    """Build a folder from a program's files, given as (path, packed content)."""
     inode = 1 << 32
     top = Node(OWN, inode, abi.FILETYPE_DIRECTORY, {}, MODIFIED)
     for path, packed in files:
@@ -128,7 +128,7 @@ def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
 
 
 def _devices() -> Node:
-    """The folder `/dev`."""
+    """Build the folder `/dev`."""
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
     devices = {
         name: Node(SYSTEM, _DEVICE + number, abi.FILETYPE_CHARACTER_DEVICE, content, MODIFIED)
@@ -138,7 +138,7 @@ def _devices() -> Node:
 
 
 class _TimeZones(dict[str, Node]):
-    """The content of the folder of this machine's time zones, which is read at the first access."""
+    """The entries of the host's time zone folder, which is read on first access."""
 
     __slots__ = ("_is_read",)
 
@@ -147,8 +147,8 @@ class _TimeZones(dict[str, Node]):
         self._is_read = False
 
     def read(self) -> None:
-        """Read the folder, unless that was done: a worker that is confined already could not read it."""
-        if not self._is_read:  # two threads may both read the folder, to the same result
+        """Read the folder unless it has been read. A worker must do so before it is confined."""
+        if not self._is_read:  # a race is harmless: both threads get the same result
             self.update(_zones().content)
             self._is_read = True
 
@@ -162,7 +162,7 @@ class _TimeZones(dict[str, Node]):
 
 
 def _zones() -> Node:
-    """The time zones of this machine, or else of the package `tzdata`, as `zoneinfo` looks for them."""
+    """Load the host's time zones, or else those of the package `tzdata`, as `zoneinfo` does."""
     import zoneinfo
     from importlib.util import find_spec
 
@@ -191,7 +191,7 @@ def _read_folder(path: Path, into: Node) -> None:
 
 _ZONES: Final = 1 << 41
 _OTHER_FORMS: Final = frozenset({"posix", "right", "__pycache__"})
-"""Folders in which systems repeat the same time zones."""
+"""Folders in which systems duplicate the time zones."""
 OWN: Final = Space(writable=False)
 """The space of the files that come with programs."""
 SYSTEM: Final = Space(writable=False)
@@ -201,5 +201,5 @@ TIME_ZONES: Final = _TimeZones()
 
 
 def time_zones() -> Node:
-    """A node for the folder `/usr/share/zoneinfo`."""
+    """Return a node for the folder `/usr/share/zoneinfo`."""
     return Node(SYSTEM, _ZONES, abi.FILETYPE_DIRECTORY, TIME_ZONES, MODIFIED)

@@ -1,17 +1,17 @@
-"""Files of a component, through wasmtime's own preview 1, in a store beside the process's.
+"""A component's access to granted directories, through wasmtime's preview 1 in a separate wasmtime store.
 
-Wasmtime's path resolution keeps a guest inside its directories. The host functions of `wasi:filesystem` call
-it through a small module of wrappers in that store.
+Wasmtime's path resolution confines a guest to its directories. The `wasi:filesystem` host functions call it
+through a small module of wrappers in that store.
 
-Rules that hold here:
+Invariants:
 
-1. No code of the guest runs in this store. Its calls run on the thread that polls the process's fiber.
-2. Only regular files and directories are opened: a FIFO or a device would block the thread. The type is
-   asked for first.
-3. At most `limits.descriptors` are open at a time, streams included; more are refused and counted, which an
-   abnormal end is then put down to.
-4. One call moves at most `TRANSFER` bytes, which the store converts to text or back, or reads at most
-   `WINDOW` bytes of a directory's entries. Memory that was not used costs address space only.
+1. No guest code runs in this store. Its calls run on the thread that polls the process's fiber.
+2. Only regular files and directories are opened, because a FIFO or device could block the thread. The type is
+   checked first.
+3. At most `limits.descriptors` are open at a time, including streams. Further opens are refused and counted,
+   and are then reported as the cause of an abnormal exit.
+4. One call transfers at most `TRANSFER` bytes, which the store converts to or from text, or reads at most
+   `WINDOW` bytes of directory entries. Unused memory costs only address space.
 """
 
 from __future__ import annotations
@@ -45,19 +45,19 @@ MAX_PATH: Final = 4096
 _LOCK: Final = ".lock"
 _MAX_LOCKS: Final = 1024
 _DATABASE: Final = b"SQLite format 3\0"
-_FIRST: Final = 3  # the descriptor of the first granted directory
+_FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 _OUT: Final = 0  # results, up to 64 bytes
 _PATH: Final = 4096
 _PATH2: Final = _PATH + MAX_PATH
 _VECTOR: Final = _PATH2 + MAX_PATH
 _DATA: Final = 65536
 _TEXT: Final = _DATA + (1 << 20)
-"""The address of content that travels as text (`bytes_as_text.py`)."""
+"""The address of content that is passed as text (`bytes_as_text.py`)."""
 _PAGES: Final = 1 + WINDOW // 65536
 
 _STAT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
-_AT_ONCE: Final = 1_000_000
-"""The nanoseconds for which `identity` uses the metadata of the last call again."""
+_STAT_REUSE_NS: Final = 1_000_000
+"""How long `identity` may reuse the metadata from the previous call."""
 _ERRNO: Final = struct.Struct("<I")
 _NO_DEADLINE: Final = 1 << 62
 
@@ -130,7 +130,7 @@ _CODES: Final = {
 
 
 class FileError(OSError):
-    """The failure of a call on files; `code` is the error code of `wasi:filesystem`."""
+    """A failed file operation. `code` is its `wasi:filesystem` error code."""
 
     def __init__(self, errno: int) -> None:
         self.code = _CODES.get(errno, "unsupported")
@@ -138,7 +138,7 @@ class FileError(OSError):
 
 
 class Stat:
-    """The metadata of a file: device, number, type (preview 1's), links, size, times in nanoseconds."""
+    """The metadata of a file: device, inode, preview 1 type, link count, size, and times in nanoseconds."""
 
     __slots__ = ("accessed", "changed", "device", "filetype", "links", "modified", "number", "size")
 
@@ -184,7 +184,7 @@ _TEXT_FUNCTIONS: Final = f"""
 
 
 class FileStores:
-    """The maker of one engine's file stores; to be deleted before the engine."""
+    """Creates the file stores of one engine. Must be deleted before the engine."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -202,16 +202,17 @@ class FileStores:
             self._module.close()
 
     def open(self, caller: Caller, setup: WasiSetup) -> FileStore:
-        """A store with the directories of a process. Raises `LocalError` if one cannot be opened."""
+        """Create a store with a process's directories. Raises `LocalError` if one cannot be opened."""
         store = capi.store_new(self._engine.address, 0, 0)
         try:
             context = capi.store_context(store)
-            # The engine's epochs end slices of guests; without a deadline of its own, this store would trap.
+            # The engine's epoch advances for guests' time slices. Without a far deadline, this store would
+            # trap.
             capi.context_set_epoch_deadline(context, _NO_DEADLINE)
             setup.apply(context)
             instance = ctypes.create_string_buffer(capi.INSTANCE_SIZE)
             trap = ctypes.c_size_t()
-            caller.for_host = True  # else the store's memory would count against the guest's limit
+            caller.for_host = True  # or the store's memory would count against the guest's limit
             error = capi.instance_pre_instantiate(
                 self._pre, context, ctypes.addressof(instance), ctypes.addressof(trap)
             )
@@ -263,13 +264,13 @@ class FileStore:
     ) -> None:
         self._store = store
         self._context = context
-        self._free = limit - _FIRST - len(directories)
+        self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
         self._quick: QuickStat | None = QuickStat(directories)
         self._agrees = False
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks: set[tuple[int, str]] = set()  # SQLite's lock directories that this process holds
         self.refused = 0
-        self.roots = range(_FIRST, _FIRST + len(directories))
+        self.roots = range(_FIRST_DIRECTORY_FD, _FIRST_DIRECTORY_FD + len(directories))
         self._values = ctypes.create_string_buffer(16 * 9)
         self._at = ctypes.addressof(self._values)
         self._trap = ctypes.c_size_t()
@@ -345,15 +346,15 @@ class FileStore:
 
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
         if directory in self.roots and (quick := self._quick):
-            fields = quick.find(directory - _FIRST, path, follow=bool(lookup))
+            fields = quick.find(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
             if fields is not None:
-                if self._agrees or self._agree(fields, directory, lookup, path):
-                    return self._see(Stat(fields), directory, lookup if quick.followed else None, path)
+                if self._agrees or self._inode_matches_engine(fields, directory, lookup, path):
+                    return self._cache_stat(Stat(fields), directory, lookup if quick.followed else None, path)
                 self._quick = None
         return self._engines_stat_at(directory, lookup, path)
 
-    def _agree(self, fields: tuple[Any, ...], directory: int, lookup: int, path: str) -> bool:
-        """Whether the engine reports the same number for a file; asked for the first file alone."""
+    def _inode_matches_engine(self, fields: tuple[Any, ...], directory: int, lookup: int, path: str) -> bool:
+        """Return whether the engine reports the same inode number. Checked only for the first file."""
         self._agrees = self._engines_stat_at(directory, lookup, path).number == fields[1]
         return self._agrees
 
@@ -362,25 +363,25 @@ class FileStore:
         return self._found(directory, lookup, path)
 
     def _found(self, descriptor: int, lookup: int, path: str | None) -> Stat:
-        return self._see(
+        return self._cache_stat(
             Stat(_STAT.unpack(ctypes.string_at(self._base + _OUT, 64))), descriptor, lookup, path
         )
 
-    def _see(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
-        """Keep a file's metadata for `identity`; `lookup` is None if following links makes no difference."""
+    def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
+        """Cache a file's metadata for `identity`. `lookup` is None if following links makes no difference."""
         self._seen = time.monotonic_ns(), (descriptor, lookup, path), found
         return found
 
     def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
-        """The metadata of a file, of which the caller needs device and number alone.
+        """Return a file's metadata, of which the caller needs only the device and inode.
 
-        C's `stat` asks for them right after the rest. The metadata of that call are returned again if the
-        process has made no other call on files since, and at most `_AT_ONCE` nanoseconds have passed.
+        C's `stat` asks for these right after the other fields. That call's metadata is reused if the process
+        has made no other file call since, and at most `_STAT_REUSE_NS` have passed.
         """
         if self._seen is not None:
             when, what, found = self._seen
             same = what in ((descriptor, None, path), (descriptor, lookup, path))
-            if same and time.monotonic_ns() - when < _AT_ONCE:
+            if same and time.monotonic_ns() - when < _STAT_REUSE_NS:
                 return found
         return self.stat(descriptor) if path is None else self.stat_at(descriptor, lookup, path)
 
@@ -390,7 +391,7 @@ class FileStore:
         return _VECTOR, 1
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
-        """At most `length` bytes from an offset on; empty at the file's end."""
+        """Read at most `length` bytes at an offset. Return b"" at EOF."""
         self._call("fd_pread", descriptor, *self._vector(min(length, TRANSFER)), offset, _OUT)
         return ctypes.string_at(self._base + _DATA, self._number())
 
@@ -402,19 +403,19 @@ class FileStore:
         return self._number()
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
-        """Read as `read`, and return the bytes as text."""
+        """Like `read`, but return the bytes encoded as text."""
         self._call("read_text", descriptor, min(length, TRANSFER), offset)
         length = int.from_bytes(ctypes.string_at(self._base + _OUT + 4, 4), "little")
         return ctypes.string_at(self._base + _TEXT, length)
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Write as `write`, given the bytes as text: at most twice `TRANSFER` characters."""
+        """Like `write`, for bytes encoded as text of at most twice `TRANSFER` characters."""
         ctypes.memmove(self._base + _TEXT, text, len(text))
         self._call("write_text", descriptor, len(text), offset)
         return self._number()
 
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
-        """Write as `write` or `write_text`, at the file's end, even if others write there, too."""
+        """Like `write` or `write_text`, but at the file's end, even with concurrent writers."""
         self._call("fd_fdstat_set_flags", descriptor, abi.FDFLAGS_APPEND)
         try:
             return (self.write_text if as_text else self.write)(descriptor, content, 0)
@@ -432,7 +433,7 @@ class FileStore:
 
     # --- directories ---
     def entries(self, descriptor: int, cookie: int) -> tuple[bytes, bool]:
-        """A directory's entries from a cookie on (`listing.py`), and whether they reach the end."""
+        """Return a directory's entries from a cookie on (`listing.py`), and whether they reach the end."""
         self._call("fd_readdir", descriptor, _DATA, WINDOW, cookie, _OUT)
         raw = ctypes.string_at(self._base + _DATA, self._number())
         return raw, len(raw) < WINDOW
@@ -452,7 +453,7 @@ class FileStore:
             self._locks.add((directory, path))
 
     def _is_database_lock(self, directory: int, path: str) -> bool:
-        """Whether a new directory is the lock of an open database: on WASI, SQLite creates `NAME.lock`."""
+        """Return whether a new directory is an open database's lock: on WASI, SQLite creates `NAME.lock`."""
         if not path.endswith(_LOCK) or directory not in self.roots or len(self._locks) >= _MAX_LOCKS:
             return False
         for descriptor, opened in self._paths.items():
@@ -475,8 +476,8 @@ class FileStore:
         self._call("path_symlink", *self._put_path(target), directory, *self._put_path(path, _PATH2))
 
     def release(self) -> None:
-        """Delete the store: the process has ended."""
-        while self._locks:  # else a process that ends in a transaction would lock its database for ever
+        """Delete the store, because the process has ended."""
+        while self._locks:  # or a process that ends in a transaction would leave its database locked
             with contextlib.suppress(FileError):
                 self.change("path_remove_directory", *self._locks.pop())
         if self._quick is not None:

@@ -1,14 +1,14 @@
-"""Files of one process in the host's memory, with the interface of those on a disk (`file_store.py`).
+"""A process's in-memory file system, with the same interface as the files on disk (`file_store.py`).
 
-Rules that hold here:
+Invariants:
 
-1. Each part of the tree belongs to a `Space`, which has the right to write and the limit on content.
-   Read-only parts are shared by all processes that see them.
-2. All that a process writes counts as memory of that process: content, and `ENTRY` bytes for each name. A
-   write beyond the limit fails as on a full disk.
-3. Other spaces are mounted: no file is renamed or linked from one space into another. A mounted name can be
-   opened, but is not listed: a program that lists its folders finds its own files.
-4. A file without a name keeps its content as long as the file is open, as in every Unix.
+1. Each part of the tree belongs to a `Space`, which has a write permission and a size limit. Read-only parts
+   are shared between processes.
+2. Everything that a process writes counts as its memory: the content, and `ENTRY_BYTES` per name. A write
+   beyond the limit fails as on a full disk.
+3. Other spaces are mounted, so files cannot be renamed or linked across them. A mount point can be opened but
+   is not listed, so a program that lists its folders finds only its own files.
+4. As on Unix, an unlinked file keeps its content while it is open.
 """
 
 from __future__ import annotations
@@ -30,24 +30,24 @@ if TYPE_CHECKING:
 
 __all__ = ["FileTree", "Saved"]
 
-ENTRY: Final = 512
-"""The bytes of memory that each name counts for, besides the file's content."""
-OPEN_FILES: Final = 1024
-"""The most descriptors that a process can have open in its tree."""
+ENTRY_BYTES: Final = 512
+"""The memory charged for each directory entry, in addition to the file's content."""
+MAX_OPEN_FILES: Final = 1024
+"""The maximum number of descriptors that a process can have open in its tree."""
 MAX_NAME: Final = 255
 MAX_LINKS: Final = 40
-"""The most symbolic links on the way to one file."""
+"""The maximum number of symbolic links followed in one lookup."""
 
 _ROOT: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 _NAMELESS: Final = "tmp/.open-"
-"""The beginning of the paths of saved files that have no name, and are open."""
+"""The path prefix in snapshots for files that are open but unlinked."""
 
 
 class _Open:
-    """An open file or folder, with the folders above it and the rights of its descriptor."""
+    """An open file or folder, with its ancestors and the rights of its descriptor."""
 
     __slots__ = ("above", "node", "reads", "writes")
 
@@ -59,16 +59,16 @@ class _Open:
 
 
 class FileTree:
-    """The file tree of one process.
+    """The in-memory file tree of one process.
 
     Args:
-        space: the space of the top folder.
-        reserve: the function that adds bytes to the process's use of memory, or subtracts them if negative;
-            returns whether there was room.
+        space: The space of the root folder.
+        reserve: Charges bytes to the process's memory, or releases them if negative. Returns False if
+            refused.
 
     Attributes:
-        roots: the descriptors that the process has from the start.
-        places: the path of each root, and whether the process can write there.
+        roots: The preopened descriptors.
+        places: The path of each root, and whether it is writable.
     """
 
     __slots__ = ("_changes", "_inodes", "_next", "_open", "_reserve", "_told", "_top", "places", "roots")
@@ -84,14 +84,14 @@ class FileTree:
         self._top = Node(space, 1, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
         self._open = {_ROOT: _Open(self._top, [])}
 
-    # --- as a whole
+    # --- the whole tree
     def new_folder(self, space: Space) -> Node:
-        """An empty folder in a space, to be mounted."""
+        """Create an empty folder in a space, for mounting."""
         self._inodes += 1
         return Node(space, self._inodes, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
 
     def mount(self, path: str, node: Node) -> None:
-        """Mount a node at a path; missing folders above it are made in the node's space."""
+        """Mount a node at a path, creating missing parent folders in the node's space."""
         *folders, name = posixpath.normpath(f"/{path}").strip("/").split("/")
         above = self._top
         for each in folders:
@@ -108,11 +108,11 @@ class FileTree:
             self.places.append((f"/{path}", True))
 
     def put(self, path: str, content: bytes) -> None:
-        """Write a file that does not count as changed, and missing folders above. Raises `FileError`."""
+        """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
         self._put(path, time.time_ns(), content)
 
     def changed(self) -> dict[str, bytes]:
-        """The files in the top folder's space that were written since `put` or the last call, by path."""
+        """Return the root space's files that were written since `put` or the last call, by path."""
         if not self._changes:
             return {}
         self._changes = 0
@@ -126,7 +126,7 @@ class FileTree:
         return found
 
     def saved(self) -> list[Saved]:
-        """The files, links and folders of writable places, for `restore`; folders before their content."""
+        """Return the files, links and folders of writable spaces for `restore`, parents first."""
         found: list[Saved] = []
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             top = f"{place.strip('/')}/".lstrip("/")
@@ -145,10 +145,10 @@ class FileTree:
         ]
 
     def restore(self, saved: Sequence[Saved]) -> None:
-        """Write the files that `saved` returned; they do not count as changed. Raises `FileError`."""
+        """Recreate the files from `saved`, without marking them as changed. Raises `FileError`."""
         for each in saved:
             self._put(each.path, each.modified, each.content)
-        for each in saved:  # again: each file put into a folder has changed the folder's time
+        for each in saved:  # set the times again: adding files changed those of the folders
             node = self._found(_ROOT, each.path, 0)
             node.inode, node.modified = each.inode, each.modified
             self._inodes = max(self._inodes, each.inode)
@@ -161,7 +161,7 @@ class FileTree:
         return self._found(_ROOT, path, 1).space
 
     def path_of(self, descriptor: int) -> str:
-        """The path of an open file, as `saved` names it; empty for a file that is not of this tree."""
+        """Return an open file's path as `saved` names it, or "" if it is not in this tree."""
         opened = self._open[descriptor]
         names, below = [], opened.node
         for folder in reversed(opened.above):
@@ -195,7 +195,7 @@ class FileTree:
         node.modified = modified
 
     def _walk(self, place: str, folder: Node) -> Iterator[tuple[str, Node]]:
-        """The nodes below a folder that belong to the same space, with their paths."""
+        """Yield the nodes below a folder that are in the same space, with their paths."""
         for name, node in folder.content.items():
             if node.space is folder.space:
                 yield place + name, node
@@ -204,13 +204,13 @@ class FileTree:
 
     # --- space
     def _count(self, space: Space, content: int, entries: int = 0) -> None:
-        """Add bytes of content and a number of names to the use of memory; negative ones free memory.
+        """Charge bytes of content and a number of entries to the process. Negative values release them.
 
         Raises `FileError` if the space or the process's memory is full.
         """
         if content > 0 and space.size is not None and space.used + content > space.size:
             raise FileError(abi.ENOSPC)
-        if not self._reserve(content + entries * ENTRY):
+        if not self._reserve(content + entries * ENTRY_BYTES):
             raise FileError(abi.ENOSPC)
         space.used += content
 
@@ -226,7 +226,7 @@ class FileTree:
         return node
 
     def _remove(self, above: Node, name: str) -> None:
-        """Remove a name; a file without other names is freed once it is closed."""
+        """Unlink a name. A file without other links is freed once it is closed."""
         node = above.content.pop(name)
         node.names -= 1
         self._count(above.space, 0, -1)
@@ -235,7 +235,7 @@ class FileTree:
         self._changes += 1
 
     def _forget(self, node: Node) -> None:
-        """Free the content of a file that has no name and is not open."""
+        """Free the content of a file that is unlinked and not open."""
         if not node.names and not node.users and node.kind == abi.FILETYPE_REGULAR:
             self._count(node.space, -len(node.content))
             node.content = bytearray()
@@ -253,10 +253,10 @@ class FileTree:
 
     # --- names
     def _find(self, at: int, path: str, *, follow: bool) -> tuple[list[Node], str, Node | None]:
-        """The folders above a path, its last name, and the node there; None if there is no such node.
+        """Resolve a path to its ancestors, its last component, and its node, which is None if missing.
 
-        The name is empty for a path that ends in "." or "..", or is empty itself. Raises `FileError` if a
-        folder on the way is missing.
+        The component is empty for a path that is empty or ends in "." or "..". Raises `FileError` if an
+        ancestor is missing.
         """
         if len(path) > MAX_PATH:
             raise FileError(abi.ENAMETOOLONG)
@@ -285,7 +285,7 @@ class FileTree:
                     del above[1:]
                 parts += node.content.split("/")[::-1]
             elif is_last:
-                if parts and node is not None and not node.is_folder:  # a slash behind the name of a file
+                if parts and node is not None and not node.is_folder:  # a trailing slash after a file name
                     raise FileError(abi.ENOTDIR)
                 return above, part, node
             elif node is None:
@@ -296,7 +296,7 @@ class FileTree:
         return above, "", node
 
     def _find_entry(self, at: int, path: str) -> tuple[list[Node], str, Node | None]:
-        """As `_find`, without following a last link: else `rmdir("link/")` would remove the link's target."""
+        """Like `_find`, but never follow a final link, or `rmdir("link/")` would remove its target."""
         return self._find(at, path.rstrip("/"), follow=False)
 
     def _found(self, at: int, path: str, lookup: int) -> Node:
@@ -308,10 +308,10 @@ class FileTree:
     # --- descriptors
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
         """Open a file or folder by its path below an open folder; flags are preview 1's `oflags`."""
-        if len(self._open) > OPEN_FILES:
+        if len(self._open) > MAX_OPEN_FILES:
             raise FileError(abi.EMFILE)
         above, name, node = self._find(directory, path, follow=bool(lookup))
-        if flags & _CREATE and name and path.endswith("/"):  # else "backup/" would become a file
+        if flags & _CREATE and name and path.endswith("/"):  # or "backup/" would become a file
             raise FileError(abi.EISDIR)
         if node is None:
             if not flags & _CREATE:
@@ -353,7 +353,7 @@ class FileTree:
         return self._found(directory, path, lookup).stat()
 
     def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
-        """The metadata of a file, as `stat` or, with a path, `stat_at` returns them."""
+        """Return a file's metadata, like `stat` or, with a path, `stat_at`."""
         return self.stat(descriptor) if path is None else self.stat_at(descriptor, lookup, path)
 
     # --- content
@@ -366,7 +366,7 @@ class FileTree:
         return found.node
 
     def read(self, descriptor: int, length: int, offset: int) -> bytes:
-        """At most `length` bytes from an offset on; empty at the file's end."""
+        """Read at most `length` bytes at an offset. Return b"" at EOF."""
         node = self._file(descriptor)
         length = min(length, TRANSFER)
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
@@ -389,15 +389,15 @@ class FileTree:
         return len(content)
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
-        """Read as `read`, and return the bytes as text."""
+        """Like `read`, but return the bytes encoded as text."""
         return text_of(self.read(descriptor, length, offset))
 
     def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Write as `write`, given the bytes as text."""
+        """Like `write`, for bytes encoded as text."""
         return self.write(descriptor, bytes_of(text), offset)
 
     def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
-        """Write as `write` or `write_text`, at the file's end."""
+        """Like `write` or `write_text`, but at the file's end."""
         return (self.write_text if as_text else self.write)(
             descriptor, content, self._open[descriptor].node.size
         )
@@ -428,7 +428,7 @@ class FileTree:
 
     # --- folders
     def entries(self, descriptor: int, _cookie: int) -> tuple[bytes, bool]:
-        """A folder's entries without mounted ones (`listing.py`), and True: these are all."""
+        """Return a folder's entries without mount points (`listing.py`), and True for "complete"."""
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
@@ -440,7 +440,7 @@ class FileTree:
         return b"".join(out), True
 
     def change(self, name: str, directory: int, path: str) -> None:
-        """Do as `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
+        """Perform `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         above, last, node = self._find_entry(directory, path)
         if name == "path_create_directory":
             if node is not None:
@@ -515,14 +515,14 @@ class FileTree:
         self._add(above[-1], name, abi.FILETYPE_SYMBOLIC_LINK, target)
 
     def _new_name(self, directory: int, path: str) -> tuple[list[Node], str]:
-        """Return the folders above a new link, and its name."""
+        """Return the ancestors and the name of a new link."""
         above, name, node = self._find_entry(directory, path)
         if node is not None or path.endswith("/"):
             raise FileError(abi.ENOENT if node is None else abi.EEXIST)
         return above, name
 
     def release(self) -> None:
-        """Free the files: the process has ended."""
+        """Free the files, because the process has ended."""
         self._open.clear()
         self._top.content = {}
 

@@ -1,12 +1,12 @@
-"""`wasi:filesystem`: the granted directories of a process, and its own files, for a component.
+"""`wasi:filesystem`: a component's granted directories and in-memory files.
 
-Rules that hold here:
+Invariants:
 
-1. A descriptor is a number in one of the process's stores, open as long as the component holds the descriptor
-   or a stream made of it. Granted directories are in one store (`file_store.py`); some programs have a tree
-   of their own in another (`Program.file_tree`, `file_tree.py`).
-2. A file that is missing in a granted directory is looked for at the same path of that tree.
-3. A process without granted directories and without a tree has no descriptors.
+1. A descriptor is a number in one of the process's file stores, and stays open while the component holds it
+   or a stream made from it. Granted directories are in one store (`file_store.py`). Some programs also have
+   an in-memory tree (`Program.file_tree`, `file_tree.py`).
+2. A file that is missing from a granted directory is looked up at the same path in that tree.
+3. A process with neither granted directories nor a tree has no descriptors.
 
 Source: `wasi:filesystem@0.2.9` (github.com/WebAssembly/WASI, `wasip2/filesystem`).
 """
@@ -82,7 +82,7 @@ _ERROR_CODES: Final = (
 """The error codes, in the order of the enum `error-code`."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
 _ITSELF: Final = "./."
-"""The path that opens a file once more, seen from the file itself: `os.dup` of Python programs."""
+"""The special path, relative to an open file, that reopens it. Python's `os.dup` uses it."""
 _NANOSECONDS: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
@@ -107,16 +107,16 @@ class Descriptor:
 
     @property
     def is_root(self) -> bool:
-        """Whether the process had the descriptor from the start, and has not opened it."""
+        """Whether this is a preopened descriptor."""
         return self.number in self.files.roots
 
     def hold(self) -> Descriptor:
-        """Count one more user of the descriptor, such as a stream."""
+        """Add a reference to the descriptor, for example from a stream."""
         self._users += 1
         return self
 
     def drop(self) -> None:
-        """Count one user less, and close the file after the last one."""
+        """Drop a reference, and close the file after the last one."""
         self._users -= 1
         if not self._users:
             self.files.close(self.number)
@@ -136,7 +136,7 @@ class _FileInput:
         return content
 
     def read_text(self, limit: int) -> bytes:
-        """Read as `read`, and return the bytes as text."""
+        """Like `read`, but return the bytes encoded as text."""
         text = self._descriptor.files.read_text(self._descriptor.number, limit, self._offset)
         self._offset += byte_count(text)
         return text
@@ -154,13 +154,13 @@ class _FileOutput:
 
     def __init__(self, descriptor: Descriptor, offset: int | None) -> None:
         self._descriptor = descriptor
-        self._offset = offset  # None: the file's end at each write
+        self._offset = offset  # None means append
 
     def write(self, _waker: Waker, content: bytes) -> int | None:
         return self._written(content, as_text=False)
 
     def write_text(self, text: bytes) -> int:
-        """Write as `write`, given the bytes as text."""
+        """Like `write`, for bytes encoded as text."""
         return self._written(text, as_text=True)
 
     def _written(self, content: bytes, *, as_text: bool) -> int:
@@ -186,7 +186,7 @@ class _FileOutput:
 
 
 class _Entries:
-    """The entries of a directory, read piece by piece."""
+    """The entries of a directory, read in chunks."""
 
     __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_raw")
 
@@ -214,11 +214,13 @@ class _Entries:
         self._descriptor.drop()
 
 
-# --- the functions; each returns a result, with the error code of a failed call of the store ---
-def _behind(attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError) -> Any:
-    """Repeat a call that found no file in a granted directory, at the same path of the process's own tree.
+# --- the functions; each returns a result with the error code of a failed file store call ---
+def _retry_in_tree(
+    attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError
+) -> Any:
+    """Retry a call that found no file in a granted directory, at the same path in the in-memory tree.
 
-    Raises `FileError` if there is no file either, or if the first call has failed for another reason.
+    Raises `FileError` if that has no such file either, or if the first call failed for another reason.
     """
     behind = [getattr(each, "behind", None) or each for each in arguments]
     if error.code != "no-entry" or behind == [*arguments]:
@@ -235,7 +237,7 @@ def _function(
             try:
                 return True, attempt(caller, *arguments)
             except FileError as error:
-                return True, _behind(attempt, caller, arguments, error)
+                return True, _retry_in_tree(attempt, caller, arguments, error)
         except FileError as error:
             return False, error.code
 
@@ -243,7 +245,7 @@ def _function(
 
 
 def _in_words(attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str) -> ComponentFunction:
-    """A host function whose result is encoded as the words that it has in the component's memory."""
+    """Return a host function whose result is encoded as the words of its memory layout."""
     rest = (0,) * (count - 2)
 
     @functools.wraps(attempt)
@@ -252,7 +254,7 @@ def _in_words(attempt: Callable[..., tuple[int, ...]], count: int, *parameters_:
             try:
                 return 0, *attempt(caller, *arguments)
             except FileError as error:
-                return 0, *_behind(attempt, caller, arguments, error)
+                return 0, *_retry_in_tree(attempt, caller, arguments, error)
         except FileError as error:
             return 1, _ERROR_CODES.index(error.code), *rest
 
@@ -307,7 +309,7 @@ def _append_via_stream(_caller: Caller, descriptor: Descriptor) -> OutputStream:
 
 
 def _advise(_caller: Caller, *_arguments: Any) -> None:
-    """Advice may be ignored."""
+    """Ignore the advice, as the specification allows."""
 
 
 def _sync_data(_caller: Caller, descriptor: Descriptor) -> None:
@@ -374,13 +376,13 @@ def _shown(found: Stat) -> tuple[Any, ...]:
 
 
 def identity(found: Stat) -> tuple[int, int]:
-    """The hash of a file's identity: the same under all names of the file, and different for other files."""
+    """Return a hash that identifies a file: equal for all its names, and different for other files."""
     digest = blake3(f"{found.device} {found.number}".encode()).digest(length=16)
     return int.from_bytes(digest[:8], "little"), int.from_bytes(digest[8:], "little")
 
 
 def _stat_in_words(found: Stat) -> tuple[int, ...]:
-    """The words of the record `descriptor-stat`; a 1 before each time says that the option has a value."""
+    """Return the words of a `descriptor-stat` record. The 1 before each time marks the option as present."""
     kind = _TYPE_NUMBERS.get(found.filetype, 0)
     accessed, modified, changed = (
         divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)
@@ -423,7 +425,7 @@ def _change(name: str) -> Callable[..., None]:
 
 
 def _check_same_store(one: Descriptor, other: Descriptor) -> None:
-    """Raise `FileError` for two stores: in either, the other's numbers would mean its own files."""
+    """Raise `FileError` for two different stores, where one's numbers would mean other files."""
     if one.files is not other.files:
         raise FileError(abi.EXDEV)
 
@@ -453,7 +455,7 @@ def _error_code(_caller: Caller, error: OSError) -> str | None:
 
 
 def tree_of(caller: Caller) -> FileTree | None:
-    """The process's own file tree, made at its first look for files; None for most programs."""
+    """Return the process's in-memory tree, creating it on first use. None for most programs."""
     handles = caller.handles
     if handles.tree is None:
         handles.tree = caller.program.file_tree(caller)
@@ -499,7 +501,7 @@ _hash_record = record(lower=u64, upper=u64)
 PREOPENS: Final = {
     "get-directories": ComponentFunction(_directories, list_of(tuple_of(own(DESCRIPTOR), text)))
 }
-_quick: Final = {  # as rewritten components call them (`component/quick_calls.py`)
+_quick: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
     "ww-read": _function(_read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")),
     "ww-write": _function(_write_text, u64, parameters("resource", "text", "u64")),
     "ww-stat": _in_words(_quick_stat, 13),

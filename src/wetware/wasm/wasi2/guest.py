@@ -1,7 +1,7 @@
-"""`ww:guest/host`: the channel of a component to its host (`guest/runner/guest.wit`).
+"""`ww:guest/host`: a component's channel to its host (`guest/runner/guest.wit`).
 
-Bytes travel as text, one character a byte: the engine hands over a string whole, and a list of bytes one
-by one.
+Bytes are passed as text with one character per byte, because the engine copies a string in one piece, but a
+list of bytes item by item.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def _reads(caller: Caller, limit: int) -> str | None:
 
 
 def as_bytes(content: str) -> bytes:
-    """The bytes of a guest's string, one a character. Raises `EndOfProcess` for characters above 255."""
+    """Convert a guest's string to bytes. Raises `EndOfProcess` for characters above 255."""
     try:
         return content.encode("latin-1")
     except UnicodeEncodeError:
@@ -77,7 +77,7 @@ def _ends(caller: Caller) -> None:
 
 
 def ready_of(caller: Caller, interest: int) -> int:
-    """The bits of `interest` that are ready now; the others will wake the fiber."""
+    """Return the bits of `interest` that are ready now. The others will wake the fiber."""
     ready = 0
     for bit, descriptor in ((READABLE, CHANNEL), (STDIN, 0)):
         if interest & bit:
@@ -97,7 +97,7 @@ def ready_of(caller: Caller, interest: int) -> int:
 
 
 def asleep(caller: Caller, timeout: int | None) -> bool:
-    """Whether the fiber has to sleep; if so, it will be woken when the timeout is over."""
+    """Return whether the fiber must sleep. If so, it will be woken when the timeout expires."""
     if timeout == 0:
         return False
     deadlines = caller.waiting_for
@@ -166,7 +166,7 @@ def _inputs(caller: Caller, limit: int) -> Any:
     source = caller.inputs.get(0)
     try:
         content = b"" if source is None else source.read(caller, min(limit, MAX_READ))
-    except OSError:  # a file that cannot be read any more
+    except OSError:  # a file that has become unreadable
         return ""
     return BLOCKED if content is None else content.decode("latin-1")
 
@@ -269,11 +269,11 @@ def _disk_space(caller: Caller, path: str) -> str:
 
 
 def _disown(_caller: Caller) -> None:
-    """Do nothing: an interpreter without this function of its own keeps what it has open."""
+    """Do nothing. Calls get here only if libc's wrapper is not linked, and its handles then stay open."""
 
 
 def _forget_directories(_caller: Caller) -> None:
-    """Do nothing: an interpreter without this function of its own keeps its directories."""
+    """Do nothing. Calls get here only if they were not redirected to libc, which keeps its directories."""
 
 
 HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {

@@ -1,14 +1,14 @@
-"""All interfaces that a component may import, with the host functions of each.
+"""The table of interfaces that a component may import, with their host functions.
 
-Rules that hold here:
+Invariants:
 
-1. Only interfaces in this table are provided. An interface is known by its package and name; of `wasi`
-   interfaces, any version 0.2.x is provided, since these versions are compatible with one another.
-2. A function of a known interface may lack an entry if it needs a resource that no guest can get (as methods
-   of UDP sockets do): calling it ends the process.
-3. Wasmtime provides randomness (`NATIVE`), and writes it into the guest's memory without a detour. All other
-   functions are the host's: wasmtime's functions on files need wasmtime's streams, and a guest that waits for
-   such a stream can be neither ended nor paused.
+1. Only the interfaces in this table are provided, identified by package and name. Any 0.2.x version of a
+   `wasi` interface is accepted, because those versions are compatible.
+2. A function of a known interface may have no entry if it needs a resource that no guest can obtain, such as
+   a UDP socket. Calling it ends the process.
+3. Wasmtime provides randomness (`NATIVE`), and writes it directly into the guest's memory. The host
+   implements everything else: wasmtime's file functions need wasmtime's streams, and a guest that waits on
+   one of those can be neither killed nor paused.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ __all__ = ["INTERFACES", "NATIVE", "RESOURCES", "base_name", "uses_native"]
 _NOTHING: Final[Mapping[str, ComponentFunction | QuickFunction]] = {}
 
 NATIVE: Final[Mapping[str, ComponentFunction | QuickFunction]] = {}
-"""The mark of an interface that wasmtime provides."""
+"""The marker for an interface that wasmtime provides."""
 
 INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | QuickFunction]]] = {
     "wasi:io/poll": io.POLL,
@@ -80,11 +80,11 @@ _VERSIONED: Final = re.compile(r"(wasi:[a-z0-9-]+/[a-z0-9-]+)@0\.2(?:\.[0-9]+)?"
 
 
 def base_name(name: str) -> str:
-    """The table's name for an import or export of a component; the name itself for another version."""
+    """Return the table's key for an import or export. An unsupported version's name is unchanged."""
     match = _VERSIONED.fullmatch(name)
     return match[1] if match else name
 
 
 def uses_native(imports: Iterable[str]) -> bool:
-    """Whether some of these interfaces are `NATIVE`."""
+    """Return whether any of these interfaces is `NATIVE`."""
     return any(INTERFACES.get(base_name(name)) is NATIVE for name in imports)

@@ -1,15 +1,16 @@
 """`wasi:io`: streams, pollables and errors.
 
-Rules that hold here:
+Invariants:
 
-1. A component's stream is one of the host's inputs or outputs (`inputs.py`, `outputs.py`, `channel.py`), or a
-   file that behaves like one: nothing here blocks a thread.
-2. An output stream takes all bytes that it has permitted (`check-write`). Bytes that the output behind it
-   does not take at once wait here, at most `PERMIT`; until they are written, no more bytes are permitted.
-3. A guest waits in `poll`, `block` or a blocking call alone, each of which suspends it.
-4. A guest that is interrupted in `poll` or `block` (`cut` of its `ComponentFunction`) stops waiting: the call
-   reports that the time is over, or that the stream has failed. Otherwise libc, which knows no interrupted
-   calls, would wait again.
+1. A component's stream wraps one of the host's inputs or outputs (`inputs.py`, `outputs.py`, `channel.py`),
+   or a file that behaves like one. Nothing here blocks a thread.
+2. An output stream accepts all the bytes that it has permitted (`check-write`). Up to `WRITE_PERMIT_BYTES`
+   that the underlying output cannot take yet are buffered here, and no more are permitted until they are
+   written.
+3. A guest waits only in `poll`, `block` or a blocking call, each of which suspends it.
+4. A guest that is interrupted in `poll` or `block` (`cut` in its `ComponentFunction`) stops waiting: the call
+   reports a timeout or a failed stream. libc has no notion of interrupted calls, and would otherwise wait
+   again.
 
 Source: `wasi:io@0.2.9` (github.com/WebAssembly/WASI, `wasip2/io`).
 """
@@ -49,14 +50,14 @@ if TYPE_CHECKING:
 __all__ = ["ERRORS", "POLL", "STREAMS", "Deadline", "InputStream", "OutputStream", "Pollable", "trap"]
 
 MAX_READ: Final = 256 * 1024
-"""The most bytes that one read returns; the guest reads again for the rest."""
-PERMIT: Final = 64 * 1024
-"""The most bytes that an output stream permits to be written at once."""
+"""The maximum number of bytes per read. The guest reads again for the rest."""
+WRITE_PERMIT_BYTES: Final = 64 * 1024
+"""The maximum number of bytes that an output stream permits at once."""
 MAX_POLLED: Final = 1024
 
 
 def trap(problem: str) -> EndOfProcess:
-    """The end of a process that has broken an interface's rule."""
+    """Return the exception that ends a process for violating an interface's contract."""
     return EndOfProcess(Trapped(problem))
 
 
@@ -65,11 +66,11 @@ class Pollable(Protocol):
     """An event that a guest can wait for."""
 
     def ready(self, caller: Caller) -> bool:
-        """Whether the event has come; if not, the fiber will be woken when it may have."""
+        """Return whether the event has occurred. If not, the fiber will be woken when it may have."""
 
 
 class Deadline:
-    """A moment of the monotonic clock; `at` in nanoseconds of `time.monotonic_ns`."""
+    """A pollable for a point in time. `at` is a `time.monotonic_ns` value."""
 
     __slots__ = ("at",)
 
@@ -185,16 +186,16 @@ class InputStream:
         self._failed = False
 
     def drop(self) -> None:
-        """Close the source if the stream owns it: the guest has dropped the stream."""
+        """Handle the guest dropping the stream: close the source if the stream owns it."""
         if self._owned and self._source is not None:
             self._source.close()
 
     def cut_off(self) -> None:
-        """End the stream of a socket whose reader was interrupted while it waited; stdin stays open."""
+        """End a socket's stream whose reader was interrupted while waiting. stdin stays open."""
         self._failed = self._failed or self._owned
 
     def read(self, caller: Caller, limit: int) -> bytes | None:
-        """At most `limit` bytes; empty at the end; None for none yet, and the fiber will be woken."""
+        """Read at most `limit` bytes. Return b"" at EOF, or None if the fiber must wait."""
         if self._source is None or self._failed:
             return b""
         try:
@@ -204,9 +205,9 @@ class InputStream:
             raise
 
     def read_text(self, limit: int) -> bytes | None:
-        """Read as `read`, and return the bytes as text; None if the source cannot do that.
+        """Like `read`, but return the bytes encoded as text, or None if the source does not support that.
 
-        Such a source has a method of this name, and never has to be waited for. Raises OSError.
+        A source that does has a method of this name, and never blocks. Raises `OSError`.
         """
         read: Callable[[int], bytes] | None = getattr(self._source, "read_text", None)
         if self._failed or read is None:
@@ -238,30 +239,30 @@ class OutputStream:
         self._pending = b""
 
     def drop(self) -> None:
-        """Close the output if the stream owns it: the guest has dropped the stream."""
+        """Handle the guest dropping the stream: close the output if the stream owns it."""
         if self._owned and self._output is not None:
             self._output.close()
 
     def cut_off(self) -> None:
-        """End the stream of a socket whose writer was interrupted while it waited; stdout stays open."""
+        """End a socket's stream whose writer was interrupted while waiting. stdout stays open."""
         self._failed = self._failed or self._owned
 
     def add(self, caller: Caller, content: bytes) -> None:
-        """Take all of the content. Raises OSError, and `EndOfProcess` for more bytes than are permitted."""
-        if len(self._pending) + len(content) > PERMIT:
+        """Accept all of `content`. Raises `OSError`, or `EndOfProcess` if it exceeds the permit."""
+        if len(self._pending) + len(content) > WRITE_PERMIT_BYTES:
             raise trap("a write of more than was permitted")
         self._pending = self._pending + content if self._pending else content
         self.flush(caller)
 
     def add_text(self, text: bytes) -> bool:
-        """Write bytes that came as text, if the output takes text; returns whether the bytes were taken.
+        """Write bytes encoded as text if the output supports that. Return True if they were written.
 
-        Such an output has a method `write_text`, and never has to be waited for. Raises OSError.
+        An output that does has a `write_text` method, and never blocks. Raises `OSError`.
         """
         write: Callable[[bytes], int] | None = getattr(self._output, "write_text", None)
         if self._pending or self._failed or write is None:
             return False
-        if byte_count(text) > PERMIT:
+        if byte_count(text) > WRITE_PERMIT_BYTES:
             raise trap("a write of more than was permitted")
         try:
             taken = write(text)
@@ -273,7 +274,7 @@ class OutputStream:
         return True
 
     def flush(self, caller: Caller) -> bool:
-        """Write the waiting bytes; returns whether none is left, else the fiber is woken. Raises OSError."""
+        """Write the buffered bytes. Return False if some remain and the fiber must wait. Raises `OSError`."""
         if self._output is None or self._failed:
             self._pending = b""
             raise BrokenPipeError(errno.EPIPE, "closed")
@@ -293,11 +294,11 @@ class OutputStream:
         return True
 
     def permitted(self, caller: Caller) -> int:
-        """The number of bytes that may be written now; if 0, the fiber will be woken. Raises OSError."""
+        """Return how many bytes may be written now. If 0, the fiber will be woken. Raises `OSError`."""
         if not self.flush(caller) or self._output is None:
             return 0
         try:
-            return PERMIT if self._output.writable(caller) else 0
+            return WRITE_PERMIT_BYTES if self._output.writable(caller) else 0
         except OSError:
             self._failed = True
             raise
@@ -380,7 +381,7 @@ def _write_text_and_flush(caller: Caller, stream: OutputStream, text: bytes) -> 
 
 
 def _write_zeroes(caller: Caller, stream: OutputStream, length: int) -> Any:
-    if length > PERMIT:
+    if length > WRITE_PERMIT_BYTES:
         raise trap("a write of more than was permitted")
     return _write(caller, stream, bytes(length))
 

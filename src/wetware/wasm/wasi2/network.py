@@ -12,31 +12,34 @@ __all__ = ["Connecting", "Network"]
 
 
 class Connecting(Protocol):
-    """An attempt to connect, under way or finished.
+    """A connection attempt, pending or finished.
 
     Attributes:
-        channel: the stream, once the connection is made.
-        problem: the reason for a failure, as `wasi:sockets` calls it; empty while there is none.
+        channel: The stream, once connected.
+        problem: The `wasi:sockets` error code of a failure; otherwise empty.
     """
 
     channel: Channel | None
     problem: str
 
     def ready(self, waker: Waker) -> bool:
-        """Whether the channel or the problem is known; if not, the process will be woken."""
+        """Return whether the attempt has finished. If not, the process will be woken."""
 
     def close(self) -> None:
-        """End the connection: the process has closed its socket, or has ended. Called from any thread."""
+        """Close the connection, because the process has closed its socket or ended. Thread-safe."""
 
 
 class Network(Protocol):
-    """The network that a process's sockets reach; its methods are called from any thread."""
+    """The network that a process's sockets reach. Its methods may be called from any thread."""
 
     def lookup(self, name: str) -> list[str]:
-        """The addresses under which `connect` reaches a name; none for an invalid name, or for too many."""
+        """Return the addresses for `connect` to reach a name; none for an invalid name, or too many names."""
 
     def connect(self, address: str, port: int) -> Connecting:
         """Connect to an address, which may be one that `lookup` has given."""
 
     def stirred(self, waker: Waker) -> bool:
-        """Whether any socket has news since the last call; if not, the process will be woken."""
+        """Return whether any socket has had activity since the last call.
+
+        If not, the process will be woken.
+        """

@@ -1,16 +1,15 @@
-"""The metadata of files below a granted directory, asked of the kernel itself.
+"""A fast path for `stat` in granted directories, which queries the kernel directly.
 
-The engine has each call of its file functions made by another thread, which takes ten times as long as
-`stat`. What keeps a path inside its directory is the kernel's own rule for that, `RESOLVE_BENEATH` of Linux,
-which is the first thing that the engine tries, too.
+The engine runs each file operation on another thread, which takes ten times as long as `stat` itself. Here,
+Linux's `RESOLVE_BENEATH` confines a path to its directory, which is also the engine's first choice.
 
-Rules that hold here:
+Invariants:
 
-1. Only files that are found are answered here. All other paths, and errors, are left to the engine
+1. Only successful lookups are answered here. Other paths and all errors are left to the engine
    (`file_store.py`).
-2. A file has the number that the engine gives it: a hash of its device and inode. Whether that is so is
-   checked before the first answer (`FileStore`).
-3. The directories are opened when something is asked for the first time.
+2. A file's number is the one that the engine would give it, a hash of its device and inode. `FileStore`
+   verifies that before using the first result.
+3. The directories are opened on first use.
 """
 
 from __future__ import annotations
@@ -79,14 +78,12 @@ class QuickStat:
             self.close()
 
     def find(self, directory: int, path: str, *, follow: bool) -> tuple[Any, ...] | None:
-        """The metadata of a file, in the order of the engine's own record.
-
-        None where the engine has to be asked.
+        """Return a file's metadata in the engine's field order, or None if the engine must be asked.
 
         Args:
-            directory: the index of the granted directory.
-            path: the file's path below the directory.
-            follow: whether a symbolic link at the path's end stands for its target.
+            directory: The index of the granted directory.
+            path: The file's path below the directory.
+            follow: Whether to follow a symbolic link at the end of the path.
         """
         if self._directories:
             self._open()
@@ -117,7 +114,7 @@ class QuickStat:
             os.close(opened)
 
     def close(self) -> None:
-        """Close the directories: the process has ended."""
+        """Close the directories, because the process has ended."""
         descriptors, self._descriptors = self._descriptors, []
         for descriptor in descriptors:
             os.close(descriptor)
@@ -125,7 +122,7 @@ class QuickStat:
 
 @lru_cache(maxsize=4096)
 def file_number(device: int, inode: int) -> int:
-    """The engine's number for a file: SipHash-1-3 over device and inode, without a key."""
+    """Return the engine's number for a file: unkeyed SipHash-1-3 over its device and inode."""
     v0, v1, v2, v3 = 0x736F6D6570736575, 0x646F72616E646F6D, 0x6C7967656E657261, 0x7465646279746573
     for word in (device & _MASK, inode & _MASK, 16 << 56, None, None, None):
         if word is not None:
@@ -142,6 +139,6 @@ def file_number(device: int, inode: int) -> int:
         v2 = (v2 << 32 | v2 >> 32) & _MASK
         if word is not None:
             v0 ^= word
-        if word == 16 << 56:  # the last word; the rounds without a word follow
+        if word == 16 << 56:  # the last word; the finalization rounds follow
             v2 ^= 0xFF
     return v0 ^ v1 ^ v2 ^ v3

@@ -1,6 +1,6 @@
-"""`ww:guest/host.serve`: the stream of requests of a Python program that serves.
+"""`ww:guest/host.serve`: the request stream of a Python web application.
 
-The stream is separate from the channel, so that such a program has its session, too.
+It is separate from the channel, so that the application can also use its capabilities.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ __all__ = ["SERVE"]
 
 READABLE: Final = 32
 WRITABLE: Final = 64
-MOST: Final = 1 << 20
-"""The most bytes that one call writes."""
+MAX_WRITE_BYTES: Final = 1 << 20
+"""The maximum number of bytes that one call writes."""
 
 
 def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(REQUESTS)
-        if len(content) > MOST or not isinstance(output, Writer):
+        if len(content) > MAX_WRITE_BYTES or not isinstance(output, Writer):
             raise trap("this process was not asked to serve, or writes too much at once")
         try:
             if output.write_over(caller, as_bytes(content)) is None:

@@ -20,7 +20,7 @@ __all__ = [
 ]
 
 NEVER: Final = 0
-"""The type of resources that a component can name, but never get."""
+"""The type of resources that a component can import, but never obtain."""
 POLLABLE: Final = 1
 ERROR: Final = 2
 INPUT_STREAM: Final = 3

@@ -1,12 +1,12 @@
-"""`wasi:sockets`: TCP connections of a process to which its host gives a network.
+"""`wasi:sockets`: outgoing TCP connections for a process that has been granted a network.
 
-Rules that hold here:
+Invariants:
 
-1. Without a network, all functions that would open a socket refuse, so the others are never called.
-2. A network is the host's object (`Network`), which resolves names and connects; this module does neither.
+1. Without a network, every function that would create a socket fails, so the others are unreachable.
+2. The host's `Network` object resolves names and connects; this module does neither.
 3. A process can only open TCP connections: it can neither listen nor send datagrams.
-4. A socket has one state, and each function answers as the specification says for that state
-   (`test_sockets.py`). The local address is only noted: no port of this machine is taken.
+4. Each function behaves as the specification requires for the socket's state. The local address is only
+   recorded: no port of the host is bound.
 
 Source: `wasi:sockets@0.2.9` (github.com/WebAssembly/WASI, `wasip2/sockets`).
 """
@@ -98,14 +98,14 @@ class _Socket:
     def bind(self, address: Any) -> None:
         """Set the local address; port 0 stands for a random one."""
         family, (port, *rest) = address
-        self.local = family, (port or random.randrange(*EPHEMERAL), *rest)  # noqa: S311 - a port is no secret
+        self.local = family, (port or random.randrange(*EPHEMERAL), *rest)  # noqa: S311 - a port is not secret
 
     def ready(self, waker: Waker) -> bool:
-        """Whether `finish-connect` has an answer, or no connection was begun."""
+        """Return whether `finish-connect` has a result, or no connection was started."""
         return self.connecting is None or self.connecting.ready(waker)
 
     def cut_off(self) -> None:
-        """Give up the connection attempt: the process was interrupted while it waited."""
+        """Abandon the connection attempt, because the process was interrupted while waiting."""
         self.given_up = True
 
     def drop(self) -> None:
@@ -114,7 +114,7 @@ class _Socket:
 
 
 class _Output:
-    """The output of a socket: it takes all permitted bytes at once, so that closing it loses none."""
+    """A socket's output. It accepts all permitted bytes at once, so that closing it loses none."""
 
     filetype = 0
     __slots__ = ("_channel",)
@@ -129,7 +129,7 @@ class _Output:
         return self._channel.writer.writable(waker)
 
     def suspend(self) -> None:
-        """Do nothing: all bytes are with the channel already."""
+        """Do nothing: all bytes are already in the channel."""
 
     def close(self) -> None:
         self._channel.writer.close()
@@ -148,7 +148,7 @@ def _resolve(caller: Caller, _network: Any, name: str) -> Any:
 
 
 class _Addresses:
-    """The addresses of a name, one after the other."""
+    """An iterator over the addresses of a name."""
 
     __slots__ = ("_left",)
 
@@ -180,7 +180,7 @@ def _ip_and_port(address: Any) -> tuple[IPv4Address | IPv6Address, int]:
 
 
 def _is_one_hosts(address: IPv4Address | IPv6Address) -> bool:
-    """Whether an address can be that of one host, and is no IPv4 address in the form of IPv6."""
+    """Return whether an address is a unicast address, and not an IPv4-mapped IPv6 address."""
     is_ipv4 = isinstance(address, IPv4Address)
     return not address.is_multicast and (
         address != _BROADCAST if is_ipv4 else address.ipv4_mapped is None  # type: ignore[union-attr]  # IPv6
@@ -305,7 +305,7 @@ def _next_address(_caller: Caller, addresses: _Addresses) -> Any:
 
 
 def _noted(_caller: Caller, _socket: _Socket, value: int) -> Any:
-    """Accept an option without effect, as the host has the connection; 0 is invalid for all of these."""
+    """Accept and ignore an option, because the host owns the connection. 0 is invalid for all of these."""
     return (True, None) if value else (False, "invalid-argument")
 
 
