@@ -17,11 +17,11 @@ from channel_host import until
 from wetware import Dir, Limits, NotRunnableError
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, Killed, Limit
+from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
 from wetware.wasm.python.bundle import BundleError, bundle, unbundle
 from wetware.wasm.python.guest_pip import ENVIRONMENT
-from wetware.wasm.python.program import CHANGED
 
 try:
     metadata.version("componentize-py")
@@ -612,12 +612,12 @@ async def test_shared_interpreter_image_is_not_charged_per_process(node, tmp_pat
     processes = [await node.spawn(program, stdout="capture") for _ in range(20)]
     for process in processes:
         assert await process.stdout.read(3) == b"up\n"
-    assert 20 * CHANGED <= count.committed < 25 * CHANGED
+    assert 20 * ESTIMATED_DIRTY_BYTES <= count.committed < 25 * ESTIMATED_DIRTY_BYTES
     before = resident_bytes()
     more = [await node.spawn(program, stdout="capture") for _ in range(20)]
     for process in more:
         assert await process.stdout.read(3) == b"up\n"
-    assert resident_bytes() - before < 25 * CHANGED
+    assert resident_bytes() - before < 25 * ESTIMATED_DIRTY_BYTES
     for process in [*processes, *more]:
         process.kill()
         await process.monitor()
