@@ -185,10 +185,10 @@ def test_invalid_key_file_is_rejected(tmp_path):
     with pytest.raises(LocalError, match="cannot read"):
         load_key(directory / "none.pem")
     os.mkfifo(directory / "fifo", 0o600)
-    with pytest.raises(LocalError, match="no file"):
+    with pytest.raises(LocalError, match="not a regular file"):
         load_key(directory / "fifo")
     (directory / "file").write_bytes(b"")
-    with pytest.raises(LocalError, match=r"cannot make|no directory"):
+    with pytest.raises(LocalError, match=r"cannot make|not a directory"):
         private_directory(directory / "file")
 
 

@@ -1,4 +1,4 @@
-"""A number of uses that was granted, counted for all who hold the grant."""
+"""A granted number of uses, shared by all holders of the grant."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ __all__ = ["Allowance"]
 
 
 class Allowance:
-    """The uses that are left of a grant.
+    """The remaining uses of a grant.
 
     Args:
-        most: the most uses of all kinds together, or of each kind that the mapping names; None for no limit.
-        what: what is used, in the plural, for messages.
+        most: the maximum total number of uses, or a maximum for each kind. None for no limit.
+        what: a plural noun for the uses, for messages.
 
     Raises:
-        LocalError: a number of uses is no whole number of 0 or more.
+        LocalError: a maximum is not an integer of 0 or more.
     """
 
     __slots__ = ("_left", "_most", "_what")
@@ -37,11 +37,11 @@ class Allowance:
         self._what = what
 
     def names(self, *kinds: str) -> bool:
-        """Whether one of these kinds has a count of its own."""
+        """Return whether any of these kinds has its own limit."""
         return any(kind in self._left for kind in kinds)
 
     def take(self, *kinds: str) -> None:
-        """Count one use, which may be of several kinds. Raises `LimitError` where none is left."""
+        """Count one use, which may be of several kinds. Raises `LimitError` if none is left."""
         names: list[str | None] = [kind for kind in kinds if kind in self._left]
         for name in names or (names := [None]):
             if self._left.get(name) == 0:

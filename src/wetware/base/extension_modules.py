@@ -1,4 +1,4 @@
-"""Whether this installation has compiled modules, which run as Python otherwise (`compiled_modules.py`)."""
+"""Detects whether this installation has compiled modules (`compiled_modules.py`) or runs them as Python."""
 
 from __future__ import annotations
 
@@ -9,6 +9,6 @@ __all__ = ["is_compiled"]
 
 
 def is_compiled() -> bool:
-    """Whether this installation has the compiled modules; loads none of them."""
+    """Return whether this installation has the compiled modules, without loading them."""
     package = Path(__file__).parent.parent
     return any((package / f"_compiled__mypyc{suffix}").exists() for suffix in EXTENSION_SUFFIXES)

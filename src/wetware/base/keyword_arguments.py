@@ -11,7 +11,7 @@ __all__ = ["check_names"]
 
 
 def check_names(given: Mapping[str, object], declared: type, function: str = "spawn") -> None:
-    """Raise `TypeError`, as Python does, for an argument that the declaration does not have."""
+    """Raise `TypeError`, as Python does, for an argument that is not declared."""
     if unknown := given.keys() - declared.__annotations__.keys():
         raise TypeError(
             f"{function}() got an unexpected keyword argument {min(unknown)!r}; it takes "

@@ -24,15 +24,15 @@ __all__ = ["TurnCallbacks"]
 
 
 class TurnCallbacks:
-    """The callbacks of one loop, for code that prolongs its turns.
+    """The callbacks of one loop, for code that extends its turns.
 
     Args:
         loop: the loop.
         failure: the message for the loop's exception handler when a callback fails.
 
     Attributes:
-        pending: the callbacks in their order.
-        ready: the callbacks that the loop runs in its next turn; None if the loop does not show them.
+        pending: the callbacks, in order.
+        ready: the callbacks that the loop runs in its next turn. None if the loop does not expose them.
     """
 
     __slots__ = ("_failure", "_loop", "pending", "ready")
@@ -44,30 +44,30 @@ class TurnCallbacks:
         self.ready: deque[Any] | None = getattr(loop, "_ready", None)
 
     def others(self, besides: object = None) -> int:
-        """The number of callbacks that the loop has ready, as far as it shows them, without `besides`."""
+        """Return the number of the loop's ready callbacks other than `besides`, or 0 if they are hidden."""
         ready = self.ready
         if not ready:
             return 0
         try:
             return len(ready) - (besides in ready)
-        except RuntimeError:  # another thread has added something meanwhile
+        except RuntimeError:  # another thread added a callback during the search
             return len(ready)
 
     def call(self, what: Callable[[], object]) -> None:
         """Run a callback as the loop would (rule 3)."""
         try:
             what()
-        except Exception as error:  # noqa: BLE001 - whoever made it did not expect it; the loop's handler tells
+        except Exception as error:  # noqa: BLE001 - reported to the loop's exception handler
             self._loop.call_exception_handler({"message": self._failure, "exception": error})
 
     def run_ready(self) -> None:
-        """Run the first callback that the loop has ready (rule 4); there must be one that the loop shows."""
+        """Run the loop's first ready callback (rule 4). `ready` must not be empty."""
         assert self.ready is not None
         handle = self.ready.popleft()
         if not handle.cancelled():
-            handle._run()  # noqa: SLF001 - as the loop does; it tells the loop what fails
+            handle._run()  # noqa: SLF001 - as the loop does; it reports errors to the loop
 
     def hand_back(self) -> None:
-        """Let the loop run the pending callbacks, after those that are ready there."""
+        """Schedule the pending callbacks on the loop, after its ready ones."""
         while self.pending:
             self._loop.call_soon(self.pending.popleft())

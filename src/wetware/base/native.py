@@ -1,11 +1,11 @@
-"""Marks for the classes of modules that are compiled (`compiled_modules.py`); without effect as Python.
+"""Class decorators for compiled modules (`compiled_modules.py`). They have no effect in plain Python.
 
-- `allow_interpreted_subclasses=True`: users and modules that are not compiled may derive from the class.
-- `serializable=True`: it can be copied and pickled, as every class that Python runs. One with an `__init__`
-  needs the mark above, too: without that, mypyc does not call it.
-- `native_class=False`: an ordinary class, whose methods alone are compiled. For frozen dataclasses.
+- `allow_interpreted_subclasses=True`: users and uncompiled modules may subclass the class.
+- `serializable=True`: instances can be copied and pickled, like those of a Python class. A class with an
+  `__init__` also needs the option above, or mypyc does not call `__init__`.
+- `native_class=False`: an ordinary class of which only the methods are compiled. For frozen dataclasses.
 
-A native class takes weak references if it declares an attribute `_weakrefs`.
+A native class supports weak references if it declares an attribute `_weakrefs`.
 """
 
 from __future__ import annotations
@@ -19,5 +19,5 @@ if TYPE_CHECKING:
 else:
 
     def mypyc_attr(**_marks: bool) -> object:
-        """As that of `mypy_extensions`, which the compiler reads and never calls."""
+        """Stand in for `mypy_extensions.mypyc_attr`, which the compiler reads but never calls."""
         return lambda kind: kind

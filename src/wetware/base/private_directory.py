@@ -1,16 +1,16 @@
-"""Directories that nobody but this user can put anything into, and a secret kept in one.
+"""Directories that only the current user can write to, and a secret stored in one.
 
-What lies in such a directory is run as native code, or is a key: whoever could write there could run anything
-as this user, or be him.
+These directories contain keys and native code that is executed. Anyone with write access could run arbitrary
+code as this user, or impersonate the user.
 
-Rules that hold here:
+Invariants:
 
-1. The directory is ours and only we may write in it; every directory above it belongs to us or to the
-   system, and cannot be written by everyone (but for the sticky kind, as /tmp is). One that holds keys can be
-   read by us alone. Otherwise it is refused, with the command that mends it: a check that mends in silence
-   would trust what was put there before.
-2. What is made here has mode 0700 from the beginning, whatever the umask is.
-3. Where the platform has no owners (Windows), the platform's own defaults have to do.
+1. The directory belongs to the user, and only the user can write to it. Every parent belongs to the user or
+   the system, and is not world-writable unless it is sticky, like /tmp. A directory with keys is readable
+   only by the user. Otherwise it is rejected, and the error gives the command that fixes it. Fixing it
+   silently would trust files that someone else may already have put there.
+2. New directories have mode 0700 from the start, regardless of the umask.
+3. On platforms without owners (Windows), the platform's defaults apply.
 4. `WW_PRIVATE_VOLUME` names a directory that no other user can reach, such as a pod's volume. Modes in it
    are not checked, because the kubelet sets them (`fsGroup`). Owners are, and so is everything outside it.
 """
@@ -48,23 +48,23 @@ _ALL_USERS = 4_294_967_295
 
 
 class UnsafeDirectoryError(LocalError):
-    """Somebody else could write in the directory, or it cannot be used at all."""
+    """Another user could write to the directory, or it is unusable."""
 
 
 def xdg_directory(environment: Mapping[str, str], variable: str) -> Path | None:
-    """The directory that a variable of the XDG Base Directory Specification names.
+    """Return the directory in a variable of the XDG Base Directory Specification.
 
-    A relative path is no value of these variables, and ignored, as the specification demands.
+    A relative path is ignored, as the specification requires.
     """
     named = Path(environment.get(variable, ""))
     return named if named.is_absolute() else None
 
 
 def cache_root() -> Path:
-    """Where caches of this user belong: `$WW_CACHE`, or `wetware` in `$XDG_CACHE_HOME` or in `~/.cache`.
+    """Return the user's cache directory: `$WW_CACHE`, or `wetware` in `$XDG_CACHE_HOME` or `~/.cache`.
 
     Raises:
-        UnsafeDirectoryError: this user has no home directory, as in some containers.
+        UnsafeDirectoryError: the user has no home directory, as in some containers.
     """
     try:
         if chosen := os.environ.get("WW_CACHE"):
@@ -75,15 +75,15 @@ def cache_root() -> Path:
 
 
 def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool = True) -> Path:
-    """Make the directory where it is missing, check it, and return its real path.
+    """Create the directory if it is missing, check it, and return its real path.
 
     Args:
         path: the directory.
-        variable: what names another one: the message says it.
-        readable: whether others may read what is in it; no, where it holds keys.
+        variable: the setting that selects another directory, for error messages.
+        readable: whether other users may read the directory. Use False if it contains keys.
 
     Raises:
-        UnsafeDirectoryError: somebody else could write there, or it is no directory, or it cannot be made.
+        UnsafeDirectoryError: another user could write to it, it is not a directory, or it cannot be created.
     """
     other = f"name another directory in {variable}"
     try:
@@ -122,27 +122,27 @@ def in_private_volume(path: Path) -> bool:
 
 
 def _make(path: Path) -> bool:
-    """Make a directory, and those above it, for this user alone; whether it was missing."""
+    """Create a private directory and its parents. Return whether it was missing."""
     try:
         path.mkdir(mode=0o700)
     except FileNotFoundError:
-        if path.parent.exists():  # as in /proc, where nothing can be made
+        if path.parent.exists():  # as in /proc, where nothing can be created
             raise
         _make(path.parent)
         return _make(path)
     except OSError:
-        if path.is_dir():  # a file system that is read-only says so before it says that it is there
+        if path.is_dir():  # a read-only file system reports EROFS rather than EEXIST
             return False
         if path.exists():
-            raise OSError(errno.ENOTDIR, "it is no directory") from None
+            raise OSError(errno.ENOTDIR, "it is not a directory") from None
         raise
     with contextlib.suppress(OSError):
-        path.chmod(0o700)  # the umask may have taken our own rights away
+        path.chmod(0o700)  # the umask may have removed the owner's permissions
     return True
 
 
 def _problem(path: Path, *, own: bool, readable: bool) -> str:
-    """The fault of a directory, with the command that mends it; nothing where it can be trusted."""
+    """Describe why a directory is unsafe and how to fix it. Return an empty string if it is safe."""
     found = path.lstat()
     me = getattr(os, "geteuid", None)
     if me is None:
@@ -163,10 +163,9 @@ def _problem(path: Path, *, own: bool, readable: bool) -> str:
 
 @cache
 def _system() -> frozenset[int]:
-    """The users to whom the directories of the system belong.
+    """Return the uids that may own system directories.
 
-    In a container of a user who is not root, that is who is nobody there: the container knows no other name
-    for the root outside.
+    In a rootless container these include the overflow uid ("nobody"), because the host's root is not mapped.
     """
     try:
         known = [line.split() for line in Path("/proc/self/uid_map").read_text(encoding="ascii").splitlines()]
@@ -178,12 +177,12 @@ def _system() -> frozenset[int]:
 
 
 def secret_path(directory: Path) -> Path:
-    """The file of this directory's secret."""
+    """Return the path of this directory's secret."""
     return directory / "secret"
 
 
 def secret_in(directory: Path) -> bytes:
-    """The 32 secret bytes of this directory, made at the first call; several processes agree on them."""
+    """Return the directory's 32-byte secret, creating it on first use. All processes get the same one."""
     path = secret_path(directory)
     for _ in range(3):
         try:
@@ -212,12 +211,12 @@ def _make_secret(path: Path, *, replace: bool) -> None:
 
 
 def overlap(one: Path, other: Path) -> bool:
-    """Whether one of two paths is the other or leads into it: who reaches the one reaches of the other."""
+    """Return whether two paths are the same, or one is inside the other."""
     return same_or_inside(one, other) or same_or_inside(other, one)
 
 
 def same_or_inside(path: Path, directory: Path) -> bool:
-    """Whether the path is the directory or leads into it, also by a symbolic link or a bind mount."""
+    """Return whether the path is or is inside the directory, even through a symlink or bind mount."""
     real, target = Path(os.path.realpath(path)), Path(os.path.realpath(directory))
     if real == target or target in real.parents:
         return True

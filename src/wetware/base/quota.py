@@ -1,7 +1,4 @@
-"""Quotas.
-
-The most of each kind of thing that an account may hold in a service, and that all may hold together.
-"""
+"""Quotas: limits on each kind of resource in a service, for each account and for all accounts together."""
 
 from __future__ import annotations
 
@@ -17,7 +14,7 @@ __all__ = ["AccountQuotas", "Quota"]
 K = TypeVar("K")
 
 MAX_ACCOUNTS: Final = 1024
-"""Accounts that are counted one by one; the usage of all together is bounded in any case."""
+"""The number of tracked accounts at which idle ones are dropped. The total usage is always bounded."""
 
 
 class Quota:
@@ -36,17 +33,17 @@ class Quota:
         self.used = dict.fromkeys(limits, 0)
 
     def fits(self, kind: str, amount: int = 1) -> bool:
-        """Whether the usage may grow by `amount`."""
+        """Return whether the usage may grow by `amount`."""
         within = self._within
         return self.used[kind] + amount <= self._limits[kind] and (
             within is None or within.fits(kind, amount)
         )
 
     def take(self, kind: str, amount: int = 1) -> None:
-        """Raise the usage by `amount`.
+        """Increase the usage by `amount`.
 
         Raises:
-            LimitError: the limit would be passed; the usage is unchanged.
+            LimitError: the limit would be exceeded. The usage is unchanged.
         """
         if self.used[kind] + amount > self._limits[kind]:
             whose = "" if self._within is None else " per account"
@@ -85,7 +82,7 @@ class AccountQuotas(Generic[K]):
         self.accounts: dict[K, Quota] = {}
 
     def of(self, account: K) -> Quota:
-        """The quota of an account, the same for all of its logins."""
+        """Return the quota of an account, which all of its logins share."""
         quota = self.accounts.get(account)
         if quota is None:
             idle = [name for name, known in self.accounts.items() if not any(known.used.values())]

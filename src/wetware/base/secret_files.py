@@ -1,6 +1,6 @@
-"""Files that hold a secret: written whole or not at all, for their owner's eyes alone.
+"""Files that contain a secret: written atomically, and readable only by their owner.
 
-`cluster/keys/key_file.py` says what that means for a node's key, and names the tests.
+`cluster/keys/key_file.py` describes what that means for a node's key, and lists the tests.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def read_beginning(path: Path, most: int, *, called: str = "") -> bytes:
     """Read up to `most` bytes of a file that only its owner may read.
 
     Raises:
-        LocalError: it cannot be read (its name is `called` then), or is open to others.
+        LocalError: it cannot be read (the message then names it `called`), or others can access it.
     """
     try:
         with os.fdopen(os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK), "rb") as file:
@@ -42,7 +42,7 @@ def read_private(path: Path, largest: int = 65_536) -> bytes:
     """Read a file that only its owner may read.
 
     Raises:
-        LocalError: it cannot be read, is open to others, or is too large.
+        LocalError: it cannot be read, others can access it, or it is too large.
     """
     content = read_beginning(path, largest + 1)
     if len(content) > largest:
@@ -51,7 +51,7 @@ def read_private(path: Path, largest: int = 65_536) -> bytes:
 
 
 def write_private(path: Path, content: bytes, *, replace: bool, called: str = "") -> bool:
-    """Write a file of mode 0600 as a whole; whether it was written: not where one is there already.
+    """Atomically write a file with mode 0600. Return False if it exists and `replace` is false.
 
     Raises:
         LocalError: it cannot be written.
@@ -63,7 +63,7 @@ def write_private(path: Path, content: bytes, *, replace: bool, called: str = ""
         try:
             with os.fdopen(descriptor, "wb") as file:
                 with contextlib.suppress(OSError, AttributeError):
-                    os.fchmod(descriptor, 0o600)  # the umask may have taken our own rights away
+                    os.fchmod(descriptor, 0o600)  # the umask may have removed the owner's permissions
                 file.write(content)
                 file.flush()
                 os.fsync(descriptor)
@@ -78,9 +78,9 @@ def write_private(path: Path, content: bytes, *, replace: bool, called: str = ""
 
 
 def _place(draft: Path, path: Path) -> bool:
-    """Give a file its name unless another has it; whether it got it."""
+    """Give a draft its final name unless that name exists. Return whether it did."""
     try:
-        # a link, unlike a rename, never replaces what appeared meanwhile
+        # Unlike a rename, a link never replaces a file that another process created in the meantime.
         os.link(draft, path)
     except FileExistsError:
         return False
@@ -93,7 +93,7 @@ def _place(draft: Path, path: Path) -> bool:
 
 
 def load_or_create_secret(path: Path) -> bytes:
-    """32 random bytes that are the same for whoever asks first and whoever asks later."""
+    """Return the file's 32 random bytes, creating it if needed. Concurrent callers get the same bytes."""
     with contextlib.suppress(FileNotFoundError):
         path.stat()
         return _secret(path)
@@ -104,23 +104,23 @@ def load_or_create_secret(path: Path) -> bytes:
 def _secret(path: Path) -> bytes:
     content = read_private(path)
     if len(content) != _SECRET_BYTES:
-        raise LocalError(f"{path} is damaged: remove it, and start the nodes of this machine anew")
+        raise LocalError(f"{path} is damaged: remove it, and restart the nodes on this machine")
     return content
 
 
 def _check_private(path: Path, found: os.stat_result) -> None:
-    """See that something opened is a file that its owner alone may use.
+    """Check that an open file is a regular file that only its owner can access.
 
     Raises:
         LocalError: it is not.
     """
     if not stat.S_ISREG(found.st_mode):
-        raise LocalError(f"{path} is no file")
+        raise LocalError(f"{path} is not a regular file")
     _only_ours(path, found)
 
 
 def _only_ours(path: Path, found: os.stat_result) -> None:
-    getuid = getattr(os, "getuid", None)  # other systems have no such modes
+    getuid = getattr(os, "getuid", None)  # missing on platforms without Unix permissions
     if getuid is None:
         return
     if found.st_uid != getuid():

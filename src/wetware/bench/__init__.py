@@ -1,1 +1,1 @@
-"""The performance study of `ww bench`; the sources' `benchmarks/` compare with peers on the same code."""
+"""The performance study behind `ww bench`. The repository's `benchmarks/` reuse it to compare with peers."""

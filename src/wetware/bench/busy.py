@@ -1,11 +1,11 @@
-"""The busy workload: a fixed number of loop turns, shared by some processes, on some processors.
+"""The busy workload: a fixed number of loop iterations, divided among processes and processors.
 
-Rules that hold here:
+Invariants:
 
-1. The work of a row is the same in each of its cells: speed-up is the time on one processor through that on
-   more, in the same round.
-2. Processors are taken from the whole node, its event loop included, as if the machine had no more.
-3. Programs are compiled, and have run once, before anything is measured.
+1. All cells of a row do the same work. The speed-up is the time on one processor divided by the time on
+   several, in the same round.
+2. The processor limit applies to the whole node, including its event loop, as if the machine had no more.
+3. Programs are compiled and run once before any measurement.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ from wetware.node import Node
 __all__ = ["busy_workload", "core_counts"]
 
 _WORK: Final = {"C": 800_000_000, "Go": 800_000_000, "Python": 4_000_000}
-"""The loop turns that all processes of a run share: about a second of one processor."""
+"""The total loop iterations of all processes in a run: about one second on one processor."""
 _THREE: Final = 3
 
 Spawn = Callable[[int, Sequence[str]], Any]
-"""Starts the process of this number with these arguments; the result can be waited for."""
+"""Starts the process with this number and these arguments, and returns an object to wait on."""
 
 
 def core_counts(available: int) -> list[int]:
-    """The measured numbers of processors: 1, 2, 4 … and all of them."""
+    """Return the processor counts to measure: 1, 2, 4 … up to all available."""
     return [count for count in (2**power for power in range(16)) if count < available] + [available]
 
 
@@ -47,9 +47,9 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
     section = Section(
         "busy",
         "Busy workload",
-        "A counting loop, the same number of turns in each run, shared by some processes. Total is from the "
-        "first spawn to the last end; spawning is the same with nothing to count. Speed-up is the total on "
-        "one processor through the total on more.",
+        "A counting loop with a fixed number of iterations, divided among processes. Total is from the "
+        "first spawn to the last exit; spawning is the same with no iterations. Speed-up is the total on "
+        "one processor divided by the total on several.",
         {
             "rounds": rounds,
             "loop turns": {name: work // part for name, work in _WORK.items()},
@@ -83,7 +83,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
                     rows.append([program.language, count, *seconds, *faster[1:], spawning])
                     say(f"{name}, {count} processes: {seconds[-1]:.3g} s, {faster[-1]:.2f} times as fast")
                     totals.setdefault(name, []).append((count, seconds[-1]))
-                    speed_up[name] = list(zip(cores, faster, strict=True))  # that of most processes stays
+                    speed_up[name] = list(zip(cores, faster, strict=True))  # the largest process count wins
         columns = ["", "processes", *(f"total on {each}, s" for each in cores)]
         columns += [*(f"speed-up on {each}" for each in cores[1:]), "spawning, ms"]
         section.tables.append(Table(f"Busy workload on {where}", columns, rows))
@@ -97,7 +97,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
 async def _measure(
     spawn: Spawn, pids: Sequence[int], cores: Sequence[int], count: int, work: int, rounds: int
 ) -> dict[tuple[int, int], list[float]]:
-    """Seconds of each round, by the number of processors and the work."""
+    """Return the seconds of each round, by processor count and amount of work."""
 
     def way(processors: int, turns: int) -> Callable[[], Any]:
         async def run() -> float:

@@ -1,9 +1,9 @@
 """Contention: where the threads of a node wait while it runs the crawler.
 
-Rules that hold here:
+Invariants:
 
-1. The site, the crawl and the nodes are programs of their own; the nodes are read from outside.
-2. Counted is from the first page to the last: neither starting nor the end.
+1. The site, the crawler and the nodes are separate processes. The nodes are observed from outside.
+2. The measurement runs from the first page to the last, and excludes startup and shutdown.
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ __all__ = ["contention", "examples"]
 _HERE: Final = Path(__file__).resolve().parents[1]
 _PAUSE: Final = 0.005
 _NODES: Final = 2
-_MOST: Final = 12
-"""Places in the code that are listed."""
+_MAX_LOCATIONS: Final = 12
+"""The number of code locations to list."""
 
 
 _SITE: Final = """
@@ -56,21 +56,21 @@ _PROGRESS: Final = re.compile(rb"(\d+) of (\d+) known pages")
 
 
 def examples() -> Path | None:
-    """The directory with the crawler and its site: in the package, or beside the sources."""
+    """Return the directory with the crawler and its site, in the package or in the repository."""
     places = (_HERE / "examples", _HERE.parents[1] / "examples")
     return next((place for place in places if (place / "crawler" / "crawl.py").exists()), None)
 
 
 async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
-    """Crawl a site with a worker on each of two nodes, and look at the nodes."""
+    """Crawl a site with one worker on each of two nodes, and observe the nodes."""
     pages = 300 if quick else 1500
     section = Section(
         "contention",
         "Where a node waits",
-        "Two nodes crawl a site of this machine, with a worker each. What its threads do, from the "
-        "first page to the last: on a processor; ready, with none free; and asleep, by what it waits for. A "
-        "thread with nothing to do sleeps too: the event loop in its poll, a runner in its queue. Native "
-        "threads are the engine's own.",
+        "Two nodes crawl a local site with one worker each. Thread states from the first page to the "
+        "last: running, waiting for a processor, and sleeping, by cause. An idle "
+        "thread also sleeps: the event loop in its poll, a runner in its queue. Native "
+        "threads belong to the engine.",
         {"pages": pages, "nodes": _NODES},
     )
     found = examples()
@@ -79,7 +79,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         return section
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        if found.parent == _HERE:  # it builds its workers beside itself
+        if found.parent == _HERE:  # the crawler builds its workers in its own directory
             found = await asyncio.to_thread(shutil.copytree, found, folder / "examples")
         grant = await stack.enter_async_context(_site(found, pages))
         notes = [folder / f"{number}.json" for number in range(_NODES)]
@@ -90,7 +90,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         fleet = await stack.enter_async_context(started_nodes(options, notes))
         say(f"crawling {pages} pages")
         seconds, threads, before = await _crawl(found, fleet, notes)
-        await asyncio.sleep(1.2)  # each node writes what it has seen once a second
+        await asyncio.sleep(1.2)  # each node writes its observations once a second
         observed = [_since(*both) for both in zip(before, _read(notes), strict=True)]
     names = {int(thread): name for one in observed for thread, name in one["threads"].items()}
     section.settings["seconds"] = round(seconds, 1)
@@ -109,7 +109,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
 
 @contextlib.asynccontextmanager
 async def _site(found: Path, pages: int) -> AsyncIterator[str]:
-    """Serve the site that is crawled; gives the grant with which nodes reach it."""
+    """Serve the site to crawl, and yield the grant that lets nodes reach it."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-u", "-c", _SITE, str(pages)), cwd=found / "site", stdout=PIPE
     )
@@ -128,7 +128,7 @@ def _read(notes: Sequence[Path]) -> list[dict[str, Any]]:
 
 
 def _since(before: dict[str, Any], now: dict[str, Any]) -> dict[str, Any]:
-    """The notes that a node has added since an earlier reading."""
+    """Return the observations that a node has added since an earlier reading."""
     known = {(thread, place): count for thread, place, count in before["seen"]}
     seen = [(thread, place, count - known.get((thread, place), 0)) for thread, place, count in now["seen"]]
     late = now["late"][len(before["late"]) :]
@@ -140,7 +140,7 @@ async def _crawl(
 ) -> tuple[float, Sequence[Threads], list[dict[str, Any]]]:
     """Run the crawl.
 
-    Returns its seconds, the threads of the nodes in them, and the nodes' notes from before.
+    Returns its duration in seconds, the nodes' threads during that time, and the nodes' earlier observations.
     """
     folder = notes[0].parent
     command = [str(found / "crawler" / "crawl.py"), "http://www.site.test/", "--delay", "0"]
@@ -164,15 +164,15 @@ async def _crawl(
                     each.sample()
                 await asyncio.sleep(_PAUSE)
             seconds = time.perf_counter() - began
-            if not ended.result() and await process.wait():  # the workers may end before they tell of it
-                raise LocalError(f"the crawl has failed:\n{_said(errors)}")
+            if not ended.result() and await process.wait():  # the workers may exit before reporting it
+                raise LocalError(f"the crawl failed:\n{_said(errors)}")
             return seconds, threads, before
         finally:
             await end(process, signal.SIGKILL)
 
 
 async def _last_page(told: asyncio.StreamReader) -> bool:
-    """Wait for the last page; False if the crawl ends without telling of it."""
+    """Wait for the last page. Return False if the crawl exits without reporting it."""
     while line := await told.readline():
         if (progress := _PROGRESS.search(line)) and progress[1] == progress[2]:
             return True
@@ -185,7 +185,7 @@ def _said(errors: IO[str]) -> str:
 
 
 def _kind(name: str) -> str:
-    """The kind of a thread, by its name: threads that do the same are one row."""
+    """Return a thread's kind from its name, so that equivalent threads share a row."""
     return {"MainThread": "event loop"}.get(name, name.rstrip("0123456789").rstrip("-_"))
 
 
@@ -203,14 +203,14 @@ def _shares(threads: Sequence[Threads], names: dict[int, str], seconds: float) -
 
 
 def _turns(observed: Sequence[dict[str, Any]]) -> Table:
-    """The longest turns of the nodes' event loops; the starts of nodes and workers count, too."""
+    """Tabulate the longest event loop turns of the nodes, including node and worker startup."""
     longest: dict[str, tuple[float, float, float]] = {}
     for one in observed:
         for name, (count, seconds, most) in one["turns"].items():
             before = longest.get(name, (0, 0.0, 0.0))
             longest[name] = before[0] + count, before[1] + seconds * 1000, max(before[2], most * 1000)
     rows: list[list[Cell]] = [
-        [name, *times] for name, times in sorted(longest.items(), key=lambda one: -one[1][2])[:_MOST]
+        [name, *times] for name, times in sorted(longest.items(), key=lambda one: -one[1][2])[:_MAX_LOCATIONS]
     ]
     title = "Longest turns of the event loop, by processor time, since the nodes were started"
     return Table(title, ["what ran", "times", "in all, ms", "longest, ms"], rows)
@@ -224,7 +224,8 @@ def _places(observed: Sequence[dict[str, Any]], names: dict[int, str]) -> Table:
             seen[_kind(names[thread]), place] += count
             looks[_kind(names[thread])] += count
     rows: list[list[Cell]] = [
-        [name, place, round(count / looks[name] * 100, 1)] for (name, place), count in seen.most_common(_MOST)
+        [name, place, round(count / looks[name] * 100, 1)]
+        for (name, place), count in seen.most_common(_MAX_LOCATIONS)
     ]
     return Table(
         "Where they were seen, at work or asleep", ["thread", "function", "per cent of its time"], rows

@@ -1,4 +1,4 @@
-"""Charts, drawn by matplotlib where it is installed."""
+"""Charts, drawn with matplotlib if it is installed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["drawn"]
 
 
 def drawn(chart: Chart) -> str | None:
-    """The chart as SVG; None where matplotlib is missing."""
+    """Return the chart as SVG, or None if matplotlib is missing."""
     try:
         matplotlib: Any = importlib.import_module("matplotlib")
         figures: Any = importlib.import_module("matplotlib.figure")

@@ -1,13 +1,13 @@
-"""The guard: counts that do not depend on the machine, against those that were committed.
+"""The regression guard: compares machine-independent counts with the committed ones.
 
-    python -m wetware.bench.guard [--quick]     writes new ones to `guard.json` beside this file
+    python -m wetware.bench.guard [--quick]     writes new counts to `guard.json` next to this file
 
-Rules that hold here:
+Invariants:
 
-1. Ten per cent more of anything fails. Less is no failure, and is committed with the change that brought it.
-2. Counts are compared with those of the same minor version of Python, compiled or not; where there are none,
-   that is said, and nothing is compared.
-3. Instructions are counted by valgrind, where it is installed and time does not matter.
+1. An increase of ten percent in any count fails. A decrease passes, and is committed with its cause.
+2. Counts are compared only with those of the same Python minor version and build (compiled or not). If
+   there are none, that is reported and nothing is compared.
+3. Instructions are counted with valgrind, if it is installed and the run is not a quick one.
 """
 
 from __future__ import annotations
@@ -39,20 +39,20 @@ Counts = Mapping[str, Mapping[str, float]]
 
 
 def interpreter() -> str:
-    """The interpreter on which the counts depend.
+    """Describe the interpreter that the counts depend on.
 
-    Python's minor version, and whether the cores are compiled.
+    That is Python's minor version, and whether the cores are compiled.
     """
     return f"{sys.version_info.major}.{sys.version_info.minor}{' compiled' if is_compiled() else ''}"
 
 
 async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
-    """Count, and compare."""
+    """Measure the counts and compare them with the committed ones."""
     section = Section(
         "guard",
         "Guard",
-        "What one piece of work takes in steps of the interpreter, memory, system calls and bytes sent, "
-        "beside what was committed. More than ten per cent above it is a failure.",
+        "The cost of one operation in interpreter steps, memory, system calls and bytes sent, "
+        "next to the committed counts. An increase of more than ten percent is a failure.",
         {"runs": COUNTED, "interpreter": interpreter()},
     )
     found = await counts(instructions=not quick and shutil.which("valgrind") is not None, say=say)
@@ -72,7 +72,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
 
 
 def worse(found: Counts, committed: Counts) -> list[str]:
-    """The counts that have grown by more than is tolerated, in words."""
+    """Describe the counts that have grown by more than the tolerance."""
     return [
         f"{CASES[name][0]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
         for name, ours in found.items()
@@ -82,7 +82,7 @@ def worse(found: Counts, committed: Counts) -> list[str]:
 
 
 async def counts(*, instructions: bool, say: Callable[[str], None]) -> dict[str, dict[str, float]]:
-    """Count the work of all cases, each in a program of its own."""
+    """Count the work of all cases, each in a separate process."""
     found = cast("dict[str, dict[str, float]]", json.loads(await _run()))
     if instructions:
         for name, ours in found.items():
@@ -96,12 +96,12 @@ async def _instructions(name: str, runs: int) -> int:
     program = ["valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]
     told = _INSTRUCTIONS.search(await _run(name, str(runs), below=program))
     if told is None:
-        raise InternalError("valgrind told no number of instructions")
+        raise InternalError("valgrind did not report an instruction count")
     return int(told[1].replace(b",", b""))
 
 
 async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
-    """The output of the counting program; its stderr, where it runs below another program."""
+    """Return the counting program's stdout, or its stderr if it runs under another program."""
     process = await asyncio.create_subprocess_exec(
         *(*below, sys.executable, "-m", "wetware.bench.guard_counts", *words),
         env={**os.environ, "PYTHONHASHSEED": "0"},
@@ -110,12 +110,12 @@ async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
     )
     out, errors = await process.communicate()
     if process.returncode:
-        raise InternalError(f"the guard's work has failed:\n{errors.decode(errors='replace')}")
+        raise InternalError(f"the guard's workload failed:\n{errors.decode(errors='replace')}")
     return errors if below else out
 
 
 def _write(*, quick: bool) -> None:
-    """Write the counts of this interpreter; the instructions of before stay where none are counted."""
+    """Write this interpreter's counts, keeping the old instruction counts if none were measured."""
     known = json.loads(COMMITTED.read_text(encoding="utf-8")) if COMMITTED.exists() else {}
     found = asyncio.run(counts(instructions=not quick and shutil.which("valgrind") is not None, say=print))
     before = known.get(interpreter(), {})

@@ -1,9 +1,9 @@
-"""The work that the guard counts: small, without threads, and the same in every run.
+"""The workloads that the guard counts: small, single-threaded and deterministic.
 
-Rules that hold here:
+Invariants:
 
-1. A case does nothing whose order or number depends on time: no timers, no second thread, no other program.
-2. What a case sends is counted by the case; the rest is counted from outside (`guard_counts.py`).
+1. Nothing in a case depends on timing: no timers, no second thread, no other process.
+2. A case counts its own traffic. Everything else is counted from outside (`guard_counts.py`).
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _VALUE: Final = bytes(100)
 
 @dataclass(slots=True)
 class Traffic:
-    """The messages and bytes that were sent so far."""
+    """The messages and bytes sent so far."""
 
     messages: int = 0
     bytes: int = 0
@@ -50,9 +50,9 @@ class Traffic:
 
 Run = Callable[[int], Coroutine[Any, Any, None]]
 Case = Callable[[Path, Traffic], Any]
-"""Given a folder of its own, an asynchronous context manager.
+"""Takes a private directory and returns an asynchronous context manager.
 
-Its value does the work as often as it is told.
+The context's value is a function that runs the workload a given number of times.
 """
 
 
@@ -63,7 +63,7 @@ class _Echo(Signer_Server):
 
 @asynccontextmanager
 async def _message(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
-    """A struct with texts and a list is written, and read again."""
+    """Write a struct with texts and a list, and read it back."""
 
     async def run(count: int) -> None:
         for number in range(count):
@@ -96,7 +96,7 @@ def _count(connection: Connection, traffic: Traffic) -> None:
 
 @asynccontextmanager
 async def _call(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
-    """Calls, one after the other, inside one program."""
+    """Make sequential calls within one process."""
     async with Vat() as vat, Vat(_Echo()) as other:
         mine, _ = vat.connect_memory(other)
         echo = mine.bootstrap(Signer)
@@ -112,7 +112,7 @@ async def _call(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
 @asynccontextmanager
 async def _calls(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Calls over a socket, all in flight at once."""
+    """Make concurrent calls over a socket."""
     left, right = socket.socketpair()
     async with Vat() as vat, Vat(_Echo()) as other:
         ends = await asyncio.gather(vat.connect_socket(left), other.connect_socket(right))
@@ -128,7 +128,7 @@ async def _calls(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
 @asynccontextmanager
 async def _process(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Processes in the table, from spawn to end; the engine is left out."""
+    """Take processes through the process table, from spawn to exit, without the engine."""
     table = ProcessTable()
 
     async def run(count: int) -> None:
@@ -145,7 +145,7 @@ async def _process(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
 @asynccontextmanager
 async def _raft(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
-    """Entries that three members agree on, one after the other; without disk and network."""
+    """Commit entries sequentially on three members, without disk or network."""
     stores = {one: MemoryStorage(Snapshot.founding((1, 2, 3))) for one in (1, 2, 3)}
     nodes = {
         one: RawNode(Config(id=one), store, random.Random(one).randrange)  # noqa: S311 - a seed, no secret
@@ -180,7 +180,7 @@ async def _raft(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
 @asynccontextmanager
 async def _log(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Entries that are made durable one by one."""
+    """Make entries durable one at a time."""
     log = DurableLog.open(folder)
     log.save(HardState(1, 1, 1), snapshot=Snapshot.founding([1]))
     at = 1
@@ -198,7 +198,7 @@ async def _log(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
 
 class _Voice:
-    """The voice of a node in the simulated gossip, which signs nothing."""
+    """Creates a node's messages in the simulated gossip, without signing them."""
 
     def __init__(self, me: PeerId) -> None:
         self._me = me
@@ -212,7 +212,7 @@ class _Voice:
 
 @asynccontextmanager
 async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
-    """Nodes that know each other go on watching each other, in simulated time; nothing is lost, or late."""
+    """Let known nodes monitor each other in simulated time, without loss or delay."""
     peers = [PeerId.of_public_key(bytes([number]) * 32) for number in range(8)]
     nodes = {
         peer: Gossip(peer, _Voice(peer), 1, random.Random(number), 0.0, contacts=peers[:1])  # noqa: S311 - a seed
@@ -243,7 +243,7 @@ async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
 @asynccontextmanager
 async def _topic(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Messages that one node publishes and another one hears, as the cores of both see it."""
+    """Publish messages on one node and receive them on another, using only their cores."""
     quota = Quota({"topics": 10, "waiting bytes": 1 << 20})
     here, there = (
         Topics(PeerId.of_public_key(bytes([number]) * 32), lambda: 7, lambda: None) for number in (1, 2)

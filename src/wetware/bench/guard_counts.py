@@ -1,14 +1,14 @@
-"""Counts that do not depend on the machine: steps of the interpreter, memory, system calls, what is sent.
+"""Machine-independent counts: interpreter steps, memory, system calls and traffic.
 
     python -m wetware.bench.guard_counts [CASE RUNS]
 
-Without arguments it prints the counts of all cases as JSON. With them it does the work of one case and counts
-nothing: that is run below valgrind, which counts instructions.
+Without arguments, it prints the counts of all cases as JSON. With arguments, it runs one case without
+counting, so that valgrind can count instructions.
 
-Rules that hold here:
+Invariants:
 
-1. Each kind of count has a run of its own, since counting changes what is counted.
-2. A case has run before it is counted: caches are filled, modules imported.
+1. Each kind of count has its own run, because counting affects the other counts.
+2. A case is run before it is counted, to fill caches and import modules.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from wetware.bench.guard_cases import CASES, Traffic
 __all__ = ["COUNTED", "counts_of"]
 
 COUNTED: Final = 200
-"""How often the work is done for each count."""
+"""The number of runs for each count."""
 
 _CALLS: Final = frozenset(
     {"send", "sendmsg", "recv", "recv_into", "poll", "select", "control"}
@@ -38,7 +38,7 @@ _CALLS: Final = frozenset(
 
 
 async def counts_of(name: str) -> dict[str, float]:
-    """The counts of one case, for each time that its work is done."""
+    """Return the counts of one case, per run."""
     with tempfile.TemporaryDirectory() as folder:
         traffic = Traffic()
         async with CASES[name][1](Path(folder), traffic) as run:
@@ -52,12 +52,12 @@ async def counts_of(name: str) -> dict[str, float]:
                 "system calls": await _system_calls(run),
                 "memory": await _memory(run),
             }
-    # fewer system calls than that are the loop's own, for the coroutine that counts
+    # A lower count only reflects the loop's own system calls for the counting coroutine.
     return {what: count / COUNTED for what, count in found.items() if count > COUNTED / 20}
 
 
 async def _steps(run: Any) -> int:
-    """Bytecode instructions."""
+    """Count bytecode instructions."""
     count = 0
 
     def trace(frame: FrameType, event: str, _argument: object) -> Any:
@@ -78,7 +78,7 @@ async def _steps(run: Any) -> int:
 
 
 async def _system_calls(run: Any) -> int:
-    """Calls of functions that are system calls."""
+    """Count calls of functions that make system calls."""
     count = 0
 
     def profile(_frame: FrameType, event: str, function: Any) -> None:
@@ -97,7 +97,7 @@ async def _system_calls(run: Any) -> int:
 
 
 async def _memory(run: Any) -> int:
-    """The most bytes that were allocated at one time."""
+    """Return the peak number of allocated bytes."""
     gc.collect()
     gc.disable()
     tracemalloc.start()

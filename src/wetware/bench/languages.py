@@ -1,11 +1,11 @@
-"""The measured programs, in each language: native with this machine's compilers, and as guests.
+"""The benchmark programs in each language, built natively with the local compilers and as guests.
 
-Rules that hold here:
+Invariants:
 
-1. Nothing is fetched. A compiler that is missing is named, and its language left out.
-2. The guests of C and Rust are in the package, since they are small: only native programs need a compiler.
-   `python -m wetware.bench.languages` makes them anew from their sources (`zig`, `rustc` for `wasm32-wasi`).
-3. Native code is for any processor of its kind, as WebAssembly is: no `-march=native`.
+1. Nothing is downloaded. A missing compiler is reported, and its language is skipped.
+2. The C and Rust guests are small and ship in the package, so only native programs need a compiler.
+   `python -m wetware.bench.languages` rebuilds them from source (`zig`, `rustc` for `wasm32-wasi`).
+3. Native code is portable across processors of its architecture, like WebAssembly: no `-march=native`.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ __all__ = ["LANGUAGES", "PROGRAMS", "Language", "Program", "build", "guests_are_
 
 PROGRAMS: Final = Path(__file__).with_name("programs")
 _SOURCES: Final = PROGRAMS / "sources.json"
-"""The hashes of the sources of which the package's guests were made."""
+"""The hashes of the sources that the packaged guests were built from."""
 
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """One program of a language.
+    """The benchmark program in one language.
 
     Attributes:
-        native: the command that runs the program natively; none where there is no compiler.
-        guest: the WebAssembly file that a node runs; none where it could not be made.
+        native: the command that runs the program natively. Missing if there is no compiler.
+        guest: the WebAssembly file that a node runs. Missing if it could not be built.
         compiler: the compiler of the native program.
-        missing: the files that could not be made, and why.
+        missing: the files that could not be built, and why.
     """
 
     language: str
@@ -53,14 +53,14 @@ class Program:
 
 @dataclass(frozen=True, slots=True)
 class Language:
-    """A language of the study, and the function that makes its programs in a folder."""
+    """A language in the study, and the function that builds its programs in a directory."""
 
     name: str
     build: Callable[[Path], Program]
 
 
 def build(names: Sequence[str], folder: Path) -> list[Program]:
-    """Make the programs of these languages; those that are in the folder already are not made again."""
+    """Build the programs for these languages, except those that are already in the directory."""
     return [_built(language, folder) for language in LANGUAGES if language.name in names]
 
 
@@ -71,7 +71,7 @@ def _built(language: Language, folder: Path) -> Program:
 
 def _c(folder: Path) -> Program:
     guest = PROGRAMS / "c.wasm"
-    # clang first, which makes the guest, too: what is compared is the target
+    # Prefer clang, which also builds the guest, so that only the target differs.
     zig = find_zig()
     compilers = [[*zig, "cc", "-mcpu=baseline"]] if zig else []
     compilers += [[path] for name in ("clang", "gcc", "cc") if (path := shutil.which(name))]
@@ -111,13 +111,13 @@ def _python(_folder: Path) -> Program:
 
 
 def native_python() -> str:
-    """The Python that programs here are compared with: the one that WW_NATIVE_PYTHON names, else this one.
+    """Return the native Python to compare with: `WW_NATIVE_PYTHON`, or this interpreter.
 
-    Raises `LocalError` where it names no program.
+    Raises `LocalError` if the variable does not name a program.
     """
     named = os.environ.get("WW_NATIVE_PYTHON")
     if named and shutil.which(named) is None:
-        raise LocalError(f"WW_NATIVE_PYTHON: {named} is no program")
+        raise LocalError(f"WW_NATIVE_PYTHON: {named} is not a program")
     return named or sys.executable
 
 
@@ -153,13 +153,13 @@ def _hashes() -> dict[str, str]:
 
 
 def guests_are_current() -> bool:
-    """Whether the package's guests were made of the sources beside them."""
+    """Return whether the packaged guests were built from the current sources."""
     found: object = json.loads(_SOURCES.read_text(encoding="utf-8"))
     return found == _hashes()
 
 
 def _make_guests(rustc: str = "/usr/bin/rustc") -> None:
-    """Compile the guests that the package has; by default with Debian's rustc, which has the target."""
+    """Compile the packaged guests, by default with Debian's rustc, which supports the target."""
     options = ["-target", "wasm32-wasi", "-O2", "-s", "-ffp-contract=off", "-lm"]
     _run([*find_zig(), "cc", *options, "-o", str(PROGRAMS / "c.wasm"), str(PROGRAMS / "kernels.c")])
     options = ["--edition", "2021", "--target", "wasm32-wasi", f"--remap-path-prefix={PROGRAMS}=."]

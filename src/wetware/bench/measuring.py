@@ -1,10 +1,10 @@
-"""The parts of all measurements: taking turns, medians, processors, and what the machine is.
+"""Helpers for all measurements: interleaving, medians, processor affinity and machine details.
 
-Rules that hold here:
+Invariants:
 
-1. Ways that are compared take turns, round by round, so that a busy moment meets all alike. A ratio is the
-   median of the rounds' ratios.
-2. Whatever is changed for a measurement (processors) is as before when it ends, however it ends.
+1. The variants under comparison alternate in each round, so that a load spike affects all of them equally.
+   A ratio is the median of the per-round ratios.
+2. Any setting changed for a measurement (processor affinity) is restored afterwards, even on failure.
 """
 
 from __future__ import annotations
@@ -41,18 +41,18 @@ median = statistics.median
 
 
 def percentile(values: Iterable[float], share: float) -> float:
-    """The value below which this share of all values lies."""
+    """Return the value that this fraction of the values falls below."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, int(len(ordered) * share))]
 
 
 def ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
-    """The median of the ratios of rounds that were measured by turns."""
+    """Return the median of the per-round ratios of two interleaved measurements."""
     return median([one / other for one, other in zip(ours, theirs, strict=True)])
 
 
 def turns(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
-    """The results of each way, round by round."""
+    """Run the variants interleaved, and return each one's results by round."""
     found: dict[str, list[T]] = {name: [] for name in ways}
     for name in _order(ways, rounds):
         found[name].append(ways[name]())
@@ -60,7 +60,7 @@ def turns(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]
 
 
 async def by_turns(ways: Mapping[str, Callable[[], Awaitable[T]]], rounds: int) -> dict[str, list[T]]:
-    """As `turns`, for coroutines."""
+    """Do the same as `turns`, for coroutines."""
     found: dict[str, list[T]] = {name: [] for name in ways}
     for name in _order(ways, rounds):
         found[name].append(await ways[name]())
@@ -68,20 +68,20 @@ async def by_turns(ways: Mapping[str, Callable[[], Awaitable[T]]], rounds: int) 
 
 
 def _order(names: Iterable[str], rounds: int) -> Iterator[str]:
-    """Each second round runs backwards: what grows or wears off with time then meets all alike."""
+    """Yield the run order. Every second round is reversed, so that drift affects all variants equally."""
     names = list(names)
     for number in range(rounds):
         yield from names[:: -1 if number % 2 else 1]
 
 
 def processors() -> list[int]:
-    """The numbers of the processors that this program may use."""
+    """Return the ids of the processors that this process may use."""
     return sorted(os.sched_getaffinity(0))
 
 
 @contextlib.contextmanager
 def on_processors(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
-    """Keep all threads of this program, and of the others named, on this number of processors."""
+    """Restrict all threads of this process, and of `pids`, to this number of processors."""
     usual = set(processors())
     try:
         _keep([os.getpid(), *pids], set(sorted(usual)[:count]))
@@ -93,31 +93,28 @@ def on_processors(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
 def _keep(pids: Sequence[int], chosen: set[int]) -> None:
     for pid in pids:
         for thread in Path(f"/proc/{pid}/task").iterdir():
-            with contextlib.suppress(ProcessLookupError):  # it has ended meanwhile
+            with contextlib.suppress(ProcessLookupError):  # it has already exited
                 os.sched_setaffinity(int(thread.name), chosen)
 
 
 def children(pid: int) -> list[int]:
-    """The processes that a process has started and that have not ended."""
+    """Return the running children of a process."""
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
 def processor_time(pids: Iterable[int]) -> float:
-    """Seconds that these processes have had of all processors, to the nanosecond."""
+    """Return the total CPU time of these processes in seconds, with nanosecond resolution."""
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # clock_getcpuclockid(3)
 
 
 def is_compiled() -> bool:
-    """Whether the busiest modules run as native code, as they do from a wheel."""
+    """Return whether the hottest modules run as native code, as they do in a wheel."""
     core = importlib.import_module("wetware.capnp.rpc.core.connection").__file__ or ""
     return not core.endswith(".py")
 
 
 def machine() -> dict[str, object]:
-    """The circumstances on which the figures depend.
-
-    The machine, the versions, and how busy the machine is.
-    """
+    """Return the conditions that the results depend on: the machine, its load, and software versions."""
     return {
         "time": datetime.now(UTC).isoformat(timespec="seconds"),
         "processor": _field(Path("/proc/cpuinfo"), "model name") or platform.machine(),
@@ -132,7 +129,7 @@ def machine() -> dict[str, object]:
 
 
 def disturbance(facts: Mapping[str, object]) -> str:
-    """A warning for figures that were measured while the machine had other work; empty if it had none."""
+    """Return a warning if the machine was busy with other work, otherwise an empty string."""
     load, count = (float(str(facts[name])) for name in ("load", "processors"))
     if load < count / 4:
         return ""

@@ -1,10 +1,10 @@
-"""Against native: the same programs native, in plain wasmtime, and as processes of a node.
+"""Comparison with native code: the same programs run natively, in plain wasmtime, and on a node.
 
-Rules that hold here:
+Invariants:
 
-1. What counts is processor time, so that other programs on the machine change little. Of each run, the time
-   of the smallest one is taken off: starting does not count.
-2. A run whose result differs from the others' ends the measurement: it did not do the same work.
+1. CPU time is measured, so that other load on the machine has little effect. The time of a minimal run is
+   subtracted from each run, to exclude startup.
+2. A run whose result differs from the others aborts the measurement, because it did different work.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 __all__ = ["KERNELS", "against_native"]
 
-KERNELS: Final = {  # name: what it does, the size in compiled languages, in Python, the smallest one
+KERNELS: Final = {  # name: description, size for compiled languages, size for Python, minimal size
     "counting": ("counting loop", 300_000_000, 3_000_000, 1),
     "sieve": ("sieve", 20_000_000, 1_000_000, 10),
     "matrix": ("matrix product", 600, 100, 2),
@@ -39,14 +39,14 @@ KERNELS: Final = {  # name: what it does, the size in compiled languages, in Pyt
     "json": ("JSON", 300, 60, 1),
     "sha256": ("SHA-256", 60_000, 400_000, 1),
 }
-_SIZES: Final = {("Go", "json"): 60}  # its library looks at types as it goes
+_SIZES: Final = {("Go", "json"): 60}  # its library uses reflection
 _LIMITS: Final = Limits(memory=1 << 30)
 _HERE: Final[dict[str, tuple[bool, Literal["shared", "process"]]]] = {
     "here": (False, "shared"),
     "here, ww start": (True, "shared"),
     "here, isolated": (False, "process"),
 }
-"""Ways to run a program here: whether the node is one of our own commands, and where its processes run."""
+"""The node variants: whether the node is a `ww start` process, and where its processes run."""
 
 _Way = Callable[[str, int], Awaitable[tuple[float, str]]]
 
@@ -57,14 +57,14 @@ async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None
     section = Section(
         "native",
         "Against native",
-        "The same six programs native, in plain wasmtime and as processes of a node: processor time without "
-        "starting. SHA-256 is written out in C, Go and Rust, and Python's library; JSON is read and "
-        "written by the library of Go and Python.",
+        "The same six programs natively, in plain wasmtime and as processes on a node: CPU time excluding "
+        "startup. SHA-256 is handwritten in C, Go and Rust, and from the library in Python. JSON is "
+        "read and written with the standard library in Go and Python.",
         {"rounds": rounds, "native processors": "any of their kind"},
     )
     programs = await asyncio.to_thread(build, [language.name for language in LANGUAGES], folder)
     async with Node() as library, Node(command=True) as started:
-        await started.prepare()  # as a node that has run Python before
+        await started.prepare()  # like a node that has run Python before
         bars: dict[str, dict[str, list[tuple[float, float]]]] = {name: {} for name in _HERE}
         for program in programs:
             section.left_out += program.missing
@@ -103,7 +103,7 @@ def _ways(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[str, 
 async def _compare(
     language: str, ways: dict[str, _Way], rounds: int, part: int, say: Callable[[str], None]
 ) -> tuple[list[list[Cell]], dict[str, list[float]]]:
-    """One row for each program, and how many times as long as native each way takes."""
+    """Return one row for each program, and each variant's time relative to native."""
     rows: list[list[Cell]] = []
     beside: dict[str, list[float]] = {name: [] for name in ways if "native" in ways and name != "native"}
     for kernel, (about, compiled, python, least) in KERNELS.items():
@@ -146,7 +146,7 @@ async def _native(command: Sequence[str], kernel: str, size: int) -> tuple[float
 
 
 def _plain(guest: Path) -> _Way:
-    """The way through plain wasmtime: the engine as its package has it, with its own WASI."""
+    """Return the variant that runs a guest in the stock wasmtime package, with wasmtime's own WASI."""
     from wasmtime import Engine, ExitTrap, Linker, Module, Store, WasiConfig
 
     engine = Engine()
@@ -164,7 +164,7 @@ def _plain(guest: Path) -> _Way:
             store.set_wasi(settings)
             start = linker.instantiate(store, module).exports(store)["_start"]
             try:
-                start(store)  # type: ignore[operator]  # a program's is a function
+                start(store)  # type: ignore[operator]  # it is a function
             except ExitTrap as ended:
                 if ended.code:
                     raise LocalError(f"{kernel} in plain wasmtime ended with {ended.code}") from None

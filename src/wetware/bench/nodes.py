@@ -1,10 +1,10 @@
-"""Nodes as programs of their own, which meet nobody but each other.
+"""Starts nodes as separate processes that connect only to each other.
 
-Rules that hold here:
+Invariants:
 
-1. They listen on loopback, and have a run-time directory, a data directory and so a cluster of their own: the
+1. They listen on loopback and have their own runtime and data directories, and thus their own cluster. The
    user's nodes and keys are never touched. Only the cache of compiled programs is shared.
-2. Each is ended by its pid, however the measurement ends.
+2. Each node is stopped by its pid, even if the measurement fails.
 """
 
 from __future__ import annotations
@@ -38,13 +38,13 @@ from wetware.cli.main import main
 Observer(Path(sys.argv[1])).start()
 main(sys.argv[2:])
 """
-_PATIENCE: Final = 60.0
-"""The seconds in which nodes have to start and find each other."""
+_START_TIMEOUT_SECONDS: Final = 60.0
+"""The time, in seconds, that nodes have to start and find each other."""
 
 
 @dataclass(frozen=True, slots=True)
 class StartedNode:
-    """A node, and the number of its operating-system process."""
+    """A node and its operating-system pid."""
 
     pid: int
     remote: RemoteNode
@@ -62,11 +62,11 @@ class Fleet:
 async def started_nodes(
     options: Sequence[Sequence[str]], observed: Sequence[Path] = ()
 ) -> AsyncIterator[Fleet]:
-    """Nodes that see each other.
+    """Start nodes and wait until they see each other.
 
     Args:
-        options: the options of `ww start`, for each node.
-        observed: where each node is to write what `observed_node.py` sees; by default it does not look.
+        options: the options of `ww start` for each node.
+        observed: where each node writes the observations of `observed_node.py`. By default none are made.
     """
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -76,7 +76,7 @@ async def started_nodes(
         runtime = folder / "run"
         environment = {**kept, "WW_RUNTIME": str(runtime), "WW_DATA": str(folder / "data")}
         pids = {}
-        async with _patience():
+        async with _start_timeout():
             for number, given in enumerate(options):
                 program = ["-c", _OBSERVED, str(observed[number])] if observed else ["-m", "wetware"]
                 process = await asyncio.create_subprocess_exec(
@@ -89,7 +89,9 @@ async def started_nodes(
                 stack.push_async_callback(end, process)
                 pids[await _peer(process)] = process.pid
             client = await stack.enter_async_context(
-                connect(runtime=RuntimeDirectory(runtime), key=ephemeral_key(), timeout=_PATIENCE)
+                connect(
+                    runtime=RuntimeDirectory(runtime), key=ephemeral_key(), timeout=_START_TIMEOUT_SECONDS
+                )
             )
             while len(await client.nodes()) < len(options):  # noqa: ASYNC110 - a view tells of no change
                 await asyncio.sleep(0.05)
@@ -98,12 +100,14 @@ async def started_nodes(
 
 
 @contextlib.asynccontextmanager
-async def _patience() -> AsyncIterator[None]:
+async def _start_timeout() -> AsyncIterator[None]:
     try:
-        async with asyncio.timeout(_PATIENCE):
+        async with asyncio.timeout(_START_TIMEOUT_SECONDS):
             yield
     except TimeoutError:
-        raise LocalError(f"nodes for the measurement have not met within {_PATIENCE:g} seconds") from None
+        raise LocalError(
+            f"nodes for the measurement did not find each other within {_START_TIMEOUT_SECONDS:g} seconds"
+        ) from None
 
 
 async def _peer(process: Process) -> str:
@@ -115,14 +119,14 @@ async def _peer(process: Process) -> str:
 
 
 async def end(process: Process, number: int = signal.SIGTERM) -> None:
-    """End a program of the measurement, and wait for its end; one that does not heed the signal is killed."""
+    """Stop a process of the measurement and wait for it. Kill it if it ignores the signal."""
     if process.returncode is None:
-        # `Process.terminate` would take a program's end from asyncio, which then warns of it
+        # `Process.terminate` could reap the process before asyncio does, which causes a warning.
         with contextlib.suppress(ProcessLookupError):
             os.kill(process.pid, number)
     try:
         async with asyncio.timeout(15):
-            await process.communicate()  # which reads the rest of its log, too
+            await process.communicate()  # also reads the rest of its log
     except TimeoutError:
         process.kill()
         await process.wait()

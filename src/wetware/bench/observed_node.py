@@ -1,11 +1,11 @@
-"""The notes that a node takes while it is measured: its threads' names and places, and how late its loop is.
+"""Records a node's thread names, code locations and event loop delays during a measurement.
 
-Rules that hold here:
+Invariants:
 
-1. Whoever measures reads the threads' states from outside (`thread_states.py`), which costs the node nothing.
-   What only the inside knows is looked at `PAUSE` seconds apart, by a thread that does next to nothing.
-2. The file is written anew each second: a node ends without a word.
-3. Of what the event loop runs, processor time is noted, so that other programs on the machine change little.
+1. Thread states are read from outside (`thread_states.py`), at no cost to the node. Information that is only
+   available inside is sampled every `PAUSE` seconds by a lightweight thread.
+2. The file is rewritten every second, because a node exits without notice.
+3. Event loop callbacks are measured in CPU time, so that other load on the machine has little effect.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _PACKAGE: Final = f"{Path(__file__).resolve().parents[1]}/"
 
 
 class Observer:
-    """Looks at the threads of this program, and writes notes of them to a file."""
+    """Samples the threads of this process, and writes the observations to a file."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -38,13 +38,13 @@ class Observer:
         self._turns: dict[str, list[float]] = {}
 
     def start(self) -> None:
-        """Begin to look, in a thread of its own."""
+        """Start sampling in a separate thread."""
         self._write()
         self._watch_turns()
         threading.Thread(target=self._run, name="observer", daemon=True).start()
 
     def _watch_turns(self) -> None:
-        """Note how long each turn of the event loop takes: how often, in all, and at the most."""
+        """Record the count, total duration and maximum duration of the event loop's turns."""
         handles: Any = asyncio.Handle
         run = handles._run  # noqa: SLF001 - what runs every callback
 
@@ -91,14 +91,14 @@ class Observer:
 
 
 def _called(callback: Any) -> str:
-    """The name of a callback; of a task, its coroutine's."""
+    """Return the name of a callback, or of a task's coroutine."""
     task = getattr(callback, "__self__", None)
     coroutine = task.get_coro() if isinstance(task, asyncio.Task) else callback
     return str(getattr(coroutine, "__qualname__", type(coroutine).__name__))
 
 
 def _place(frame: FrameType) -> str:
-    """The function that runs or waits; for one of the standard library, its caller in this package."""
+    """Return the current function or, if that is in the standard library, its caller in this package."""
     inner = frame.f_code.co_name
     caller: FrameType | None = frame
     while caller is not None and not caller.f_code.co_filename.startswith(_PACKAGE):
@@ -110,7 +110,7 @@ def _place(frame: FrameType) -> str:
 
 
 def _loop_of(frame: FrameType) -> asyncio.AbstractEventLoop | None:
-    """The event loop that runs below this frame."""
+    """Return the event loop in this frame's call stack, if any."""
     below: FrameType | None = frame
     while below is not None:
         if below.f_code.co_name == "run_forever":

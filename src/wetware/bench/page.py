@@ -1,4 +1,4 @@
-"""The study as one HTML page that needs no other file."""
+"""Renders the study as a self-contained HTML page."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ td.number { text-align: right; font-variant-numeric: tabular-nums; } img { max-w
 
 
 def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
-    """The study as HTML; without matplotlib it has tables alone, and says what to install."""
+    """Return the study as HTML. Without matplotlib, it has only tables and says what to install."""
     parts = [
         '<!doctype html><html lang="en"><meta charset="utf-8"><title>wetware: performance</title>',
         f"<style>{_STYLE}</style><h1>wetware: performance</h1>",

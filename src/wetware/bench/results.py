@@ -1,9 +1,9 @@
-"""The results of a part of the study: tables and charts, as data that is printed, stored and drawn.
+"""The results of a part of the study: tables and charts, as data to print, store and draw.
 
-Rules that hold here:
+Invariants:
 
-1. A cell is text or a number; numbers are rounded where they are shown, never where they are stored.
-2. Whatever was left out is named, with its reason.
+1. A cell is text or a number. Numbers are rounded for display, never for storage.
+2. Every omitted measurement is listed with its reason.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ Cell = str | float | None
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A title, the columns' names, and rows as long as there are columns."""
+    """A title, column names, and rows with one cell for each column."""
 
     title: str
     columns: Sequence[str]
@@ -28,12 +28,12 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """Series over numbers (lines), or over names (bars).
+    """Series over numbers (a line chart) or over names (a bar chart).
 
     Attributes:
-        series: the points of each line, or the heights of each group's bars, by its name.
-        groups: the names below the bars; none for lines.
-        guide: a line at this height of a bar chart; for lines, "x" is the line y = x.
+        series: the points of each line, or the bar heights of each group, by name.
+        groups: the labels below the bars. Empty for a line chart.
+        guide: the height of a reference line in a bar chart. In a line chart, "x" draws y = x.
     """
 
     title: str
@@ -51,9 +51,9 @@ class Section:
     Attributes:
         name: the part's name on the command line.
         about: what was measured, in a sentence or two.
-        settings: sizes, repetitions, versions of compilers.
-        left_out: the figures that could not be measured here, and why.
-        failed: the figures that were held against a bound and did not keep it.
+        settings: sizes, repetitions and compiler versions.
+        left_out: the figures that could not be measured on this machine, and why.
+        failed: the figures that exceeded their bounds.
     """
 
     name: str
@@ -67,7 +67,7 @@ class Section:
 
 
 def shown(cell: Cell) -> str:
-    """A cell as a person reads it: three digits that count."""
+    """Format a cell for display, with three significant digits."""
     if cell is None:
         return "-"
     if isinstance(cell, str):

@@ -1,4 +1,4 @@
-"""The parts of the study, by name; run one after the other, and written to files."""
+"""Runs the named parts of the study in sequence, and writes the results to files."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from wetware.errors import WetwareError
 
 __all__ = ["PARTS", "measure", "write"]
 
-PARTS: Final = {  # name: (module, function); the function is given a folder that all parts share
+PARTS: Final = {  # name: (module, function); the function receives a directory that all parts share
     "busy": ("wetware.bench.busy", "busy_workload"),
     "native": ("wetware.bench.native", "against_native"),
     "contention": ("wetware.bench.contention", "contention"),
@@ -37,14 +37,14 @@ async def measure(names: Sequence[str], *, quick: bool, say: Callable[[str], Non
             part = cast("Callable[..., Awaitable[Section]]", getattr(import_module(module), function))
             try:
                 sections.append(await part(Path(folder), quick=quick, say=say))
-            except WetwareError as error:  # what the others have measured is worth minutes
+            except WetwareError as error:  # keep the other parts' results, which took minutes
                 say(f"{name}: {error}")
                 sections.append(Section(name, name.capitalize(), "", left_out=[str(error)]))
     return {"machine": facts, "quick": quick, "sections": sections}
 
 
 def write(study: dict[str, object], path: Path) -> tuple[Path, Path]:
-    """Write the page, and the figures as JSON beside it; returns the paths of both."""
+    """Write the page, and the figures as JSON next to it. Return both paths."""
     sections = cast("list[Section]", study["sections"])
     facts = {**cast("dict[str, object]", study["machine"]), "quick": study["quick"]}
     figures = path.with_suffix(".json")

@@ -1,11 +1,11 @@
-"""The states of another program's threads, read from Linux' /proc: nothing in that program takes part.
+"""Reads the thread states of another process from Linux's /proc, without that process's cooperation.
 
-Rules that hold here:
+Invariants:
 
-1. Time on a processor, and time spent waiting for one, are Linux' own sums. How the rest divides is sampled:
-   in which system call a thread sleeps.
-2. A thread that waits for the interpreter's lock sleeps on an address inside the interpreter's own data; for
-   any other lock, and for a queue, on one that was allocated.
+1. Time running and time waiting for a processor are totals kept by Linux. The remaining time is divided by
+   sampling which system call a thread sleeps in.
+2. A thread that waits for the GIL sleeps on an address in the interpreter's static data. A thread that waits
+   for any other lock, or for a queue, sleeps on a heap address.
 """
 
 from __future__ import annotations
@@ -30,17 +30,17 @@ STATES: Final = (
     "else",
 )
 
-_CALLS: Final = {  # numbers of system calls: futex, the polls, the writes that reach a disk
+_CALLS: Final = {  # system call numbers: futex, the polling calls, and writes that reach a disk
     "x86_64": ({202}, {7, 232, 281, 271}, {0, 1, 17, 18, 19, 20, 74, 75}),
     "aarch64": ({98}, {22, 73}, {63, 64, 65, 66, 67, 68, 82, 83}),
 }
 _RUNTIME_BYTES: Final = 1 << 20
-"""A size above that of `_PyRuntime` in any version, and below its distance to allocated memory."""
+"""Larger than `_PyRuntime` in any Python version, and smaller than its distance from the heap."""
 
 
 @dataclass(slots=True)
 class ThreadTimes:
-    """One thread: seconds on a processor and waiting for one, how often it was seen, and where asleep."""
+    """One thread's seconds running and runnable, its number of samples, and where it slept."""
 
     running: float = 0.0
     delayed: float = 0.0
@@ -48,7 +48,7 @@ class ThreadTimes:
     asleep: Counter[str] = field(default_factory=Counter)
 
     def shares(self, seconds: float, looks: int) -> dict[str, float]:
-        """The share of each state in these seconds, in which the thread was looked for `looks` times."""
+        """Return each state's share of a period in which `looks` samples were taken."""
         awake = {"processor": self.running / seconds, "waits for one": self.delayed / seconds}
         left = max(self.seen / looks - sum(awake.values()), 0.0)
         asleep = self.asleep.total() or 1
@@ -56,7 +56,7 @@ class ThreadTimes:
 
 
 class Threads:
-    """The threads of a program, from `begin` to the last `sample`."""
+    """The threads of a process, from `begin` to the last `sample`."""
 
     def __init__(self, pid: int) -> None:
         self._folder = Path(f"/proc/{pid}/task")
@@ -67,14 +67,14 @@ class Threads:
         self.looks = 0
 
     def sample(self) -> None:
-        """Look at all threads once."""
+        """Sample all threads once."""
         self.looks += 1
         for folder in self._folder.iterdir():
             thread = int(folder.name)
             try:
                 running, delayed, _ = map(int, (folder / "schedstat").read_text(encoding="ascii").split())
                 call = (folder / "syscall").read_text(encoding="ascii").split()
-            except OSError:  # it has ended
+            except OSError:  # it has exited
                 continue
             first = self._first.setdefault(thread, (running / 1e9, delayed / 1e9))
             times = self.times.setdefault(thread, ThreadTimes())
@@ -92,22 +92,23 @@ class Threads:
 
 
 def runtime_address(pid: int) -> int:
-    """The address of the interpreter's own data in another program that runs the same Python.
+    """Return the address of the interpreter's static data in another process that runs the same Python.
 
-    0 if unknown.
+    Returns 0 if it is unknown.
     """
     try:
         here = ctypes.addressof(ctypes.c_char.in_dll(ctypes.pythonapi, "_PyRuntime"))
-    except ValueError:  # it was built without this name
+    except ValueError:  # Python was built without this symbol
         return 0
     mine, other = _mappings(Path("/proc/self/maps")), _mappings(Path(f"/proc/{pid}/maps"))
-    # its data may lie in the part after the file's own: the last one that begins before it
+    # The data may be in the anonymous mapping after the file's own, so use the last file that starts before
+    # it.
     file = max((start, name) for name, start in mine.items() if start <= here)[1]
     return other[file] + here - mine[file] if file in other else 0
 
 
 def _mappings(path: Path) -> Mapping[str, int]:
-    """Where each mapped file begins."""
+    """Return the start address of each mapped file."""
     found: dict[str, int] = {}
     for line in path.read_text(encoding="utf-8").splitlines():
         fields = line.split(maxsplit=5)

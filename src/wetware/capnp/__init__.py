@@ -1,15 +1,15 @@
-"""Cap'n Proto in pure Python: messages, the generator of Python modules, RPC over asyncio.
+"""Cap'n Proto in pure Python: messages, a generator of Python modules, and RPC over asyncio.
 
-`docs/capnp.md` shows how it is used. The names below are loaded when they are first used.
+`docs/capnp.md` shows how to use it. The names below are imported on first use.
 
-- here: what generated modules are written with (`generated`; `runtime` for those of earlier versions), how
-  their classes get members (`members`, `accessors`, `construction`, `interfaces`, `templates`), and what
-  programs do with messages (`values`, `json_values`, `files`, `loading`)
+- this directory: the support code of generated modules (`generated`; `runtime` for modules from earlier
+  versions), the creation of their classes' members (`members`, `accessors`, `construction`, `interfaces`,
+  `templates`), and utilities for messages (`values`, `json_values`, `files`, `loading`)
 - `wire/`: the encoding: segments and pointers, readers and builders, framing, packing
 - `rpc/`: connections, membranes, sturdy references; `rpc/core/` is the protocol without I/O
 - `schema/`: compiled schemas as data
 - `generate/`: `python -m wetware.capnp.generate`
-- `standard/`: the standard's own schemas and their modules
+- `standard/`: the standard schemas and their generated modules
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The functions that read and write the fields of generated classes, made of `templates`."""
+"""Builds the functions that read and write the fields of generated classes, from `templates`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ FORMATS: Final = {
     "Float64": "d",
     "Enum": "H",
 }
-"""The types of data fields but bools, as annotations name them, and their letters in the module `struct`."""
+"""The `struct` format character of each data field type except Bool, by its name in annotations."""
 
 LISTS: Final = {
     f"{name}List": getattr(listtypes, f"{name.upper()}_LIST")
@@ -38,12 +38,12 @@ LISTS: Final = {
 
 
 class Accessors(NamedTuple):
-    """How a field is accessed.
+    """The functions that access a field.
 
     Attributes:
-        read: gives the value of a reader's field.
-        build: gives the value of a builder's field: a struct or a list there can be written to.
-        write: sets a builder's field; None where nothing can be assigned.
+        read: returns the value of a reader's field.
+        build: returns the value of a builder's field. A struct or list that it returns is writable.
+        write: sets a builder's field. None if the field cannot be assigned.
     """
 
     read: Callable[[Any], Any]
@@ -52,14 +52,14 @@ class Accessors(NamedTuple):
 
 
 def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Accessors:
-    """The accessors of a field.
+    """Return the accessors of a field.
 
     Args:
-        name: the field's name, for errors.
-        kind: its type, as its annotation names it.
-        type_: the class of an enum, struct, group or interface; the list type of a list.
-        offset: its place, in units of its size.
-        default: its default; of a struct, list or AnyPointer, a message that holds it.
+        name: the field's name, for error messages.
+        kind: the name of its type in the annotation.
+        type_: the class of an enum, struct, group or interface, or the list type of a list.
+        offset: its position, in units of its size.
+        default: its default. For a struct, list or AnyPointer, a message that contains the default.
     """
     if kind in FORMATS:
         return data_accessors(name, kind, type_, offset, default)
@@ -114,7 +114,7 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
 
 
 def data_accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Accessors:
-    """The accessors of an integer, a float or an enum."""
+    """Return the accessors of an integer, a float or an enum."""
     form = Struct("<" + FORMATS[kind])
     values: dict[str, Any] = {
         "at": offset * form.size,
@@ -148,15 +148,15 @@ def data_accessors(name: str, kind: str, type_: Any, offset: int, default: Any) 
 
 
 def member_accessors(plain: Accessors, name: str, tag_at: int, tag: int) -> Accessors:
-    """The accessors of a member of a union.
+    """Return the accessors of a union member.
 
-    Reading it raises an error unless the union holds this member; writing it makes the union hold it.
+    Reading raises an error unless this member is the active one. Writing makes it the active one.
 
     Args:
-        plain: those of the same field outside a union.
-        name: the member's name, for errors.
-        tag_at: byte offset of the union's discriminant.
-        tag: the discriminant where the union holds this member.
+        plain: the accessors that the field would have outside a union.
+        name: the member's name, for error messages.
+        tag_at: the byte offset of the union's discriminant.
+        tag: the discriminant value of this member.
     """
     values = {"name": name, "tag_at": tag_at, "tag": tag}
     return Accessors(

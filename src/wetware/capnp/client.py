@@ -1,10 +1,10 @@
-"""The base of generated client classes: a typed face for an opaque capability.
+"""The base of generated client classes: a typed wrapper around an opaque capability.
 
-Rules that hold here:
+Invariants:
 
-1. A client holds a `Hook` (see `hooks`) and nothing else; two clients of one hook are equal, whatever their
-   types.
-2. A null pointer reads as a client without a hook: it is false, and calling it raises a `LocalError` at once.
+1. A client holds only a `Hook` (see `hooks`). Two clients of the same hook are equal, regardless of type.
+2. A null pointer is read as a client without a hook. It is falsy, and calling it raises `LocalError`
+   immediately.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ C = TypeVar("C", bound="Client")
 
 
 class Client:
-    """The base of every generated client class; by itself, a capability of unknown interface."""
+    """The base of every generated client class. Used directly, it is a capability of unknown interface."""
 
     __slots__ = ("__weakref__", "_hook")
 
     _id: ClassVar[int] = 0
     METHODS: ClassVar[Mapping[tuple[int, int], Any]] = {}
-    """(interface id, method number) → `runtime.MethodInfo`, of the interface and of those it extends."""
+    """Maps (interface id, method number) to `runtime.MethodInfo`, including inherited methods."""
 
     def __init__(self, hook: hooks.Hook | None) -> None:
         self._hook = hook
@@ -61,14 +61,14 @@ class Client:
         return hook.send(interface_id, method_id, content, hints)
 
     def _stream(self, interface_id: int, method_id: int, content: Any) -> Awaitable[None]:
-        """Start a streaming call; awaiting it waits for room to send the next one."""
+        """Start a streaming call. Awaiting the result waits until the window has room for the next one."""
         hook = self._hook
         if hook is None:
             raise LocalError(f"the capability {type(self).__qualname__} is null: it was not granted")
         return start_stream(hook, interface_id, method_id, content)
 
     def _release(self) -> None:
-        """Let go of the capability (see `release`); public names are the interface's."""
+        """Release the capability (see `release`). Private, because public names belong to the interface."""
         self._hook = None
 
     def __enter__(self) -> Self:
@@ -79,15 +79,15 @@ class Client:
 
 
 def release(client: Client) -> None:
-    """Let go of a client's capability; if nothing else here refers to it, the other side learns it at once.
+    """Release a client's capability. If this was the last local reference, the peer is told immediately.
 
-    `with client:` does the same at its end. The client is null afterwards.
+    `with client:` does the same on exit. The client is null afterwards.
     """
     client._release()  # noqa: SLF001 - this file's own
 
 
 class _AtOnce(hooks.Hook):
-    """Another hook, whose calls are written at once."""
+    """Wraps a hook so that its calls are written immediately."""
 
     __slots__ = ("_hook",)
 
@@ -102,17 +102,17 @@ class _AtOnce(hooks.Hook):
 
 
 def at_once(client: C) -> C:
-    """A client of the same object whose calls are written before they return, not at the end of the turn.
+    """Return a client for the same object that writes each call immediately, not at the end of the turn.
 
-    For whoever has one call to make and something long to do then: each costs a write of its own. It is for
-    calling; what is handed to others is the client itself.
+    Use it to make a single call before a long computation: each call costs a separate write. Use it only for
+    calling, and pass the original client to others.
     """
     hook = client._hook  # noqa: SLF001 - this file's own slot
     return client if hook is None else type(client)(_AtOnce(hook))
 
 
 def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
-    """Stands in until the RPC layer is loaded."""
+    """Raise an error. This is the placeholder until the RPC layer is loaded."""
     raise LocalError(
         f"cannot turn {type(server).__qualname__} into a capability before the RPC layer is imported"
     )
@@ -122,20 +122,20 @@ _server_hook: list[Callable[[hooks.ServerBase], hooks.Hook]] = [no_server_hook]
 
 
 def set_server_hook(make: Callable[[hooks.ServerBase], hooks.Hook]) -> None:
-    """Say how a server object becomes a hook: the same one each time, so that it keeps its identity."""
+    """Set the function that turns a server into a hook. To preserve identity, it must reuse the hook."""
     _server_hook[0] = make
 
 
 def resolved(hook: hooks.Hook | None) -> hooks.Hook | None:
-    """The shortest known way to the hook's object."""
+    """Return the shortest known path to the hook's object."""
     return None if hook is None else hook.resolved()
 
 
 def hook_of(value: Any) -> hooks.Hook | None:
-    """The hook of a client or server object, as the capability table holds it; None for None.
+    """Return the hook of a client or server object for the capability table, or None for None.
 
     Raises:
-        EncodeError: the value is no capability.
+        EncodeError: the value is not a capability.
     """
     if value is None or isinstance(value, hooks.Hook):
         return value

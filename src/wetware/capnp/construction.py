@@ -1,14 +1,14 @@
-"""The method behind `Person.new(name="Ada")`, which sets the fields of a struct or group from keywords.
+"""Generates the method behind `Person.new(name="Ada")`, which sets fields from keyword arguments.
 
-Its source is written and compiled when the first struct of a class is built: a function with each field as a
-parameter is up to a third faster than a loop over the keywords.
+Its source is generated and compiled when the first struct of a class is built. A function with a parameter
+for each field is up to a third faster than a loop over the keywords.
 
-Rules that hold here:
+Invariants:
 
-1. Data fields outside the union are written with one `pack`. Where a value does not fit, the setters find out
-   whose.
-2. None leaves all other fields as they are.
-3. `wetware.capnp.values` learns a struct's fields from the parameters.
+1. Data fields outside the union are written with a single `pack`. If that fails, the individual setters
+   run, so that the error names the field.
+2. For all other fields, None leaves the field unchanged.
+3. `wetware.capnp.values` derives a struct's fields from the parameters.
 """
 
 # ruff: noqa: SLF001 - slots of the wire layer
@@ -29,7 +29,7 @@ __all__ = ["filler"]
 
 
 def filler(builder: Any) -> Callable[..., None]:
-    """The method of a builder class."""
+    """Return the `_fill` method for a builder class."""
     reader = builder.__bases__[0]
     fields = {name: one for name, one in fields_of(reader).items() if one.annotation()[0] != "Void"}
     second = {
@@ -62,12 +62,12 @@ def filler(builder: Any) -> Callable[..., None]:
 
 
 def is_group(reader: Any) -> bool:
-    """Whether a class is that of a group, which is written into a struct that may hold something."""
+    """Return whether a class is a group, which is written into a struct that may already contain data."""
     return "new" not in reader._declared
 
 
 def statement(name: str, field: Field, *, fresh: bool) -> str:
-    """The statement that sets a field that is no data, or a member of a union, from its parameter."""
+    """Return the statement that sets a non-data field or a union member from its parameter."""
     kind = field.annotation()[0]
     if kind == "Group":
         return f"self.{name}._fill(**{name})" if field.tag is None else f"self.init_{name}()._fill(**{name})"
@@ -77,7 +77,7 @@ def statement(name: str, field: Field, *, fresh: bool) -> str:
 
 
 def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[str, Field]:
-    """The fields that one `pack` writes, in their order there; `names` gets it and their defaults."""
+    """Return the fields that one `pack` writes, in order, and add that `pack` and the defaults to `names`."""
 
     def place(item: tuple[str, Field]) -> tuple[int, int]:
         kind, offset = item[1].annotation()[0], item[1].offset
@@ -98,7 +98,7 @@ def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[st
         if kind == "Bool":
             names[f"_default_{name}"] = bool(default)
             if offset < at:
-                continue  # it shares the byte of the one before
+                continue  # shares a byte with the previous field
             code = "B"
         elif kind == "Enum":
             code, names[f"_default_{name}"] = "H", one.kind()[1].of(default)
@@ -114,7 +114,7 @@ def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[st
 
 
 def values_of(packed: Mapping[str, Field], names: dict[str, Any]) -> str:
-    """The values of that `pack`: without what is stored for their defaults, the bools of one byte joined."""
+    """Return the source of `pack`'s arguments: XORed with defaults, each byte's bools combined."""
     out: list[str] = []
     last = -1
     for name, one in packed.items():

@@ -1,10 +1,10 @@
-"""The errors of the Cap'n Proto layer, each in its place in wetware's family.
+"""The errors of the Cap'n Proto layer, as part of wetware's exception hierarchy.
 
-Rules that hold here:
+Invariants:
 
-1. Bytes that came from outside can raise `DecodeError` or `MessageLimitError` and nothing else, whatever
-   they hold (`tests/capnp/test_wire_fuzz.py`).
-2. Wrong use by the caller raises an `EncodeError`, an `InactiveMemberError` or a plain `LocalError`.
+1. Untrusted bytes can only raise `DecodeError` or `MessageLimitError`, whatever they contain
+   (`tests/capnp/test_wire_fuzz.py`).
+2. Misuse by the caller raises `EncodeError`, `InactiveMemberError` or a plain `LocalError`.
 """
 
 from __future__ import annotations
@@ -27,31 +27,31 @@ class DecodeError(RemoteError):
 
 
 class MessageLimitError(LimitError, RemoteError):
-    """A received message asks for more than its reader allows: traversal, nesting, segments or size."""
+    """A received message exceeds a limit of its reader: traversal, nesting, segments or size."""
 
 
 class EncodeError(LocalError):
-    """A value does not fit the field it was given for."""
+    """A value does not fit the field it was assigned to."""
 
 
 class InactiveMemberError(LocalError, AttributeError):
-    """A member of a union was read while the union holds another one.
+    """A union member was read while another member is active.
 
-    It is an `AttributeError` too, so that `match shape: case Shape(circle=radius): ...` simply does not
-    match.
+    It is also an `AttributeError`, so that `match shape: case Shape(circle=radius): ...` fails to match
+    instead of raising.
     """
 
 
 class SchemaError(LocalError):
-    """A compiled schema is incomplete or not well-formed."""
+    """A compiled schema is incomplete or malformed."""
 
 
 class CompilerError(LocalError):
-    """The schema compiler refused a file, or could not be run; the message quotes the compiler's lines."""
+    """The schema compiler rejected a file or could not be run. The message quotes the compiler's output."""
 
 
 def refusal(field: str, value: object) -> EncodeError:
-    """The error of a value that does not fit."""
+    """Return the error for a value that does not fit a field."""
     shown = repr(value)
     shown = shown if len(shown) <= 80 else shown[:77] + "..."
     return EncodeError(f"{shown} ({type(value).__name__}) does not fit {field}")

@@ -1,6 +1,6 @@
-"""The types of the fields of generated classes, for type checkers; nothing here is used when programs run.
+"""The field types of generated classes, for type checkers only. Nothing here is used at run time.
 
-The names are those that annotations in generated modules have (`pid: _rt.UInt32`), and `accessors` goes by.
+Generated modules use these names in annotations (`pid: _rt.UInt32`), and `accessors` dispatches on them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 
 class Value(Generic[R, B, W]):
-    """A field: what it reads as, what it reads as in a builder, what can be assigned to it there."""
+    """A field, generic in its type in a reader, its type in a builder, and the types it can be assigned."""
 
     @overload
     def __get__(self, instance: None, owner: type) -> property: ...
@@ -37,7 +37,7 @@ class Value(Generic[R, B, W]):
 
 
 class Given(Generic[T]):
-    """A member that cannot be assigned to."""
+    """A read-only member."""
 
     @overload
     def __get__(self, instance: None, owner: type) -> property: ...
@@ -96,14 +96,14 @@ Returns: TypeAlias = R | W | PendingCall[R] | None
 
 
 class InitStruct(Generic[B]):
-    """The method that makes a fresh struct or group in a field."""
+    """The method that initializes a struct or group field."""
 
     def __get__(self, instance: StructBuilder, owner: type) -> Callable[[], B]:
         raise NotImplementedError
 
 
 class InitList(Generic[T]):
-    """The method that makes a fresh list of so many elements in a field."""
+    """The method that initializes a list field with a given length."""
 
     def __get__(self, instance: StructBuilder, owner: type) -> Callable[[int], ListBuilder[T]]:
         raise NotImplementedError
@@ -113,4 +113,4 @@ Pipelined: TypeAlias = Given[T]
 
 
 class Empty_Fields(TypedDict):  # noqa: N801 - as generated ones are named
-    """No results, as a dictionary."""
+    """Empty results, as a dictionary."""

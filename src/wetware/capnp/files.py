@@ -1,4 +1,4 @@
-"""Messages in files: one or many, one behind the other, packed or not."""
+"""Reads and writes files of one or more consecutive messages, packed or unpacked."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ PIECE = 1 << 20
 def write_file(
     file: str | PathLike[str] | BinaryIO, *structs: StructReader, packed: bool = False, append: bool = False
 ) -> None:
-    """Write structs to a file, a message each.
+    """Write structs to a file, one message each.
 
     Args:
-        file: its path, or a file that is open for writing bytes.
+        file: a path, or a binary file that is open for writing.
         structs: builders or readers.
-        packed: leave out zero bytes, as `capnp convert binary:packed` does.
-        append: keep what a file of this path holds, and write behind it.
+        packed: omit zero bytes, as `capnp convert binary:packed` does.
+        append: if `file` is a path, append to the file instead of replacing it.
     """
-    # all of it before the file is touched, so that a struct that cannot be written costs nothing
+    # Encode everything before opening the file, so that an encoding error leaves the file intact.
     data = b"".join([pack(frame(struct)) if packed else frame(struct) for struct in structs])
     if isinstance(file, (str, PathLike)):
         with open(file, "ab" if append else "wb") as opened:  # noqa: PTH123 - it takes both kinds of path
@@ -51,17 +51,17 @@ def read_file(
     packed: bool = False,
     limits: Limits = DEFAULT_LIMITS,
 ) -> Iterator[R]:
-    """Read the structs of a file, one after the other as they are asked for.
+    """Read the structs of a file lazily, in order.
 
     Args:
-        file: its path, or a file that is open for reading bytes.
-        kind: the structs' class.
-        packed: whether zero bytes were left out.
-        limits: what each message may ask for.
+        file: a path, or a binary file that is open for reading.
+        kind: the class of the structs.
+        packed: whether the file is packed.
+        limits: the limits for each message.
 
     Raises:
         OSError: the file cannot be opened.
-        DecodeError, MessageLimitError: when the message at fault is reached; those before it were given.
+        DecodeError, MessageLimitError: when the bad message is reached, after the earlier ones were yielded.
     """
     opened: Any = file
     if isinstance(file, (str, PathLike)):
@@ -71,7 +71,7 @@ def read_file(
 
 
 def structs_of(messages: Iterator[MessageReader], kind: type[R], close: Any) -> Iterator[R]:
-    """The root of each message; the file is closed at the end."""
+    """Yield the root of each message, then close the file."""
     try:
         for message in messages:
             yield message.root(kind)
@@ -81,13 +81,13 @@ def structs_of(messages: Iterator[MessageReader], kind: type[R], close: Any) -> 
 
 
 def plain_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
-    """The messages of a file that is not packed."""
+    """Yield the messages of an unpacked file."""
     while (message := read_message_from(file.read, limits=limits)) is not None:
         yield message
 
 
 def packed_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
-    """The messages of a packed file."""
+    """Yield the messages of a packed file."""
     framer = PackedFramer(limits)
     while data := file.read(PIECE):
         yield from framer.feed(data)

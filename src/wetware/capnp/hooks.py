@@ -1,16 +1,16 @@
 """The interface between generated code and the RPC layer.
 
-Rules that hold here:
+Invariants:
 
-1. Generated clients and servers know this file and the wire format, nothing else of RPC.
-2. A capability pointer in a message is an index into the message's table of capabilities, a list of `Hook |
-   None`. A reader reads the hook out of the table and wraps it in a client class; a builder appends a hook
-   to the table and writes its index. `as_hook` turns what a user may assign (client, server object, hook,
-   None) into a hook.
-3. Sending never waits. `Hook.send` starts the call and answers at once with an `Answer`; what the answer
-   will hold can be addressed before it is there (`Answer.pipeline`).
-4. What travels is a `Content`: the params or results of one call with its table of capabilities. A builder
-   is given to `send` as it is; a reader comes back. A content is not touched any more once it was sent.
+1. Generated clients and servers depend only on this module and the wire format, not on the rest of RPC.
+2. A capability pointer in a message is an index into the message's capability table, a list of
+   `Hook | None`. A reader takes the hook from the table and wraps it in a client class. A builder appends a
+   hook to the table and writes its index. `client.hook_of` converts any value that a user may assign
+   (client, server object, hook, None) to a hook.
+3. Sending never blocks. `Hook.send` starts the call and immediately returns an `Answer`. Capabilities in
+   the results can be called before the results arrive (`Answer.pipeline`).
+4. The unit of transfer is a `Content`: the params or results of one call with their capability table.
+   `send` takes a builder directly, and a reader comes back. A content must not be modified after sending.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ __all__ = [
 ]
 
 NO_PIPELINING = 1
-"""A hint to `Hook.send`: the results hold no capabilities (rpc.capnp, `Call.noPromisePipelining`)."""
+"""A hint to `Hook.send`: the results contain no capabilities (rpc.capnp, `Call.noPromisePipelining`)."""
 
 
 class Postponed:
@@ -52,91 +52,91 @@ LATER: Final = Postponed()
 """The return value of a handler that keeps its context, to answer the call later with `finish`."""
 
 AT_ONCE = 2
-"""A hint to `Hook.send`: write the call before `send` returns, and what waits to be written with it."""
+"""A hint to `Hook.send`: write the call, and any other buffered messages, before `send` returns."""
 
 
 class Content(Protocol):
-    """The params or the results of one call: one root pointer (a struct) and the capabilities it names.
+    """The params or results of one call: a root pointer (a struct) and the capabilities it refers to.
 
-    Both the wire layer's message builder and its message reader are contents.
+    The wire layer's message builder and message reader both implement this protocol.
     """
 
     caps: list[Hook | None]
     """The table that the capability pointers of this message index."""
 
     def segments_for_sending(self) -> list[bytes | bytearray | memoryview]:
-        """The segments; the root pointer is the first word of the first one."""
+        """Return the segments. The root pointer is the first word of the first segment."""
         ...
 
     def reader(self) -> MessageReader:
-        """The reader of the content: `content.reader().root(Kind)`."""
+        """Return a reader for the content: `content.reader().root(Kind)`."""
         ...
 
     def cap_index(self, path: tuple[int, ...]) -> int | None:
-        """The table index of the capability at `path` (pointer-section indices from the root struct).
+        """Return the table index of the capability at `path` (pointer indices from the root struct).
 
-        An empty path means the root pointer itself. None for a null pointer anywhere on the way.
+        An empty path means the root pointer itself. Returns None if any pointer on the path is null.
 
         Raises:
-            RemoteError: what is found there is no capability.
+            RemoteError: the pointer is not a capability.
         """
         ...
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Answer:
-    """The results of one call, now or later."""
+    """The results of one call, which may not have arrived yet."""
 
     __slots__ = ()
 
     def pipeline(self, path: tuple[int, ...]) -> Hook:
-        """The capability that will stand at `path` in the results; usable at once."""
+        """Return the capability that will be at `path` in the results. It can be called immediately."""
         raise NotImplementedError
 
     def cancel(self) -> None:
-        """Say that nobody waits for the results any more; the callee's handler is cancelled."""
+        """Declare that the results are no longer needed. The callee's handler is cancelled."""
         raise NotImplementedError
 
     def listen(self, listener: Callable[[Answer], None]) -> None:
-        """Call `listener(self)` when the answer is there, at once if it is there already."""
+        """Call `listener(self)` when the answer arrives, or immediately if it already has."""
         raise NotImplementedError
 
     done: bool
-    """Whether results or an error are there."""
+    """Whether the results or an error have arrived."""
 
     failure: BaseException | None
-    """Why there are no results, once `done`; None where there are some."""
+    """The call's error once `done`, or None if it succeeded."""
 
     def take(self) -> Content:
-        """The results; raises the call's error; only once `done`."""
+        """Return the results, or raise the call's error. Requires `done`."""
         raise NotImplementedError
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Hook:
-    """A capability: something calls can be sent to."""
+    """A capability: a target for calls."""
 
     __slots__ = ()
 
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
-        """Start a call. Never waits, never raises for the callee's reasons: those come through the answer.
+        """Start a call without blocking. Errors of the callee are reported through the answer, not raised.
 
         Args:
-            interface_id: the interface of the method.
-            method_id: its number there.
-            content: the params; not touched any more.
-            hints: `NO_PIPELINING` where the results hold no capabilities, so that nothing can be pipelined
-                on them; `AT_ONCE` where the call should not wait for others to be written with it.
+            interface_id: the method's interface.
+            method_id: the method's number in that interface.
+            content: the params, which must not be modified afterwards.
+            hints: `NO_PIPELINING` if the results contain no capabilities to pipeline on. `AT_ONCE` if the
+                call should not wait to be batched with others.
         """
         raise NotImplementedError
 
     def resolved(self) -> Hook:
-        """The shortest known way to the same object: itself, or what a promise has resolved to."""
+        """Return the shortest known path to the object: this hook, or the resolution of a promise."""
         raise NotImplementedError
 
 
 class Method(Protocol):
-    """The description that generated code has of each method: for traces and errors, never for dispatch."""
+    """Generated code's description of a method. Used for traces and errors, never for dispatch."""
 
     interface_id: int
     method_id: int
@@ -148,29 +148,29 @@ class Method(Protocol):
 Handler = Callable[
     [Any, "MessageReader", "Context"], Coroutine[Any, Any, "Content | Answer | Postponed | None"]
 ]
-"""`async handler(server, params, context)`: generated, one for each method of a server.
+"""`async handler(server, params, context)`: generated for each method of a server.
 
-`params.root(Kind)` reads the params. The handler awaits the user's method and gives the results, a message
-built apart. An `Answer` as the result is a tail call: its results become those of this call. None stands
-for empty results, `LATER` for those that come through the context.
+`params.root(Kind)` reads the params. The handler awaits the user's method and returns the results as a
+separate message. Returning an `Answer` makes a tail call: its results become this call's results. None
+means empty results, and `LATER` means that the results will be delivered through the context.
 """
 
 
 class Context(Protocol):
-    """The call that a handler serves, as far as a handler may want to know of it."""
+    """A handler's view of the call that it serves."""
 
     interface_id: int
     method_id: int
     done: bool
-    """Whether it was answered, or nobody wants an answer any more."""
+    """Whether the call has been answered or cancelled."""
 
     def finish(self, content: Content | None, error: BaseException | None) -> None:
-        """Answer the call, whose handler has returned `LATER`; without effect once it is `done`."""
+        """Answer a call whose handler returned `LATER`. Does nothing if the call is `done`."""
         ...
 
     def tail_call(self, target: Hook, interface_id: int, method_id: int, content: Content) -> None:
-        """Let another call's results be those of this one; the handler returns None after it.
+        """Use another call's results as this call's results. The handler must then return None.
 
-        They do not travel through this vat where that can be avoided.
+        If possible, the results bypass this vat.
         """
         ...

@@ -1,7 +1,7 @@
-"""The methods of generated interfaces: calls of clients, and the way from a call to a server's method.
+"""The methods of generated interfaces: client calls, and the dispatch of calls to server methods.
 
-A client's class body has a line for each method with its number; its parameters and results are read from the
-annotations, when it is first used (see `members`).
+A client's class body declares each method with its number. The parameter and result types are read from the
+annotations on first use (see `members`).
 """
 
 # ruff: noqa: SLF001 - slots of the wire layer
@@ -27,11 +27,11 @@ __all__ = ["Method", "client_methods", "own_methods", "server_methods"]
 
 
 class Method(Member):
-    """A method of a client class, as a decorator of the function that declares it.
+    """A method of a client class, used as a decorator on the function that declares it.
 
     Args:
         number: its number in the interface.
-        spelled: its name in the schema, where that does not follow from the Python name.
+        spelled: its name in the schema, if that cannot be derived from the Python name.
     """
 
     declared: Any
@@ -41,22 +41,22 @@ class Method(Member):
         self.spelled = spelled
 
     def __call__(self, declared: Any) -> Self:
-        """Take the function: its name, comment and annotations."""
+        """Record the declaring function, for its name, docstring and annotations."""
         self.declared = declared
         return self
 
     def params(self) -> Any:
-        """The struct of its parameters."""
+        """Return the struct class of the parameters."""
         text: str = self.declared.__annotations__.get("params", "_rt.Empty_Fields]")
         return found(self.owner, text.removeprefix("_rt.Unpack[").removesuffix("_Fields]"))
 
     def promise(self) -> Any:
-        """The class of its pending results; None for a streaming method."""
+        """Return the class of the pending results, or None for a streaming method."""
         text: str = self.declared.__annotations__["return"]
         return None if text.startswith("_rt.Awaitable") else found(self.owner, text)
 
     def make(self) -> Any:
-        """The function that calls it."""
+        """Create the function that makes the call."""
         builder, promise = self.params().Builder, self.promise()
         values = {"id": self.owner._id, "number": self.number, "params": builder, "promise": promise}
         if promise is None:
@@ -65,11 +65,11 @@ class Method(Member):
             made = made_of(templates.call, hints=0 if len(promise.__bases__) > 1 else NO_PIPELINING, **values)
         made.__doc__, made.__name__ = self.declared.__doc__, self.name
         made.__qualname__, made.__module__ = self.declared.__qualname__, self.declared.__module__
-        made.__wrapped__ = builder._fill  # `help` shows its parameters
+        made.__wrapped__ = builder._fill  # so that `help` shows the parameters
         return made
 
     def info(self) -> MethodInfo:
-        """The description of the method for traces, errors and membranes."""
+        """Describe the method for traces, errors and membranes."""
         promise = self.promise()
         results = StructReader if promise is None else promise._results
         name = self.owner._interface_name
@@ -78,19 +78,19 @@ class Method(Member):
 
 
 def own_methods(client: Any) -> list[Method]:
-    """The methods that the body of a client class declares."""
+    """Return the methods that a client class declares itself."""
     return [one for name, one in client._declared.items() if isinstance(one, Method) and one.name == name]
 
 
 def client_methods(client: Any) -> Mapping[tuple[int, int], MethodInfo]:
-    """The methods of a generated client class, with those of the interfaces that it extends."""
+    """Return the methods of a generated client class, including inherited ones."""
     table = {key: info for base in client.__bases__ for key, info in base.METHODS.items()}
     table.update({(client._id, one.number): one.info() for one in own_methods(client)})
     return table
 
 
 def server_methods(server: Any) -> Mapping[tuple[int, int], tuple[str, Handler]]:
-    """The names and handlers of the methods of a generated server class, and of those that it extends."""
+    """Return the names and handlers of a generated server class's methods, including inherited ones."""
     table = {
         key: handler for base in server.__bases__ for key, handler in getattr(base, "METHODS", {}).items()
     }
@@ -102,12 +102,12 @@ def server_methods(server: Any) -> Mapping[tuple[int, int], tuple[str, Handler]]
 
 
 def handler(name: str, info: MethodInfo, declared: Any) -> Handler:
-    """The function between a call's message and the server's method of this name."""
+    """Create the handler that passes a call's message to the server method `name`."""
     params = info.params
     code = declared.__code__
     names = [one for one in code.co_varnames[1 : 1 + code.co_kwonlyargcount] if one != "context"]
     results: Any = None if info.streaming else info.results.Builder  # type: ignore[attr-defined]
-    is_union = hasattr(params, "which")  # it is given as a whole
+    is_union = hasattr(params, "which")  # a union is passed as one argument
 
     async def handle(server: Any, message: Any, context: Any) -> Any:
         given = message.root(params)

@@ -1,7 +1,7 @@
-"""Structs as JSON, in the form of Cap'n Proto's own codec (`capnp convert binary:json`).
+"""Converts structs to and from JSON, in the format of Cap'n Proto's codec (`capnp convert binary:json`).
 
-Fields and enums are named as the schema spells them; 64-bit integers, infinities and NaN are texts, Data is a
-list of bytes, a Void member of a union is null. Annotations of the schema (`$Json.name`) have no effect.
+Fields and enums use their schema names. 64-bit integers, infinities and NaN are strings, Data is a list of
+bytes, and a Void union member is null. Schema annotations (`$Json.name`) have no effect.
 """
 
 from __future__ import annotations
@@ -23,23 +23,23 @@ if TYPE_CHECKING:
 
 __all__ = ["from_json", "to_json"]
 
-# the largest integer that every JSON reader keeps; modules of version 1 do not tell which fields have 64 bits
+# The largest integer that every JSON parser preserves. Version 1 modules do not mark their 64-bit fields.
 EXACT = 1 << 53
 FLOATS = {"inf": "Infinity", "-inf": "-Infinity", "nan": "NaN"}
 
 
 def to_json(struct: StructReader, *, indent: int | None = None) -> str:
-    """A struct as JSON text.
+    """Return a struct as JSON text.
 
     Raises:
-        EncodeError: it holds a capability or an AnyPointer.
-        DecodeError, MessageLimitError: as `to_dict`.
+        EncodeError: it contains a capability or an AnyPointer.
+        DecodeError, MessageLimitError: as for `to_dict`.
     """
     return json.dumps(at_once(struct, plain), ensure_ascii=False, indent=indent)
 
 
 def plain(value: Any, *, wide: bool = False) -> Any:
-    """A value as the `json` module takes it; `wide` for 64-bit integers."""
+    """Convert a value for the `json` module. `wide` marks 64-bit integers."""
     if isinstance(value, StructReader):
         kind = type(value)
         long: frozenset[str] = getattr(kind, "_wide", frozenset())
@@ -62,10 +62,11 @@ def plain(value: Any, *, wide: bool = False) -> Any:
 
 
 def from_json(kind: type[R], text: str | bytes) -> Any:
-    """A new struct with what a JSON object says: its builder.
+    """Return the builder of a new struct, filled from a JSON object.
 
     Raises:
-        DecodeError: the text is no JSON object. EncodeError: it does not fit the struct.
+        DecodeError: the text is not a JSON object.
+        EncodeError: the object does not fit the struct.
     """
     try:
         values = json.loads(text.removeprefix("\ufeff") if isinstance(text, str) else text)

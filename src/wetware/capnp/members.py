@@ -1,12 +1,12 @@
-"""The members of generated classes, one line each: fields, and the methods that belong to them.
+"""The members of generated classes, each declared in one line: fields and their helper methods.
 
-Rules that hold here:
+Invariants:
 
-1. A member is made when it is first used: the object of its line is then replaced by an ordinary property,
-   method or class. So modules load fast, and a line may name classes that are defined below it, or in a
-   module that imports this one.
-2. The type of a member is read from the text of its annotation: `pid: _rt.UInt32 = _rt.at(0)`.
-3. A name that is assigned to another one of its class (`message_ = message`) is its second name.
+1. A member is created on first use, when its declaration is replaced by an ordinary property, method or
+   class. Modules therefore load quickly, and a declaration may refer to classes that are defined further
+   down, or in a module that imports this one.
+2. A member's type is parsed from the text of its annotation: `pid: _rt.UInt32 = _rt.at(0)`.
+3. Assigning a member to another name in its class (`message_ = message`) defines an alias, its "second name".
 """
 
 # ruff: noqa: SLF001 - slots of the wire layer
@@ -43,19 +43,19 @@ __all__ = [
 
 
 def declare(cls: Any) -> None:
-    """Keep what the body of a generated class declares, and the names of its module.
+    """Record the declarations in a generated class's body, and its module's globals.
 
-    It is called by `__init_subclass__`, which the module calls.
+    Must be called directly from `__init_subclass__`, so that the module is two frames up.
     """
     cls._names = names = sys._getframe(2).f_globals
     declared = cls._declared = dict(vars(cls))
     for name, value in declared.items():
         if value.__class__ is str and name[0] != "_" and name not in ("Builder", "Server"):
-            setattr(cls, name, names.get(value) or Nested(cls, name, value))  # it may stand below
+            setattr(cls, name, names.get(value) or Nested(cls, name, value))  # may be defined later
 
 
 def found(owner: Any, path: str) -> Any:
-    """The value of a name in the module of a generated class: `Person`, `common_capnp.Point`."""
+    """Look up a name in a generated class's module, such as `Person` or `common_capnp.Point`."""
     first, *rest = path.split(".")
     value = owner._names[first]
     for name in rest:
@@ -64,13 +64,13 @@ def found(owner: Any, path: str) -> Any:
 
 
 class Member:
-    """The base of what class bodies declare: a descriptor that is replaced when it is first used."""
+    """The base of declarations in class bodies: a descriptor that replaces itself on first use."""
 
     name = ""
     owner: Any = None
 
     def __set_name__(self, owner: type, name: str) -> None:
-        if not self.name:  # the second name comes later
+        if not self.name:  # a later call is for the alias
             self.owner, self.name = owner, name
 
     def __get__(self, instance: Any, owner: type | None = None) -> Any:
@@ -78,36 +78,36 @@ class Member:
         return getattr(owner if instance is None else instance, self.name)
 
     def install(self) -> None:
-        """Put what was declared in the place of this object."""
+        """Replace this object with the declared member."""
         self.replace(self.owner, self.make())
 
     def replace(self, owner: type, made: Any) -> None:
-        """Give a class `made` under the names that this object has in its own class."""
+        """Set `made` on a class under all of this object's names."""
         for name in self.names():
             setattr(owner, name, made)
 
     def names(self) -> list[str]:
-        """The names of this object in its class."""
+        """Return this object's names in its class."""
         return [name for name, value in self.owner._declared.items() if value is self]
 
     def make(self) -> Any:
-        """The declared member."""
+        """Create the declared member."""
         raise NotImplementedError
 
     def annotation(self) -> tuple[str, str]:
-        """The type that the annotation names, and the first of its arguments."""
+        """Return the type name in the annotation, and its first type argument."""
         text: str = self.owner.__annotations__[self.name]
         kind, _, arguments = text.removeprefix("_rt.").partition("[")
         return kind, arguments.partition(",")[0].rstrip("]")
 
 
 class Derived:
-    """A class attribute that follows from what a generated class declares, found when it is first asked for.
+    """A class attribute that is computed on first access from a generated class's declarations.
 
-    Classes that extend others of its kind (interfaces) need one each.
+    Generated classes that extend each other (interfaces) each need their own instance.
 
     Args:
-        find: gives the value for a generated class.
+        find: returns the value for a generated class.
     """
 
     def __init__(self, find: Callable[[Any], Any]) -> None:
@@ -117,9 +117,7 @@ class Derived:
         self.owner, self.name = owner, name
 
     def __get__(self, instance: Any, owner: type) -> Any:
-        declared = next(
-            one for one in owner.__mro__ if "_declared" in vars(one)
-        )  # not what users derive from it
+        declared = next(one for one in owner.__mro__ if "_declared" in vars(one))  # skips user subclasses
         value = self.find(declared)
         if declared is self.owner:
             return value
@@ -128,13 +126,13 @@ class Derived:
 
 
 class Nested(Member):
-    """A class that is reached through another one: `Person.PhoneNumber`."""
+    """A class that is accessed through another class: `Person.PhoneNumber`."""
 
     def __init__(self, owner: type, name: str, path: str) -> None:
         self.owner, self.name, self.path = owner, name, path
 
     def install(self) -> None:
-        """Put the class in the place of this object."""
+        """Replace this object with the class."""
         setattr(self.owner, self.name, found(self.owner, self.path))
 
 
@@ -142,12 +140,12 @@ class Field(Member):
     """A field of a struct or group.
 
     Args:
-        offset: its place in its section, in units of its size, as the schema compiler counts; of a union's
-            `which`, that of the discriminant.
-        tag: the discriminant where the union holds this field; None outside a union.
-        default: the default; of a struct, list or AnyPointer, a message that holds it.
-        of: gives the list type, where the annotation does not name it.
-        doc: the schema's comment.
+        offset: its position in its section, in units of its size, as the schema compiler counts. For a
+            union's `which`, the position of the discriminant.
+        tag: the discriminant value of this union member, or None outside a union.
+        default: the default. For a struct, list or AnyPointer, a message that contains the default.
+        of: returns the list type, if the annotation does not name it.
+        doc: the comment from the schema.
     """
 
     def __init__(
@@ -170,7 +168,7 @@ class Field(Member):
         setattr(instance, self.name, value)
 
     def kind(self) -> tuple[str, Any]:
-        """Its type, and the class or list type that belongs to it; see `accessors`."""
+        """Return the field's type name, and its class or list type (see `accessors`)."""
         kind, path = self.annotation()
         if self.of is not None:
             return kind, self.of()
@@ -181,7 +179,7 @@ class Field(Member):
         return kind, make(type_) if make else type_
 
     def install(self) -> None:
-        """Make its properties in the classes of reader and builder."""
+        """Create the field's properties in the reader and builder classes."""
         if self.name == "which":
             self.replace(self.owner, property(self.which(), doc=WHICH))
             return
@@ -192,7 +190,7 @@ class Field(Member):
         self.replace(self.owner.Builder, property(made.build, made.write, doc=self.doc))
 
     def which(self) -> Any:
-        """The function that names the member that a union holds."""
+        """Create the function that returns the name of a union's active member."""
         names = tuple(re.findall(r"'(\w+)'", self.owner.__annotations__[self.name]))
         return made_of(
             templates.which, at=self.offset * 2, names=names[:-1], count=len(names) - 1, unknown=names[-1]
@@ -204,7 +202,7 @@ WHICH = "The union's member that is set; the last name of its type stands for on
 
 
 def fields_of(owner: Any) -> dict[str, Field]:
-    """The fields of a generated reader class, by their names; without second names."""
+    """Return the fields of a generated reader class by name, without aliases."""
     return {
         name: one
         for name, one in owner._declared.items()
@@ -213,36 +211,36 @@ def fields_of(owner: Any) -> dict[str, Field]:
 
 
 def tag_at(owner: Any) -> int:
-    """The byte offset of the discriminant of a struct's union."""
+    """Return the byte offset of the discriminant of a struct's union."""
     offset: int = owner._declared["which"].offset * 2
     return offset
 
 
 def reader_of(cls: Any) -> Any:
-    """The reader class of a generated class that is either that or the builder."""
+    """Return the reader class for a generated reader or builder class."""
     return cls if "_id" in vars(cls) else cls.__bases__[0]
 
 
 def second_names(cls: Any) -> frozenset[str]:
-    """The second names of a struct's fields."""
+    """Return the aliases of a struct's fields."""
     declared = reader_of(cls)._declared.items()
     return frozenset(name for name, one in declared if isinstance(one, Field) and one.name != name)
 
 
 def wide(cls: Any) -> frozenset[str]:
-    """The fields of a struct that are integers of 64 bits, which JSON writes as texts."""
+    """Return a struct's 64-bit integer fields, which are strings in JSON."""
     fields = fields_of(reader_of(cls)).items()
     return frozenset(name for name, one in fields if one.annotation()[0] in ("Int64", "UInt64"))
 
 
 class Has(Member):
-    """Whether a field is set: it tells a null struct from one of defaults."""
+    """Tells whether a field is set, which distinguishes a null struct from one with default values."""
 
     def __init__(self, field: str) -> None:
         self.field = field
 
     def make(self) -> Any:
-        """The property."""
+        """Create the property."""
         field = self.owner._declared[self.field]
         if field.tag is None:
             return property(made_of(templates.has, at=field.offset * 8))
@@ -252,13 +250,13 @@ class Has(Member):
 
 
 class Init(Member):
-    """The method that makes a fresh struct, list or group in a field, and gives it to be written to."""
+    """The method that initializes a struct, list or group field and returns its builder."""
 
     def __init__(self, field: str) -> None:
         self.field = field
 
     def make(self) -> Any:
-        """The method."""
+        """Create the method."""
         reader = self.owner.__bases__[0]
         field = reader._declared[self.field]
         kind, type_ = field.kind()
@@ -277,7 +275,7 @@ class Init(Member):
 
 
 def extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
-    """The data and the pointers that a group covers, as `runtime.reset` takes them."""
+    """Return the data and pointers that a group occupies, in the format of `runtime.reset`."""
     data: set[tuple[int, int]] = set()
     pointers: set[int] = set()
     if "which" in group._declared:
@@ -299,17 +297,17 @@ def extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
 
 
 class Pipelined(Member):
-    """A capability in results that are still to come, or a struct with some.
+    """A capability in pending results, or a struct that contains capabilities.
 
     Args:
-        path: the index of its pointer; nothing for a group.
+        path: its pointer index. Empty for a group.
     """
 
     def __init__(self, *path: int) -> None:
         self.path = path
 
     def make(self) -> Any:
-        """The property."""
+        """Create the property."""
         name = self.owner.__annotations__[self.name].partition("[")[2].rstrip("]")
         kind = AnyPipeline if name == "_rt.AnyPipeline" else found(self.owner, name)
         template = templates.pipelined_struct if issubclass(kind, Pipeline) else templates.pipelined_client

@@ -1,14 +1,14 @@
-"""The answer of a generated client method: the results of a call, to be awaited or pipelined on.
+"""The return value of a generated client method: pending results that can be awaited or pipelined on.
 
-Rules that hold here:
+Invariants:
 
-1. Awaiting gives the results' reader or raises the call's error; awaiting again gives the same.
-2. A task that is cancelled while it awaits cancels the call at the callee too. Dropping a pending call
-   without awaiting it does not: what was asked for is done, its results are released when they arrive.
-3. A streaming call is awaited for room in its window, not for its end. An error of an earlier call of the
-   stream is raised by the next one, and by `finish`.
+1. Awaiting returns the reader of the results or raises the call's error. Awaiting again does the same.
+2. Cancelling an awaiting task also cancels the call at the callee. Dropping a pending call without awaiting
+   it does not: the call runs, and its results are released on arrival.
+3. Awaiting a streaming call waits for room in the window, not for completion. An error of an earlier call
+   in the stream is raised by the next call, and by `finish`.
 
-Source of the streaming model:
+The streaming model follows
 https://capnproto.org/news/2020-04-23-capnproto-0.8.html#multi-stream-flow-control.
 """
 
@@ -35,20 +35,20 @@ _shortcut: list[Callable[[hooks.Answer], object]] = []
 
 
 def set_shortcut(wait: Callable[[hooks.Answer], object] | None) -> None:
-    """Have something called before a task waits for an answer.
+    """Set a function to call before a task waits for an answer.
 
-    A loop may get the answer without a turn (a guest's); by default, calls that nothing else is to leave with
-    are written (`runner`).
+    A guest's loop uses it to get the answer without another turn. By default (`runner`), it writes calls that
+    have nothing to be batched with.
     """
     _shortcut[:] = [] if wait is None else [wait]
 
 
 class Pipeline:
-    """The base of the generated classes of a struct that is still to come: its capabilities can be called.
+    """The base of generated classes for a pending struct, whose capabilities can already be called.
 
     Args:
-        answer: the call whose results hold the struct.
-        path: where it stands in them, as pointer indices from the root.
+        answer: the call whose results contain the struct.
+        path: the struct's position in the results, as pointer indices from the root.
     """
 
     __slots__ = ("_answer", "_path")
@@ -58,32 +58,32 @@ class Pipeline:
         self._path = path
 
     def _pipeline(self, *path: int) -> hooks.Hook:
-        """The capability that will stand at `path` inside the struct."""
+        """Return the capability that will be at `path` in the struct."""
         return self._answer.pipeline((*self._path, *path))
 
     def _inside(self, kind: type[P], *path: int) -> P:
-        """The struct that will stand at `path` inside the struct."""
+        """Return the struct that will be at `path` in the struct."""
         return kind(self._answer, (*self._path, *path))
 
 
 class PendingCall(Pipeline, Generic[R_co]):
-    """The base of the generated classes, one for each method with results.
+    """The base of the classes that are generated for each method with results.
 
-    A generated subclass has one property for each capability, and for each struct that holds some, in the
-    results, made from `_pipeline`.
+    A subclass has a property, based on `_pipeline`, for each capability in the results and for each struct
+    that contains capabilities.
     """
 
     __slots__ = ()
 
     _results: ClassVar[type[StructReader]] = StructReader
-    """The reader class: what a subclass names in brackets."""
+    """The reader class, taken from the subclass's type argument."""
 
-    # modules have hundreds of subclasses, and those of typing's generics take three times as long to make
+    # Modules have hundreds of subclasses, and subclassing typing's generics takes three times as long.
     __class_getitem__: Any = classmethod(types.GenericAlias)
 
     def __init_subclass__(cls) -> None:
         if "_results" not in vars(cls):
-            cls._results = cls.__orig_bases__[-1].__args__[0]  # type: ignore[attr-defined]  # as in brackets
+            cls._results = cls.__orig_bases__[-1].__args__[0]  # type: ignore[attr-defined]  # type argument
 
     def __await__(self) -> Generator[Any, None, R_co]:
         answer = self._answer
@@ -97,23 +97,23 @@ class PendingCall(Pipeline, Generic[R_co]):
             except asyncio.CancelledError:
                 answer.cancel()
                 raise
-        return answer.take().reader().root(self._results)  # type: ignore[return-value]  # the generator's word
+        return answer.take().reader().root(self._results)  # type: ignore[return-value]  # as generated
 
     @property
     def done(self) -> bool:
-        """Whether awaiting would not wait."""
+        """Whether awaiting would return immediately."""
         return self._answer.done
 
     def cancel(self) -> None:
-        """Give the call up; the callee's handler is cancelled."""
+        """Cancel the call, including the callee's handler."""
         self._answer.cancel()
 
 
 @types.coroutine
 def undone_if_cancelled(call: PendingCall[R_co], undo: Callable[[], object]) -> Generator[Any, None, R_co]:
-    """Await a call that makes something; if this task is cancelled meanwhile, `undo` is called.
+    """Await a call that creates something, and call `undo` if this task is cancelled in the meantime.
 
-    What `undo` pipelines on the results reaches the callee: the call is not cancelled before that.
+    `undo` runs before the call is cancelled, so calls that it pipelines on the results reach the callee.
     """
     steps = call.__await__()
     try:
@@ -129,9 +129,9 @@ def undone_if_cancelled(call: PendingCall[R_co], undo: Callable[[], object]) -> 
 
 
 def when_done(call: PendingCall[Any], see: Callable[[Any, BaseException | None], object]) -> None:
-    """Have something called with a call's results, or None and its error, when they are there.
+    """Call `see` with a call's results, or with None and its error, when the call completes.
 
-    It is called between two steps of the connection: it must neither wait nor raise.
+    `see` runs between two steps of the connection, so it must not block or raise.
     """
 
     def listener(answer: hooks.Answer) -> None:

@@ -163,9 +163,9 @@ pack_u16 = U16.pack_into
 
 
 def putter(form: Struct, name: str) -> Callable[..., None]:
-    """The function behind the setters of one integer type.
+    """Create the function behind the setters of one integer type.
 
-    Value and default are XORed, errors name the field.
+    It XORs the value with the default, and names the field in errors.
     """
     pack = form.pack_into
 
@@ -215,12 +215,12 @@ def put_masked_f64(struct: StructBuilder, offset: int, value: float, bits: int, 
 
 
 def mask_f32(value: float, bits: int) -> int:
-    """The bits of a Float32, XORed."""
+    """Return the bits of a Float32, XORed with `bits`."""
     return int.from_bytes(F32.pack(value), "little") ^ bits
 
 
 def mask_f64(value: float, bits: int) -> int:
-    """The bits of a Float64, XORed."""
+    """Return the bits of a Float64, XORed with `bits`."""
     return int.from_bytes(F64.pack(value), "little") ^ bits
 
 
@@ -241,7 +241,7 @@ def put_bool(struct: StructBuilder, offset: int, mask: int, value: object) -> No
 
 
 def any_reader(struct: StructReader, offset: int, default: bytes | None = None) -> AnyPointerReader:
-    """The AnyPointer field at byte `offset` of the pointer section."""
+    """Return a reader for the AnyPointer field at byte `offset` of the pointer section."""
     p = struct._p + offset
     if p < struct._e and (default is None or struct._has(offset)):
         return AnyPointerReader(struct._m, struct._s, p, struct._d)
@@ -249,7 +249,7 @@ def any_reader(struct: StructReader, offset: int, default: bytes | None = None) 
 
 
 def any_builder(struct: StructBuilder, offset: int, default: bytes | None = None) -> AnyPointerBuilder:
-    """The AnyPointer field at byte `offset` of the pointer section, to be written to."""
+    """Return a builder for the AnyPointer field at byte `offset` of the pointer section."""
     made = AnyPointerBuilder(struct._m, struct._s, struct._p + offset)
     if default is not None and made.is_null:
         made.set(MessageReader([default]).get_root())
@@ -257,7 +257,7 @@ def any_builder(struct: StructBuilder, offset: int, default: bytes | None = None
 
 
 def list_of_struct(reader: type[R]) -> StructListType[R, Any]:
-    """The type of lists of a struct, where it could not be made a constant."""
+    """Return the list type for a struct, for cases in which it cannot be a constant."""
     made = _LISTS.get(reader)
     if made is None:
         builder: Any = reader
@@ -266,12 +266,12 @@ def list_of_struct(reader: type[R]) -> StructListType[R, Any]:
 
 
 def list_of_enum(enum: type[E]) -> EnumListType[E]:
-    """The type of lists of an enum, as above."""
+    """Return the list type for an enum (see `list_of_struct`)."""
     return cast("EnumListType[E]", _LISTS.setdefault(enum, EnumListType(enum)))
 
 
 def list_of_interface(client: type[C]) -> ClientListType[C]:
-    """The type of lists of an interface, as above."""
+    """Return the list type for an interface (see `list_of_struct`)."""
     return cast("ClientListType[C]", _LISTS.setdefault(client, ClientListType(client)))
 
 
@@ -279,12 +279,12 @@ _LISTS: dict[type, Any] = {}
 
 
 def reset(struct: StructBuilder, data: tuple[tuple[int, int], ...], pointers: tuple[int, ...]) -> None:
-    """Give the fields of a group their defaults.
+    """Reset the fields of a group to their defaults.
 
     Args:
-        struct: the struct that the group is a part of.
-        data: byte offset and size of each data field; a negative size is the mask of its bits.
-        pointers: byte offset of each pointer.
+        struct: the struct that contains the group.
+        data: the byte offset and size of each data field. A negative size is a negated bit mask.
+        pointers: the byte offset of each pointer.
     """
     s, o = struct._s, struct._o
     for offset, size in data:
@@ -297,27 +297,27 @@ def reset(struct: StructBuilder, data: tuple[tuple[int, int], ...], pointers: tu
 
 
 def inactive(struct: StructReader, member: str) -> InactiveMemberError:
-    """The error of reading a union's member that is not set."""
+    """Return the error for reading an inactive union member."""
     holds = getattr(struct, "which", "another member")
     return InactiveMemberError(f"{type(struct).__name__} holds {holds}, not {member}; check `which` first")
 
 
 def two_members(struct: StructReader, *names: str) -> EncodeError:
-    """The error of setting two members of one union."""
+    """Return the error for setting two members of the same union."""
     return EncodeError(f"{type(struct).__name__} can hold only one of {', '.join(names)}")
 
 
 class AnyPipeline(Pipeline):
-    """A pointer of unknown type in a struct that is still to come."""
+    """A pointer of unknown type in a pending struct."""
 
     __slots__ = ()
 
     def as_client(self, kind: type[C]) -> C:
-        """A capability, as a client of interface `kind`."""
+        """Interpret the pointer as a client of interface `kind`."""
         return kind(self._pipeline())
 
     def as_struct(self, kind: type[P], *path: int) -> P:
-        """A struct, by its generated pipeline class."""
+        """Interpret the pointer as a struct with the generated pipeline class `kind`."""
         return self._inside(kind, *path)
 
 
@@ -328,10 +328,10 @@ class Server(hooks.ServerBase, ABC):
 
     _client: ClassVar[type[Client]] = Client
     _second_names: ClassVar[dict[str, tuple[str, dict[str, str]]]] = {}
-    """Method → its second name, and parameter → second name: a class may use either."""
+    """Maps each method to its alias and its parameters' aliases. A subclass may use either name."""
 
     def __init_subclass__(cls) -> None:
-        """Let the client class know its server class: `Lab.Server`."""
+        """Register the server class on its client class: `Lab.Server`."""
         client: Any = cls.__dict__.get("_client")
         if client is not None:
             client.Server = cls
@@ -340,7 +340,7 @@ class Server(hooks.ServerBase, ABC):
 
 
 def take_second_names(cls: type[Server]) -> None:
-    """Let a class that uses the second names of methods or parameters be called by the first."""
+    """Make a class that defines methods or parameters under their aliases callable by the primary names."""
     for base in cls.__mro__:
         for name, (old, params) in base.__dict__.get("_second_names", {}).items():
             method = cls.__dict__.get(name) or cls.__dict__.get(old)
@@ -353,7 +353,7 @@ def take_second_names(cls: type[Server]) -> None:
 
 
 def by_second_names(method: Any, renamed: dict[str, str]) -> Any:
-    """A method that is given some of its parameters by their second names."""
+    """Wrap a method so that it receives some parameters under their aliases."""
 
     @wraps(method)
     def call(self: Server, **given: Any) -> Any:
@@ -366,12 +366,12 @@ class MethodInfo(NamedTuple):
     """The description of a method, for traces, errors and membranes.
 
     Attributes:
-        interface_id: 64 bits; with `method_id` (its number in the interface), what names it on the wire.
-        interface_name: as the schema spells it.
-        name: as the schema spells it.
-        streaming: whether its calls are flow-controlled and give nothing.
-        params: the struct of its parameters.
-        results: the struct of its results.
+        interface_id: the 64-bit id. With `method_id`, it identifies the method on the wire.
+        interface_name: the interface's name in the schema.
+        name: the method's name in the schema.
+        streaming: whether calls are flow-controlled and have no results.
+        params: the struct of the parameters.
+        results: the struct of the results.
     """
 
     interface_id: int
@@ -384,13 +384,12 @@ class MethodInfo(NamedTuple):
 
 
 def outcome(kind: type[StructBuilder], given: Any) -> Outcome:
-    """The results that a server's method returned, as RPC takes them.
+    """Convert the return value of a server method to results for the RPC layer.
 
     Args:
-        kind: the builder of the method's results.
-        given: None for results of all defaults, a mapping of fields, a struct (a builder is taken as it is,
-            where it is the root of its message), or a call that was not awaited: its results become those of
-            this call; or `LATER`.
+        kind: the builder class of the method's results.
+        given: None for default results, a mapping of fields, a struct, `LATER`, or a call that was not
+            awaited, whose results become this call's. A builder that is its message's root is not copied.
     """
     if given is None or given is hooks.LATER:
         return given

@@ -1,7 +1,7 @@
 """The base of generated server classes.
 
-It stays apart from `hooks`, which is compiled: where native code names an ordinary class, it takes no
-object of a subclass that it does not know.
+It is separate from `hooks`, which is compiled: native code that refers to an ordinary class rejects
+instances of subclasses that it does not know.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ class ServerBase:
     __slots__ = ("__weakref__", "_wetware_cap")
 
     _wetware_cap: weakref.ref[Any]
-    """The capability to this object, while there is one; kept by the RPC layer."""
+    """The capability for this object, while one exists. Maintained by the RPC layer."""
 
     METHODS: ClassVar[Mapping[tuple[int, int], tuple[str, Handler]]] = {}
-    """(interface id, method id) → (name for traces, handler), those of inherited interfaces included."""
+    """Maps (interface id, method id) to (name for traces, handler), including inherited methods."""
 
     SERIAL_STREAMS: ClassVar[bool] = True
-    """Whether the object's other calls wait for its streaming ones, and fail when one of those has failed."""
+    """Whether the object's other calls wait for its streaming calls, and fail if one of those has failed."""
 
     HANDOFF: ClassVar[bool | None] = None
     """Whether a node lets its holders hand this object off to other nodes (`docs/handoff.md`).
@@ -38,4 +38,7 @@ class ServerBase:
     """
 
     def released(self) -> None:
-        """Called on the loop when the last reference to this object is gone. For a subclass to override."""
+        """Called on the loop when the last reference to this object is released.
+
+        Subclasses may override it.
+        """

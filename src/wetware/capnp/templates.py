@@ -1,15 +1,14 @@
-"""The functions behind the members of generated classes, as templates.
+"""Templates for the functions behind the members of generated classes.
 
-Rules that hold here:
+Invariants:
 
-1. The strings in templates (`"at"`, `"size"`, …) stand for constants: `made_of` copies a template with the
-   values of one field in their places.
-2. Templates are no closures, since all closures of one function share its code object. The interpreter
-   specialises a code object for the class that it meets there; shared by the fields of many classes, it stays
-   slow.
+1. The strings in templates (`"at"`, `"size"`, …) are placeholders for constants. `made_of` copies a template
+   and substitutes the values of one field.
+2. Templates are not closures, because all closures of a function share its code object. The interpreter
+   specialises a code object for the class that it sees, so one shared by many classes would stay slow.
 3. Data is stored XORed with the field's default (https://capnproto.org/encoding.html#structs).
-4. A reader checks that the field lies inside the section that the writer sent. The section of a builder is
-   always long enough, so the same function reads both.
+4. A reader checks that the field is inside the section that the writer sent. A builder's section is always
+   long enough, so the same function reads both.
 """
 
 # mypy: disable-error-code="arg-type, operator, type-var"
@@ -36,11 +35,11 @@ from wetware.capnp.wire.enums import enum_number
 
 
 def made_of(template: Any, **constants: Any) -> Any:
-    """A copy of a template with these constants."""
+    """Return a copy of a template with these constants substituted."""
     code = template.__code__
     values = [constants.get(one, one) if one.__class__ is str else one for one in code.co_consts]
     made = FunctionType(code.replace(co_consts=tuple(values)), template.__globals__)
-    made.__doc__ = None  # the first constant is none
+    made.__doc__ = None  # otherwise the first constant could become the docstring
     return made
 
 

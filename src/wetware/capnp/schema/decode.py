@@ -1,8 +1,7 @@
-"""From the bytes of a compiled schema to its model.
+"""Decodes the bytes of a compiled schema into its model.
 
-The accessors are written by hand, with the offsets that `capnp compile -ocapnp schema.capnp` prints, so
-that nothing generated is needed to generate. The standard's own `schema_capnp` reads the same bytes; a test
-compares the two.
+The accessors are handwritten, using the offsets that `capnp compile -ocapnp schema.capnp` prints, so that the
+generator does not depend on generated code. A test compares them with the generated `schema_capnp`.
 """
 
 from __future__ import annotations
@@ -65,7 +64,7 @@ SIMPLE: tuple[Kind, ...] = (
     "data",
 )
 ANY: tuple[Kind, ...] = ("any_pointer", "any_struct", "any_list", "capability")
-# offset and format of a value's data, by its tag
+# the format and offset of a value's data, by tag
 SCALARS = {
     2: ("<b", 2),
     3: ("<h", 2),
@@ -83,44 +82,44 @@ VALUES = (*SIMPLE, "list", "enum", "struct", "interface", "any_pointer")
 
 
 def number(r: StructReader, offset: int, form: str = "<I") -> int:
-    """The integer at byte `offset` of the data section."""
+    """Read the number at byte `offset` of the data section."""
     at = r._o + offset
     return cast("int", unpack_from(form, r._s, at)[0]) if at + Struct(form).size <= r._p else 0
 
 
 def u16(r: StructReader, offset: int) -> int:
-    """16 bits, without sign."""
+    """Read an unsigned 16-bit integer."""
     return number(r, offset, "<H")
 
 
 def u64(r: StructReader, offset: int) -> int:
-    """64 bits, without sign."""
+    """Read an unsigned 64-bit integer."""
     return number(r, offset, "<Q")
 
 
 def bit(r: StructReader, place: int) -> bool:
-    """A bool."""
+    """Read a bool."""
     at = r._o + (place >> 3)
     return at < r._p and bool(r._s[at] >> (place & 7) & 1)
 
 
 def structs(r: StructReader, pointer: int) -> ListReader[StructReader]:
-    """The list of structs behind a pointer."""
+    """Read the list of structs at a pointer index."""
     return STRUCTS.read(r, pointer * 8)
 
 
 def text(r: StructReader, pointer: int) -> str:
-    """The text behind a pointer."""
+    """Read the text at a pointer index."""
     return r._text(pointer * 8)
 
 
 def struct(r: StructReader, pointer: int) -> StructReader:
-    """The struct behind a pointer."""
+    """Read the struct at a pointer index."""
     return r._struct(StructReader, pointer * 8)
 
 
 def decode_type(r: StructReader) -> Type:
-    """A `Type`."""
+    """Decode a `Type`."""
     tag = u16(r, 0)
     if tag < len(SIMPLE):
         return Type(SIMPLE[tag])
@@ -146,7 +145,7 @@ def decode_type(r: StructReader) -> Type:
 
 
 def decode_brand(r: StructReader) -> Brand:
-    """A `Brand`."""
+    """Decode a `Brand`."""
     scopes = []
     for scope in structs(r, 0):
         if u16(scope, 8) == 0:
@@ -158,7 +157,7 @@ def decode_brand(r: StructReader) -> Brand:
 
 
 def decode_value(r: StructReader) -> Value:
-    """A `Value`."""
+    """Decode a `Value`."""
     tag = u16(r, 0)
     if tag >= len(VALUES):
         raise SchemaError(f"the schema contains an unknown kind of value (tag {tag})")
@@ -182,7 +181,7 @@ def decode_value(r: StructReader) -> Value:
 
 
 def decode_field(r: StructReader, doc: str) -> Field:
-    """A `Field`."""
+    """Decode a `Field`."""
     tag = u16(r, 2) ^ 0xFFFF
     name = text(r, 0)
     order = u16(r, 0)
@@ -204,7 +203,7 @@ def decode_field(r: StructReader, doc: str) -> Field:
 
 
 def decode_method(r: StructReader, doc: str) -> Method:
-    """A `Method`."""
+    """Decode a `Method`."""
     return Method(
         name=text(r, 0),
         order=u16(r, 0),
@@ -218,14 +217,14 @@ def decode_method(r: StructReader, doc: str) -> Method:
 
 
 def decode_node(r: StructReader, docs: Docs = NO_DOCS) -> Node:
-    """A `Node` of `schema.capnp`.
+    """Decode a `Node` of `schema.capnp`.
 
     Args:
         r: the root or element struct.
-        docs: the node's doc comment and those of its members.
+        docs: the doc comments of the node and of its members.
 
     Raises:
-        SchemaError: the node is of a kind that this version does not know.
+        SchemaError: this version does not know the node's kind.
     """
     doc, members = docs
 
@@ -284,14 +283,14 @@ def decode_node(r: StructReader, docs: Docs = NO_DOCS) -> Node:
 def decode_request(
     data: bytes, limits: Limits = DEFAULT_LIMITS
 ) -> tuple[Mapping[int, Node], tuple[RequestedFile, ...]]:
-    """A `CodeGeneratorRequest`, as the compiler gives it to its plug-ins (`capnp compile -o-`).
+    """Decode a `CodeGeneratorRequest`, which the compiler passes to its plugins (`capnp compile -o-`).
 
     Returns:
-        All nodes by their ids, and the files that were asked for.
+        All nodes by id, and the requested files.
 
     Raises:
-        DecodeError: the bytes are no Cap'n Proto message of that type.
-        SchemaError: the schema holds something that this version does not know.
+        DecodeError: the bytes are not a Cap'n Proto message of that type.
+        SchemaError: the schema contains something that this version does not know.
     """
     r = read_message(data, limits=limits).root(StructReader)
     docs: dict[int, Docs] = {

@@ -1,7 +1,7 @@
 """The model of a compiled schema, as plain immutable data.
 
-It follows `schema.capnp` node for node, with Python's names: what the generator writes code from and what
-the dynamic readers go by. `decode` makes it from the compiler's bytes.
+It mirrors `schema.capnp` node for node, with Python names. The generator and the dynamic readers use it.
+`decode` creates it from the compiler's output.
 """
 
 from __future__ import annotations
@@ -57,15 +57,14 @@ Kind = Literal[
 
 @dataclass(frozen=True, slots=True)
 class Type:
-    """A type as a field, a list element or a binding names it.
+    """The type of a field, a list element or a binding.
 
     Attributes:
-        kind: which; the kinds from `any_pointer` on are the schema language's AnyPointer in its several
-            forms.
-        element: the element's type, for `list`.
-        type_id: the node's id, for `enum`, `struct` and `interface`; the scope's, for `parameter`.
-        brand: what the node's type parameters are bound to.
-        index: which parameter of its scope, for `parameter` and `method_parameter`.
+        kind: the kind of type. The kinds from `any_pointer` on are the forms of the schema's AnyPointer.
+        element: the element type, for `list`.
+        type_id: the node's id for `enum`, `struct` and `interface`, or the scope's id for `parameter`.
+        brand: the bindings of the node's type parameters.
+        index: the parameter's index in its scope, for `parameter` and `method_parameter`.
     """
 
     kind: Kind
@@ -75,8 +74,7 @@ class Type:
     index: int = 0
 
 
-# scope id, and what its parameters are bound to: None where unbound; a scope bound as its surroundings are
-# is left out
+# Pairs of a scope id and its parameter bindings (None if unbound). Scopes that inherit bindings are omitted.
 Brand = tuple[tuple[int, tuple[Type | None, ...]], ...]
 
 
@@ -86,8 +84,8 @@ class Value:
 
     Attributes:
         kind: the type's kind.
-        value: bool, int, float, str, bytes or None; for lists, structs and AnyPointers, the words of a
-            message of one segment whose root it is, and None where it is null.
+        value: a bool, int, float, str, bytes or None. For lists, structs and AnyPointers, a single-segment
+            message with the value as its root, or None for a null pointer.
     """
 
     kind: str
@@ -99,13 +97,13 @@ class Field:
     """A field of a struct or group.
 
     Attributes:
-        name: as the schema spells it.
-        order: its place in the source text, counted within the struct.
-        tag: the union's discriminant where it is a member of the union, else None.
+        name: its name in the schema.
+        order: its position within the struct in the source text.
+        tag: the discriminant value for a union member, otherwise None.
         offset: in units of its own size for data fields, in pointers for pointer fields.
-        type: of a slot; None for a group.
-        default: of a slot.
-        explicit_default: whether the schema states the default.
+        type: the type of a slot. None for a group.
+        default: the default of a slot.
+        explicit_default: whether the schema specifies the default.
         group_id: the group's node, for a group.
         doc: its doc comment.
     """
@@ -123,16 +121,16 @@ class Field:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Node:
-    """The attributes that all nodes of a schema have.
+    """The attributes common to all schema nodes.
 
     Attributes:
-        id: 64 bits.
-        display_name: file and path, for people: `lab.capnp:Person.PhoneNumber`.
-        name: the last part of it.
-        scope_id: the surrounding node; 0 for a file.
-        parameters: names of its type parameters.
-        is_generic: whether it or a node around it has type parameters.
-        nested: names and ids of the nodes inside.
+        id: the 64-bit id.
+        display_name: the human-readable file and path: `lab.capnp:Person.PhoneNumber`.
+        name: the last part of `display_name`.
+        scope_id: the enclosing node, or 0 for a file.
+        parameters: the names of its type parameters.
+        is_generic: whether it or an enclosing node has type parameters.
+        nested: the names and ids of nested nodes.
         doc: its doc comment.
     """
 
@@ -156,11 +154,12 @@ class StructNode(Node):
     """A struct or a group.
 
     Attributes:
-        data_words: size of its data section; pointers: of its pointer section.
-        is_group: whether it is a part of the struct around it.
-        tag_count: members of its union, 0 where there is none; tag_offset: where the discriminant stands,
-            in 16-bit units.
-        fields: in the order of their numbers.
+        data_words: the size of the data section.
+        pointers: the size of the pointer section.
+        is_group: whether it is part of the enclosing struct.
+        tag_count: the number of union members, or 0 without a union.
+        tag_offset: the position of the discriminant, in 16-bit units.
+        fields: the fields, ordered by number.
     """
 
     data_words: int
@@ -173,7 +172,7 @@ class StructNode(Node):
 
 @dataclass(frozen=True, slots=True)
 class Enumerant:
-    """A value of an enum; its number is its place."""
+    """A value of an enum. Its number is its index in the enum."""
 
     name: str
     order: int
@@ -189,13 +188,12 @@ class EnumNode(Node):
 
 @dataclass(frozen=True, slots=True)
 class Method:
-    """A method of an interface; its number is its place.
+    """A method of an interface. Its number is its index in the interface.
 
     Attributes:
-        params_id: the struct of its parameters; `scope_id` of that node is 0 where the struct was made for
-            the method.
+        params_id: the struct of its parameters. If the struct is implicit, its `scope_id` is 0.
         results_id: the struct of its results.
-        parameters: names of the method's own type parameters.
+        parameters: the names of the method's own type parameters.
     """
 
     name: str
@@ -241,7 +239,7 @@ class AnnotationNode(Node):
 class RequestedFile:
     """A file that the compiler was asked to compile.
 
-    Its node's id, its path as given, its imports (id, path as written).
+    It has its node's id, its path as given, and its imports as (id, path as written).
     """
 
     id: int

@@ -1,1 +1,1 @@
-"""Identities and keys, and the files that they are kept in."""
+"""Identities and keys, and the files that store them."""

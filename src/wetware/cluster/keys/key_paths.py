@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 
 __all__ = ["account_key", "cluster_key_path", "data_path", "load_ring", "save_ring"]
 
-_HEADER: Final = b"# wetware cluster key: whoever reads it can join the cluster. The first line is in use.\n"
+_HEADER: Final = (
+    b"# wetware cluster key: anyone who reads it can join the cluster. The first key is active.\n"
+)
 
 
 def data_path(environment: Mapping[str, str] | None = None) -> Path:
@@ -46,7 +48,7 @@ def data_path(environment: Mapping[str, str] | None = None) -> Path:
 
 
 def cluster_key_path(environment: Mapping[str, str] | None = None) -> Path:
-    """The file of the cluster key: `WW_CLUSTER_KEY`, or `cluster.key` in the data directory."""
+    """Return the path of the cluster key: `WW_CLUSTER_KEY`, or `cluster.key` in the data directory."""
     environment = os.environ if environment is None else environment
     named = environment.get("WW_CLUSTER_KEY")
     return Path(named) if named else data_path(environment) / "cluster.key"
