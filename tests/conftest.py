@@ -28,7 +28,7 @@ settings.load_profile("normal")
 
 @pytest.fixture
 def fleet(tmp_path):
-    """Nodes in processes of their own, all stopped after the test."""
+    """Provide nodes in separate processes, and stop them all after the test."""
     fleet = Fleet(tmp_path)
     yield fleet
     fleet.close()
@@ -69,6 +69,6 @@ def pytest_collection_modifyitems(config, items):
 
 
 def pytest_collection_finish():
-    # The collected tests live to the end: each full collection of garbage would walk them for half a second.
+    # Collected tests live until the end. Unless frozen, each full garbage collection spends 0.5 s on them.
     gc.collect()
     gc.freeze()

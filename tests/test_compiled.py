@@ -13,7 +13,7 @@ ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT))
 from compiled_modules import MODULES  # noqa: E402
 
-# the tests of the rooms that have compiled modules, and of what earlier versions have generated
+# The tests of packages with compiled modules, and of modules that earlier versions generated.
 SUITES = ["compat", *sorted({module.partition("/")[0] for module in MODULES})]
 
 
@@ -29,7 +29,7 @@ def test_listed_modules_exist_and_are_unique():
 
 @pytest.mark.parametrize("module", MODULES)
 def test_records_behave_as_in_python(module):
-    """Native classes cannot be pickled unless they say so, and frozen ones not at all; both go unnoticed."""
+    """Native classes are picklable only if marked, and frozen ones never. Both failures are silent."""
     for node in classes(module):
         marks = [ast.unparse(decorator) for decorator in node.decorator_list]
         if any(mark.startswith("dataclass") for mark in marks):
@@ -44,7 +44,7 @@ def test_records_behave_as_in_python(module):
 
 @pytest.fixture(scope="module")
 def package():
-    """The package with its compiled modules, in a place of its own."""
+    """Provide a copy of the package with its compiled modules."""
     target = ROOT / "build" / "compiled"
     made = subprocess.run(
         [sys.executable, str(ROOT / "compiled_modules.py"), str(target)],
@@ -70,7 +70,7 @@ def test_the_compiled_modules_are_used(package):
 
 @pytest.mark.nightly
 def test_no_attribute_is_inferred_as_none(package):
-    """Rule 4 of `compiled_modules`: where it is broken, an error path fails with a `TypeError` of its own."""
+    """Rule 4 of `compiled_modules`: if it is broken, an error path itself fails with a `TypeError`."""
     files = list(package.glob("c/wetware/__native__compiled*.c"))
     assert len(files) == 2
     text = "".join(re.sub(r"(?m)^ +", "", code.read_text()) for code in files)
@@ -80,7 +80,7 @@ def test_no_attribute_is_inferred_as_none(package):
 
 @pytest.mark.nightly
 def test_weak_references_are_cleared_with_their_objects(package):
-    """Rule 6 of `compiled_modules`: in each way in which an object can end."""
+    """Rule 6 of `compiled_modules`, for each way in which an object can be freed."""
     program = """if True:
         import gc, weakref
         from wetware.capnp.rpc.core.capability import Answer, BrokenCap
@@ -113,7 +113,6 @@ def test_weak_references_are_cleared_with_their_objects(package):
 @pytest.mark.nightly
 @pytest.mark.parametrize("suite", SUITES)
 def test_package_tests_pass_against_compiled_modules(package, suite):
-    """The room's tests pass against the compiled modules."""
     paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
     options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q"]
     done = subprocess.run(

@@ -19,7 +19,7 @@ def tree_of(name: str) -> ast.Module:
 
 
 def imports_at_run_time(tree: ast.Module) -> set[str]:
-    """The top names of what is imported, without what is imported for types alone."""
+    """Return the top-level names of a module's imports, excluding type-checking imports."""
     found, pending = set(), list(ast.iter_child_nodes(tree))
     while pending:
         node = pending.pop()
@@ -35,7 +35,7 @@ def imports_at_run_time(tree: ast.Module) -> set[str]:
 
 
 def test_cores_do_no_io():
-    """The cores read no clock, draw no randomness, open nothing."""
+    """Cores do not read clocks, use randomness, or open anything."""
     wrong = {}
     for name in MODULES:
         # every folder named `core` is free of I/O, and so is the whole package `process`
@@ -55,6 +55,6 @@ def test_source_files_have_at_most_550_lines():
 
 
 def test_file_names_are_unique():
-    """Else pytest takes one for the other, and runs neither."""
+    """Otherwise pytest confuses the files, and runs neither."""
     names = Counter(path.name for path in TESTS.rglob("test_*.py"))
     assert not [name for name, count in names.items() if count > 1]

@@ -115,7 +115,7 @@ def test_unreadable_stamp_counts_as_not_set_up(make, text, tmp_path, monkeypatch
 
 @pytest.fixture
 def without_ensurepip(make, tmp_path, monkeypatch):
-    """As on a Debian Python without python3-venv: an environment can be made, but without pip in it."""
+    """Simulate a Debian Python without python3-venv, which creates environments without pip."""
     real = subprocess.run
 
     def run(command, **options):
@@ -228,7 +228,7 @@ def test_unknown_suite_or_benchmark_is_refused(make):
 
 
 def test_make_parses_on_python_37(make):
-    """An old Python must get as far as the sentence that says it is too old."""
+    """An old Python must get far enough to report that it is too old."""
     import ast
 
     ast.parse((ROOT / "make.py").read_text(), feature_version=(3, 7))

@@ -22,7 +22,7 @@ print(wetware.run("import msgspec; msgspec.json.encode([1, 2])", packages=["msgs
 @pytest.mark.nightly
 @pytest.mark.timeout(1200)
 def test_wheel_includes_the_interpreter(tmp_path):
-    """Building it takes a minute; nothing is built after."""
+    """Building the wheel takes a minute, and nothing is built after installation."""
     cache = tmp_path / "cache"
     environment = {
         name: value
@@ -52,6 +52,7 @@ def test_wheel_includes_the_interpreter(tmp_path):
     run(python, "-m", "pip", "install", "--quiet", str(wheel))
     assert run(python, "-c", THREE_LINES) == "6 exited with code 0\n"
     assert not (cache / "runners").exists()
-    assert run(python, "-c", NATIVE) == "b'[1,2]'\n"  # linked to the interpreter as `wasm-opt` has left it
+    # links against the interpreter as optimized by `wasm-opt`
+    assert run(python, "-c", NATIVE) == "b'[1,2]'\n"
     said = run(str(tmp_path / "venv" / "bin" / "ww"), "--version")
     assert said.endswith(" (compiled)\n") == ("-py3-none-" not in wheel.name)

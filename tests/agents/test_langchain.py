@@ -8,7 +8,7 @@ pytest.importorskip("langchain")
 
 
 def scripted(*sources):
-    """A model that calls the tool with these sources, and then says what it has got."""
+    """Return a model that calls the tool with these sources, and then reports the results."""
     from langchain_core.language_models.fake_chat_models import GenericFakeChatModel
     from langchain_core.messages import AIMessage
 

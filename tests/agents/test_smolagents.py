@@ -9,7 +9,7 @@ tool = smolagents.tool
 
 
 class Scripted(smolagents.Model):
-    """Says one step after the other."""
+    """A model that returns scripted steps in order."""
 
     def __init__(self, *steps):
         super().__init__()

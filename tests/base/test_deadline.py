@@ -10,7 +10,7 @@ def test_excluded_time_does_not_count_toward_the_deadline():
     watch.start()
     now[0] += 50
     deadline = Deadline(10, lambda: watch.seconds, lambda: now[0])
-    now[0] += 50  # the watch runs
+    now[0] += 50  # the stopwatch is running
     assert deadline.left() == 10
     assert deadline.left(worked=4) == 6
     assert deadline.left(worked=10) == 0

@@ -45,7 +45,7 @@ async def test_variants_alternate_and_every_second_round_is_reversed():
 
 
 def test_ratio_is_the_median_of_per_round_ratios():
-    # a busy second round slows both: the ratio of the medians would be 1.5
+    # A busy second round slows both variants: the ratio of the medians would be 1.5.
     assert ratio([2.0, 30.0, 3.0], [1.0, 15.0, 2.0]) == 2.0
     assert percentile(range(100), 0.99) == 99
 
@@ -181,7 +181,7 @@ def test_observer_reports_thread_names_and_locations(tmp_path):
 
 
 def test_observer_records_event_loop_callbacks(tmp_path, monkeypatch):
-    monkeypatch.setattr(asyncio.Handle, "_run", asyncio.Handle._run)  # it is put back
+    monkeypatch.setattr(asyncio.Handle, "_run", asyncio.Handle._run)  # restored after the test
     observer = Observer(tmp_path / "seen.json")
     observer._watch_turns()
 

@@ -1,12 +1,11 @@
-"""Three vats that do random things over links that delay and never reorder; a naive record says what must
-hold.
+"""Three vats perform random operations over links that delay but never reorder, checked by a naive model.
 
-What holds, whatever the seed:
-- E-order: calls sent through one reference reach their object in the order in which they were sent
-- one reference leads to one object
-- each call is delivered at most once, and answered exactly once; a call that was neither cancelled nor
-  answered with an error has been delivered
-- once everything was answered, resolved and dropped, all tables are empty, without any help of the collector
+Invariants for every seed:
+- E-order: calls sent through one reference reach their object in the order in which they were sent.
+- One reference leads to one object.
+- Each call is delivered at most once and answered exactly once. A call that was neither cancelled nor
+  answered with an error has been delivered.
+- Once everything is answered, resolved and dropped, all tables are empty without garbage collection.
 """
 
 import random
@@ -22,9 +21,8 @@ NOTE, GIVE = 0, 1
 class Ref:
     """A reference that a vat holds.
 
-    `sent` counts the notes sent through it. What it leads to depends on nothing that was born after
-    `birth`: an answer or a promise is only ever resolved to something older, or vats could wait for each
-    other for ever.
+    `sent` counts the notes sent through it. Its target depends on nothing created after `birth`. Answers and
+    promises resolve only to older references, or vats could deadlock.
     """
 
     count = 0
@@ -38,7 +36,7 @@ class Ref:
 
 
 class RecordingVat(SimVat):
-    """A vat that writes down each note as it arrives."""
+    """A vat that records each note as it arrives."""
 
     def __init__(self, name, sim):
         super().__init__(name)
@@ -208,14 +206,14 @@ class Sim:
         if questions:
             questions.pop(self.random.randrange(len(questions))).cancel()
 
-    # --- what arrives
+    # --- deliveries
 
     def record(self, vat, call):
         text = call.params.reader().root(StructReader)._text(0)
         ref, number = map(int, text.split(":"))
         self.arrived.setdefault(ref, []).append((number, call.cap.server))
 
-    # --- the end
+    # --- shutdown
 
     def finish(self):
         """Answer, resolve and deliver everything, then drop everything."""

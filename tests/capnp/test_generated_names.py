@@ -16,7 +16,7 @@ IDS = count(0xF1A2B3C4D5E60000)
 
 @pytest.fixture
 def schemas(tmp_path, monkeypatch):
-    """Writes schema files, generates their modules, and imports one by its name."""
+    """Provide a helper that writes schema files, generates their modules, and imports one by name."""
     known = set(sys.modules)
     monkeypatch.syspath_prepend(str(tmp_path))
 
@@ -51,7 +51,7 @@ def schemas(tmp_path, monkeypatch):
 
 
 def again(struct):
-    """What a reader sees of a builder."""
+    """Serialize a builder, and return it as a reader."""
     return type(struct).__bases__[0].read(frame(struct))
 
 
@@ -151,7 +151,7 @@ async def test_methods_keep_their_names_when_parameters_collide(schemas):
             return {"n": n, "message": message}
 
     class Before(Done):
-        """Written for the names that modules had before they kept the schema's."""
+        """Uses the names that generated modules had before they kept the schema's names."""
 
         async def read_(self, *, n, message_, context):
             return {"n": n, "message_": message_}
@@ -261,7 +261,7 @@ def test_modules_import_from_a_flat_output_folder(schemas, monkeypatch):
 def test_missing_generated_dependency_is_named_in_the_error(schemas):
     schemas.write("two.capnp", "struct Two {}")
     schemas.generate({"one.capnp": 'struct One { t @0 :import "two.capnp".Two; }'})
-    importlib.import_module("capnp")  # pycapnp makes modules of schema files when they are imported
+    importlib.import_module("capnp")  # pycapnp installs an import hook for schema files
     with pytest.raises(SchemaError, match=r"imports two.capnp, but its module two_capnp was not found"):
         importlib.import_module("one_capnp")
 

@@ -17,7 +17,7 @@ MODULES = {
 
 
 def imported(tree):
-    """The modules of the room that a module imports at any time, not counting imports for type checkers."""
+    """Return the package modules that a module imports at run time, excluding type-checking imports."""
     todo = [tree]
     while todo:
         node = todo.pop()
@@ -34,7 +34,7 @@ def imported(tree):
 
 
 def circles(links):
-    """The groups of modules of which each leads to each other."""
+    """Return the groups of modules that form import cycles."""
 
     def reached(start):
         seen, todo = set(), [start]

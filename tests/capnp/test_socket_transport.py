@@ -11,11 +11,11 @@ from wetware.capnp.rpc.socket_transport import SocketTransport, take_over
 
 
 class Told(asyncio.BufferedProtocol):
-    """Writes down what a transport tells it.
+    """Records the events from a transport.
 
     Args:
-        stays: whether it goes on after the other end's last word.
-        fails: whether it fails with what it is given.
+        stays: whether it keeps the connection open after the peer's EOF.
+        fails: whether it raises on received data.
     """
 
     def __init__(self, *, stays=False, fails=False):
@@ -77,7 +77,7 @@ async def taken(sock, told):
 
 @pytest.fixture(params=[asyncios, ours, taken])
 async def met(request):
-    """Makes a transport and the socket at its other end."""
+    """Provide a factory for a transport and the socket at its other end."""
     loop, others = asyncio.get_running_loop(), []
     complaints = []
     loop.set_exception_handler(lambda _, context: complaints.append(context["exception"]))
@@ -129,14 +129,15 @@ async def test_write_after_peer_eof_is_delivered(met):
 
 @pytest.mark.parametrize("end", ["write_eof", "close", "abort"])
 async def test_buffered_writes_are_flushed_on_close_and_dropped_on_abort(met, end):
-    """It waits, in its order, also if the connection is closed meanwhile; but not if it is given up."""
+    """Data that the kernel does not accept is buffered in order."""
     transport, told, other = await met()
     transport.set_write_buffer_limits(high=1000, low=10)
     content = os.urandom(1 << 20)
     buffer = bytearray(content)
     transport.write(buffer)
     if isinstance(transport, SocketTransport):
-        buffer[:] = bytes(len(buffer))  # it is the caller's again; asyncio's keep it from Python 3.12 on
+        # the caller may reuse it; asyncio's transports hold it from Python 3.12 on
+        buffer[:] = bytes(len(buffer))
     transport.write(b"the end")
     waited = transport.get_write_buffer_size()
     assert 0 < waited < len(content)
@@ -155,7 +156,7 @@ async def test_buffered_writes_are_flushed_on_close_and_dropped_on_abort(met, en
 
 
 async def test_write_to_a_closed_peer_loses_the_connection(met):
-    """Some of what is written gets lost, and then the connection is."""
+    """The written data is lost, and then the protocol is notified."""
     transport, told, other = await met()
     transport.pause_reading()
     other.close()
@@ -182,7 +183,6 @@ async def test_paused_reading_delays_data_until_resumed(met):
 
 
 async def test_protocol_error_closes_the_connection_and_reaches_the_loop_handler(met):
-    """It is told that the connection is lost, and the loop of the failure."""
     _, told, other = await met(fails=True)
     other.send(b"anything")
     await told.lost
@@ -191,7 +191,6 @@ async def test_protocol_error_closes_the_connection_and_reaches_the_loop_handler
 
 
 async def test_data_handed_over_from_another_protocol_is_delivered_first():
-    """It comes before what is read then."""
     mine, other = socket.socketpair()
     with other:
         transport = await ours(mine, Told())
@@ -199,14 +198,14 @@ async def test_data_handed_over_from_another_protocol_is_delivered_first():
         other.send(b"y")
         told = Told()
         transport.set_protocol(told)
-        transport.resume_reading()  # which changes nothing
+        transport.resume_reading()  # has no effect
         other.shutdown(socket.SHUT_WR)
         await told.lost
         assert told.heard == b"x" * 3000 + b"y"
 
 
 async def test_abort_closes_the_descriptor_without_resource_warnings(met):
-    """Neither of the transport nor of the one that had the socket: Python would warn."""
+    """Neither this transport nor the socket's previous one may cause a ResourceWarning."""
     transport, told, _ = await met()
     descriptor = transport.get_extra_info("socket").fileno()
     transport.abort()

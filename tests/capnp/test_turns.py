@@ -9,7 +9,7 @@ from wetware.capnp.rpc.turns import Turns
 
 
 class Loop:
-    """What `Turns` asks of a loop, and what it has been told."""
+    """The loop methods that `Turns` uses, plus a record of reported errors."""
 
     def __init__(self):
         self._ready = deque()
@@ -27,7 +27,7 @@ class Loop:
 
 
 class Handle:
-    """A callback as the loop has it."""
+    """Stands in for `asyncio.Handle`."""
 
     def __init__(self, what):
         self._run = what
@@ -41,7 +41,7 @@ class Handle:
 
 
 class Veiled(Loop):
-    """One that does not show what is ready, as other makes of loops do not."""
+    """A loop that hides its ready queue, like third-party loops."""
 
     def __getattribute__(self, name):
         if name == "_ready":
@@ -75,7 +75,7 @@ def turns(loop):
 
 
 def read(turns, *what):
-    """Handle a read whose messages have things done soon."""
+    """Handle a read whose messages schedule these callbacks."""
     turns.reading = True
     for one in what:
         turns.soon(one)
@@ -116,7 +116,7 @@ def test_loop_callback_that_becomes_ready_runs_before_remaining_callbacks(loop, 
 
 
 def last_read(turns, *ready):
-    """Handle a read with nothing else to run in this turn; its messages make tasks ready."""
+    """Handle the last read of a loop iteration, whose messages wake tasks."""
     turns.begin_read()
     turns.reading = True
     for one in ready:
@@ -147,7 +147,7 @@ def test_woken_tasks_are_left_to_the_loop_if_it_has_other_callbacks(loop, turns)
     loop.turn()
     assert done == ["another", "woken"]
     loop.call_soon(Handle(lambda: done.append("later")))
-    turns.settle()  # not after a read: whether others wait is not known
+    turns.settle()  # outside a read, it is unknown whether others are waiting
     assert done == ["another", "woken"]
 
 
@@ -224,7 +224,7 @@ def test_write_is_deferred_until_the_queued_callbacks_have_run(loop):
     def handle(_):
         turns.write_soon(Connection(done))
         turns.flush_if_idle()
-        assert not done  # those behind it may have more to write
+        assert not done  # later callbacks may have more to write
         turns.flush()
         assert done == ["written"]
 
@@ -245,6 +245,6 @@ def test_write_is_flushed_early_when_nothing_else_is_ready(loop, turns):
     turns.write_soon(Connection(done))
     turns.flush_if_idle()
     assert done == ["written"] * 2
-    turns.write_soon(Connection(done))  # the turn that was asked for is still to come
+    turns.write_soon(Connection(done))  # the requested iteration has not run yet
     loop.turn()
     assert done == ["written"] * 3

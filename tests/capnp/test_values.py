@@ -113,10 +113,10 @@ def test_from_dict_error_names_the_invalid_field():
     [
         (e.Person, '{"phones": {"number": "1"}}'),  # one struct in place of a list
         (e.Person, '{"employment": [{"employer": "x"}]}'),  # a list in place of a group
-        (e.Pointers, '{"point": [{"x": 1}]}'),  # and of a struct
+        (e.Pointers, '{"point": [{"x": 1}]}'),  # a list in place of a struct
         (e.Pointers, '{"text": {"x": 1}}'),
         (e.Pointers, '{"text": ["x"]}'),
-        (e.Lists, '{"texts": "urgent"}'),  # a text is no list of its letters
+        (e.Lists, '{"texts": "urgent"}'),  # a string is not a list of its characters
         (e.Lists, '{"texts": ["a", ["b"]]}'),
         (e.Lists, '{"matrix": [1, 2]}'),
         (e.Lists, '{"people": ["Ada"]}'),
@@ -155,7 +155,7 @@ def test_enums_are_set_by_name():
 
 @pytest.mark.parametrize("seed", range(6))
 def test_json_matches_capnp_convert(seed):
-    """Random structs of the test schema, both ways, beside `capnp convert`."""
+    """Converts random structs of the test schema in both directions."""
     loader = Nodes(HERE / "everything.capnp")
     values = Values(loader, seed)
     for name in ("Person", "Scalars", "Lists", "Pointers", "Deep"):
@@ -178,7 +178,7 @@ def convert(how, name, data):
 
 
 def without_empty(value):
-    """The standard's codec leaves out null texts and lists, and names Void fields."""
+    """Normalize like the reference codec, which omits null texts and lists and includes Void fields."""
     if isinstance(value, dict):
         inner = {key: without_empty(one) for key, one in value.items()}
         return {key: one for key, one in inner.items() if one not in ("", [], {}, None)}

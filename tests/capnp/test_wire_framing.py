@@ -40,7 +40,7 @@ def test_frame_is_unaffected_by_later_changes_to_the_builder():
         person.id = number
         frames.append(frame(person))
     assert [e.Person.read(data).id for data in frames] == [0, 1, 2]
-    person.name = "x" * 100  # a view of the builder's bytes would keep it from growing
+    person.name = "x" * 100  # a view of the builder's bytes would prevent it from growing
 
 
 def test_nested_struct_can_be_framed_as_its_own_message():
@@ -212,9 +212,9 @@ def test_unpacking_a_decompression_bomb_is_bounded():
     bomb = hexa("00ff") * 50_000
     with pytest.raises(DecodeError):
         unpack(bomb, limits=Limits(message_bytes=1 << 20))
-    # as a stream: one message of 8 MB of zeros is announced, which is more than allowed
+    # The stream announces a message of 8 MB of zeros, which exceeds the limit.
     framer = PackedFramer(Limits(message_bytes=1 << 20))
     with pytest.raises(MessageLimitError):
         framer.feed(pack(hexa("00000000 00001000")) + bomb)
-    # as many empty messages as the stream holds words: bounded by what was fed
+    # The stream holds one empty message per word, so the output is bounded by the input.
     assert all(len(piece) < 70_000 for piece in Unpacker().feed(bomb))

@@ -25,12 +25,12 @@ from wetware.capnp.wire.packing import PackedFramer, pack, unpack
 from wetware.capnp.wire.reader import StructReader
 
 SCHEMA = Path(__file__).parent / "everything.capnp"
-# what may be raised about bytes from outside
+# The only errors that untrusted bytes may cause.
 OURS = (DecodeError, MessageLimitError)
 WORDS = 2000
 LIMITS = Limits(traversal_words=WORDS, message_bytes=1 << 16, segments=16)
 EDGES = [0, 1, 2, 3, 4, 5, 6, 7, 0x7F, 0x80, 0xFC, 0xFD, 0xFE, 0xFF]
-# pointers that are wrong, or claim much
+# Pointers that are invalid or claim huge sizes.
 CLAIMS = [
     b"\xfc\xff\xff\xff\x00\x00\x00\x00",
     b"\x01\x00\x00\x00\xf8\xff\xff\xff",
@@ -53,7 +53,7 @@ def loader():
 
 @pytest.fixture(scope="module")
 def corpus(loader):
-    """Well-formed messages of all types, in one segment and in several."""
+    """Return well-formed messages of all types, with one segment and with several."""
     out = []
     for node in structs_of(loader):
         kind = getattr(everything_capnp, node.name, None)
@@ -108,7 +108,7 @@ def mutate(source, data):
 
 
 def invented(source):
-    """A message of random pointers: most lead somewhere."""
+    """Return a message of random pointers, most of which are in bounds."""
     size = source.randrange(1, 40)
     words = []
     for at in range(size):
@@ -135,7 +135,7 @@ def invented(source):
 
 
 class Steps:
-    """Counts what a walk touches: the bound is the message's own budget, not the clock."""
+    """Counts the steps of a traversal, so that the bound is the message's budget and not the clock."""
 
     def __init__(self):
         self.left = 60 * WORDS
@@ -214,7 +214,7 @@ def run_block(seed, count, loader, corpus):
         except BaseException:
             print(f"seed {seed}, input {number}, state {hash(state)}")
             raise
-    # the inputs are neither all broken nor all whole
+    # The inputs are neither all invalid nor all valid.
     assert count * 0.1 < refused < count * 0.95
 
 
@@ -230,7 +230,6 @@ def test_long_fuzz_run_raises_only_library_errors(seed, loader, corpus):
 
 
 def test_mutated_schemas_raise_only_library_errors():
-    """A compiled schema from outside, changed."""
     request = compile_schemas([Path(__file__).parent / "common.capnp"])
     source = random.Random(7)
     decoded = 0
@@ -255,7 +254,7 @@ def test_random_bytes_raise_only_library_errors():
 
 
 def test_assigning_a_corrupt_value_raises_and_leaves_the_field_null():
-    """Values read from a broken message and assigned elsewhere raise the same errors."""
+    """Values read from a corrupt message raise the same errors when they are assigned elsewhere."""
     broken = read_message(
         (0).to_bytes(4, "little") + (1).to_bytes(4, "little") + b"\x00\x00\x00\x00\x00\x00\xff\x00"
     )

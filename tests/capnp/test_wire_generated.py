@@ -227,7 +227,7 @@ class TestUnions:
 
 
 def _tag_offset(shape):
-    """Where the discriminant stands: the byte that differs between two members."""
+    """Return the offset of the discriminant: the byte that differs between two members."""
     one, two = e.Shape.new(nothing=True), e.Shape.new(polygon=[])
     return next(i for i in range(shape._p - shape._o) if one._s[one._o + i] != two._s[two._o + i])
 

@@ -202,7 +202,7 @@ def test_mutual_imports_and_colliding_names_generate_working_modules(tmp_path):
 
 
 def typed(*paths):
-    """Have mypy check files as strictly as the project's own."""
+    """Check files with mypy, as strictly as the project's own."""
     out, err, code = run_mypy(paths)
     assert code == 0, out + err
     return out

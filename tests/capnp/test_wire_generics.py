@@ -17,7 +17,7 @@ def reread(builder):
 
 
 class Recorder(Hook):
-    """Keeps what is sent."""
+    """Records the calls that are sent."""
 
     def __init__(self):
         self.sent = []

@@ -193,7 +193,7 @@ def test_any_pointers_agree_with_pycapnp(theirs):
 
 
 def test_multi_segment_pycapnp_message_with_far_pointers_is_read(theirs):
-    """The C++ builder begins with a small segment and adds larger ones: its large messages point far."""
+    """The C++ builder starts with a small segment and adds more, so large messages use far pointers."""
     there = theirs.Lists.new_message()
     people = there.init("people", 300)
     for number, person in enumerate(people):

@@ -18,7 +18,7 @@ def words(*lines):
 
 
 def bomb():
-    """56 bytes that claim half a billion structs without size."""
+    """Return 56 bytes that declare half a billion zero-size structs."""
     count = (1 << 29) - 1
     return (
         words(
@@ -40,7 +40,7 @@ def test_list_of_zero_size_elements_counts_against_the_traversal_limit():
         _ = message.root(e.Empties).list
     assert isinstance(caught.value, LimitError)
     assert isinstance(caught.value, RemoteError)
-    # nothing was walked: the claim alone is enough
+    # The declared size alone exhausts the budget, without any traversal.
     assert message.budget < 0
     void = words("00000000 02000000", "00000000 00000100", "01000000 f8ffffff")
     with pytest.raises(MessageLimitError):
@@ -48,7 +48,7 @@ def test_list_of_zero_size_elements_counts_against_the_traversal_limit():
 
 
 def test_millions_of_zero_size_elements_are_rejected():
-    """A few words that claim a million structs, or a million Voids, would become hundreds of megabytes."""
+    """A few words that declare a million structs or Voids would expand to hundreds of megabytes."""
     tag = (1_000_000 << 2).to_bytes(4, "little") + bytes(4)
     structs = words("00000000 03000000", "00000000 00000100", "01000000 07000000") + tag
     voids = words("00000000 02000000", "00000000 00000100", "01000000") + (1_000_000 << 3).to_bytes(
@@ -85,7 +85,7 @@ def test_copying_or_canonicalizing_a_bomb_hits_the_limit():
 
 
 def loop():
-    """A struct whose ten pointers all lead to itself."""
+    """Return a struct whose ten pointers all point to itself."""
     pointers = b"".join(
         (-(i + 1) << 2).to_bytes(4, "little", signed=True) + words("00000a00") for i in range(10)
     )
@@ -120,7 +120,7 @@ def test_rereading_a_field_uses_little_traversal_budget():
     for _ in range(500):
         assert len(root.data) == 1 << 20
         assert len(root.text) == 1 << 20
-    # the first reading in full, the others a 64th
+    # The first read is charged in full, and each later one at 1/64.
     assert before - message.budget < 2 * 131_100 + 2 * 500 * 2100
 
 
@@ -144,7 +144,7 @@ def test_large_message_can_be_read_once_despite_a_small_traversal_limit():
 
 
 def test_each_pointer_to_a_shared_object_counts_against_the_limit():
-    """A megabyte behind each of 1000 pointers is a gigabyte to whoever hashes them all."""
+    """1000 pointers to the same megabyte are a gigabyte for a caller that hashes them all."""
     size = 1 << 20
     count = 1000
     head = words("00000000 00000100") + words("01000000") + (6 | count << 3).to_bytes(4, "little")
@@ -165,7 +165,7 @@ def test_default_limits_have_the_expected_values():
 
 
 def test_maximum_nesting_does_not_overflow_the_stack():
-    """Readers recurse: the deepest nesting that can be asked for is walked without trouble."""
+    """Readers recurse, so the largest permitted nesting limit must fit the stack."""
     with pytest.raises(LocalError):
         Limits(nesting=201)
     message = loop()

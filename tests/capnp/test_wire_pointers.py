@@ -29,7 +29,7 @@ PAIRS = StructListType(Pair, PairBuilder)
 
 
 def words(*lines):
-    """Segments from lines of hexadecimal words, `#` begins a remark."""
+    """Build a segment from lines of hexadecimal words. `#` starts a comment."""
     return bytes.fromhex("".join(line.partition("#")[0] for line in lines))
 
 

@@ -1,12 +1,12 @@
-"""The tests' schema as pycapnp sees it."""
+"""The test schema, loaded by pycapnp."""
 
 from functools import cache
 from pathlib import Path
 
 import capnp
 
-# pycapnp ends the process where one file is read a second time by another path: all tests that load a
-# schema with it look the standard's schemas up here
+# pycapnp aborts the process if one file is loaded through two paths, so all tests use this path for the
+# standard schemas.
 STANDARD = [str(Path(capnp.__file__).parent.parent)]
 
 

@@ -49,7 +49,10 @@ class Nodes:
 
 
 class Values:
-    """Makes values as dicts with the schema's own names; enums by name, unions with one member."""
+    """Generates values as dicts with the schema's names.
+
+    Enums are given by name, and unions have one member.
+    """
 
     def __init__(self, loader, seed):
         self.loader = loader
@@ -63,7 +66,7 @@ class Values:
             if one.tag is not None and one is not chosen:
                 continue
             if one.name == "which":
-                continue  # pycapnp takes it for the union's discriminant
+                continue  # pycapnp treats it as the union's discriminant
             if one.tag is None and (self.skipped(one, depth) or (not full and self.random.random() < 0.3)):
                 continue
             if one.group_id:
@@ -116,7 +119,7 @@ class Values:
 
 
 def for_ours(loader, node, value, enums):
-    """The same value as keywords of the generated class."""
+    """Convert a value to keyword arguments for the generated class."""
     out = {}
     for one in node.fields:
         if one.name in value:

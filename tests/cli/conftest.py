@@ -1,4 +1,4 @@
-"""The command as its users start it: another process, this source tree."""
+"""Fixtures that run `ww` from this source tree in a separate process."""
 
 import subprocess
 import sys
@@ -9,9 +9,9 @@ from ww_process import NOTE, START, environment
 
 @pytest.fixture(scope="session")
 def ww():
-    """Run `ww` to its end: ww("run", "x.wasm", input=b"", env={...}, cwd=...).
+    """Run `ww` to completion: ww("run", "x.wasm", input=b"", env={...}, cwd=...).
 
-    The note that a compilation takes long is taken from stderr: only a slow machine has it.
+    The note about a slow compilation is removed from stderr, because it appears only on slow machines.
     """
 
     def run(*arguments, env=None, **options):

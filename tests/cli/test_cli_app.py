@@ -120,7 +120,7 @@ class Answer:
 
 @pytest.fixture
 def command(monkeypatch):
-    """Put a command `probe` into the group that does what the test says."""
+    """Add a `probe` command whose behavior the test defines."""
 
     def install(action, option=lambda function: function):
         def probe():

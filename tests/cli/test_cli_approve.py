@@ -17,7 +17,7 @@ def ww(tmp_path, monkeypatch, capsys):
     async def run(*arguments):
         code = await asyncio.to_thread(run_command_line, ["approve", *arguments])
         written = capsys.readouterr()
-        return code, written.out or written.err  # which also has what the program logs
+        return code, written.out or written.err  # stderr also contains the program's log
 
     return run
 
@@ -33,7 +33,7 @@ async def test_approval_requests_are_listed_and_answered(ww):
         waiting = asyncio.ensure_future(questions_here().ask("", "refund?\x1b[2J", by="shop.py"))
         await asyncio.sleep(0)
         while '"refund?' not in (told := (await ww("--json"))[1]):
-            pass  # the door is about to open
+            pass  # the control socket is not open yet
         (question,) = json.loads(told)["questions"]
         assert "refund? [2J" in (await ww())[1]
         code, told = await ww(question["id"][:6], given)

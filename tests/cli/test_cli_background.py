@@ -22,7 +22,7 @@ DEPLOY = Path(__file__).parents[2] / "deploy"
 
 @pytest.fixture
 def logs(tmp_path, monkeypatch):
-    """An empty data directory; what this process writes goes where it went before, afterwards."""
+    """Provide an empty data directory, and restore this process's output streams afterwards."""
     monkeypatch.setenv("WW_DATA", str(tmp_path))
     kept = [os.dup(1), os.dup(2)]
     yield tmp_path / "logs"
@@ -33,7 +33,7 @@ def logs(tmp_path, monkeypatch):
 
 @pytest.fixture
 def detached(fleet):
-    """Start nodes in the background; all are ended."""
+    """Start nodes in the background, and stop them after the test."""
     pids = []
 
     def start(*words):
@@ -136,7 +136,7 @@ def test_systemd_unit_is_valid(tmp_path):
 
 
 def test_container_commands_use_existing_options_and_files():
-    """Their options exist, and the files that an image is made of."""
+    """Also checks the files that the image is built from."""
     commands = re.findall(r"^CMD (\[.*\])", (DEPLOY / "Containerfile").read_text(), re.MULTILINE)
     commands += re.findall(r"^ *args: (\[.*\])", (DEPLOY / "kubernetes.yaml").read_text(), re.MULTILINE)
     assert len(commands) == 2

@@ -14,7 +14,7 @@ FILES = {"a.txt": b"some\n", "deep/large": os.urandom(3_000_000)}
 
 @pytest.fixture(scope="module")
 def fleet(tmp_path_factory):
-    """Three nodes, each with a store of its own."""
+    """Provide three nodes, each with its own blob store."""
     folder = tmp_path_factory.mktemp("fleet")
     made = Fleet(folder)
     try:
@@ -87,8 +87,9 @@ def test_cluster_run_uploads_a_directory_read_only(fleet, data, c_program):
     cid = listed(fleet, fleet.nodes[0])[0]["cid"]
     assert not any(row["pinned"] for node in fleet.nodes for row in listed(fleet, node))
     two = ("--on", fleet.nodes[0].short, "--on", fleet.nodes[1].short)
-    until(lambda: not fleet.ww("blob", "rm", cid, *two).returncode)  # when the nodes know that nobody uses it
-    # the node that has it goes before the others
+    # succeeds once the nodes know that it is unused
+    until(lambda: not fleet.ww("blob", "rm", cid, *two).returncode)
+    # The node that has the directory is preferred.
     ran = fleet.ww("cluster", "run", "--json", where, program, "list", "/data", code=0)
     assert ran.stdout == b"a.txt\ndeep\n"
     assert json.loads(ran.stderr.splitlines()[-1])["processes"][0]["node"] == fleet.nodes[2].peer

@@ -40,7 +40,7 @@ def test_python_build_produces_one_archive_with_a_stable_cid(ww, app, tmp_path):
     assert "tiny     1.0" in said
     assert unbundle(content)["tiny.py"] == TINY["tiny.py"].encode()
     assert "ww: processing" in done.stderr.decode()
-    # from inside, with the first result and the caches of a run lying there: the same bytes
+    # Building from inside the folder, next to the first archive and caches, gives the same bytes.
     (app / "__pycache__").mkdir()
     (app / "__pycache__" / "x.pyc").write_bytes(b"1")
     for _ in range(2):
@@ -95,7 +95,7 @@ def test_inspect_lists_the_contents_of_an_archive(ww, app, tmp_path):
     assert "the archive cannot be read" in seen.stdout.decode()
 
 
-# --- what cannot be built ---
+# --- build errors ---
 @pytest.mark.parametrize(
     ("files", "argument", "code", "says"),
     [
@@ -135,7 +135,7 @@ def test_unbuildable_source_fails_without_writing_files(ww, tmp_path, files, arg
 # --- compiled languages ---
 @pytest.fixture
 def zig(c_program):
-    c_program("hello")  # skips where there is no compiler, and has built its C library once
+    c_program("hello")  # skips without a compiler, and builds the C library once
 
 
 def test_c_files_in_a_folder_build_into_one_program(ww, zig, tmp_path):
@@ -198,7 +198,7 @@ def test_missing_compiler_error_has_an_install_hint(tmp_path, monkeypatch):
 
 @pytest.fixture
 def fake_go(tmp_path, monkeypatch):
-    """A compiler that says what the test wants."""
+    """Provide a Go compiler with scripted output."""
 
     def install(script):
         path = tmp_path / "go"

@@ -20,7 +20,7 @@ SOURCE = Path(__file__).parent.parent.parent / "src"
 
 
 class Thing(BytecodeCache_Server):
-    """Something to be stored."""
+    """A capability to store."""
 
 
 Thing.__abstractmethods__ = frozenset()
@@ -37,7 +37,7 @@ def test_results_render_as_tables_json_and_exit_codes(capsys):
 
 @pytest.fixture
 def ww(tmp_path):
-    """Run a command of `ww cap`; its exit code and what it printed as JSON."""
+    """Run a `ww cap` command, and return its exit code and JSON output."""
 
     async def ww(*words):
         command = await asyncio.create_subprocess_exec(
@@ -80,7 +80,7 @@ async def test_ls_get_and_rm_operate_on_the_selected_store(ww, tmp_path):
         )
         assert await ww("rm", "http/1", *one) == (0, {"deleted": ["http/1"], "missing": []})
 
-        # over the store of another node, whose own store this client reaches through the first
+        # Use the store of another node, which this client reaches through the first.
         there = (await RemoteNode(client.session).dial(nodes[1].peer)).cap_store
         await there.set("far", Thing())
         assert await ww("get", "far", "--on", "two") == (0, {"name": "far", "state": "live"})

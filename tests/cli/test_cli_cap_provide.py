@@ -19,7 +19,7 @@ from wetware.services.capstore import store_of
 
 @pytest.fixture
 async def place(tmp_path):
-    """Starts commands, and nodes with a client of each; all end with the test."""
+    """Start commands, and nodes with one client each. All are stopped with the test."""
     async with AsyncExitStack() as stack:
 
         class Place:
@@ -58,7 +58,7 @@ async def place(tmp_path):
 
 
 async def becomes(store, name, state, since=0):
-    """Wait until an entry is in a state, and newer than a version; its version."""
+    """Wait until an entry has this state and is newer than `since`, and return its version."""
     seen = []
     try:
         async with asyncio.timeout(CAP):
@@ -81,7 +81,7 @@ async def test_http_is_provided_as_nodes_join_and_leave(place):
 
         _, second = await place.node()  # joins
         version = await becomes(second, "web", "live")
-        await one.end()  # both commands had reached the cluster through it
+        await one.end()  # it was the entry node of both commands
         await becomes(second, "web", "live", since=version)
         await becomes(second, "db", "live")
         web = await second.get("web", Requester)

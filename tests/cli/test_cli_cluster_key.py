@@ -19,7 +19,7 @@ def path(tmp_path, monkeypatch):
 
 @pytest.fixture
 def ww(capsys):
-    """Run a command: its exit code, its output, and what it said on stderr."""
+    """Run a command, and return its exit code, stdout and stderr."""
 
     def run(*words):
         code = run_command_line(["cluster", "key", *words])

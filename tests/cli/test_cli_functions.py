@@ -63,7 +63,7 @@ asyncio.run(main())
 
 
 def run(fleet, program, cap=CAP):
-    """What a program of this user prints."""
+    """Run a client program, and return its output."""
     with (fleet.folder / "program.py").open("w") as file:  # functions are sent as source
         file.write(program)
     done = subprocess.run(
@@ -77,7 +77,7 @@ def run(fleet, program, cap=CAP):
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize(("count", "pause"), [(20, 2), pytest.param(200, 15, marks=pytest.mark.nightly)])
 def test_no_function_is_lost_when_nodes_are_killed(fleet, count, pause):
-    """Each of three nodes is killed and started again; who has started the functions knew the first alone."""
+    """Each of three nodes is killed and restarted. The client knows only the first node."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
     run(fleet, START.format(count=count, waits=5), cap=300)

@@ -13,7 +13,7 @@ from wetware.cli.options import limit_options
 
 
 def contexts(context):
-    """The context of a group, and of every command below it."""
+    """Yield the context of a group, and of every command below it."""
     yield context
     if isinstance(context.command, click.Group):
         for name in context.command.list_commands(context):

@@ -10,7 +10,7 @@ PEER = ephemeral_key().peer
 
 
 class Acted:
-    """A cluster in which one node does what a list says: a `meta` is what it says of itself then."""
+    """A cluster that replays scripted events of one node. A `meta` is that node's metadata at the time."""
 
     def __init__(self, *acts):
         self.acts = acts
@@ -57,7 +57,7 @@ async def test_all_updates_except_load_changes_are_logged():
 
 
 async def test_duplicate_node_key_is_reported_once():
-    """A third node sees one that is started again and again."""
+    """To a third node, two nodes with one key look like one that restarts repeatedly."""
     told = await story(Joined(PEER), *[Updated(PEER, restarted=True)] * 50)
     assert told[:3] == ["joined (anna)", "was restarted", "was restarted"]
     assert len(told) == 4

@@ -103,14 +103,14 @@ def test_unknown_node_name_is_an_error(name):
 
 @given(st.lists(st.text("abAB1", min_size=8, max_size=12), min_size=1, max_size=30, unique=True))
 def test_short_names_resolve_to_their_own_node(tails):
-    """Each short name means its own node, and is no longer than it has to be, or six characters."""
+    """Each short name is the shortest unique prefix with at least six characters."""
     rows = [row(tail) for tail in tails]
     short = short_names(rows)
     for one in rows:
         name = short[one.peer]
         assert one.tail.startswith(name)
         others = [other for other in rows if other is not one and other.tail.startswith(name)]
-        assert all(one.tail == name for _ in others)  # a tail that begins another one is a whole name
+        assert all(one.tail == name for _ in others)  # an id that is a prefix of another is shown in full
         assert find_node(name, rows) is one
 
 
@@ -142,7 +142,7 @@ def test_process_tree_is_drawn_with_branches():
 
 @given(st.dictionaries(st.integers(2, 40), st.integers(0, 45), max_size=40))
 def test_tree_shows_each_process_once_despite_parent_cycles(parents):
-    """Whatever a node claims, rings of parents too."""
+    """A node may report any parents, including cycles."""
     infos = [info(pid, ppid) for pid, ppid in parents.items()]
     assert sorted(i.pid for _, i in in_tree_order(infos)) == sorted(parents)
 
@@ -201,7 +201,7 @@ def test_long_values_are_shortened_only_on_a_terminal(capsys, monkeypatch, is_te
 def test_cpu_share_is_computed_between_samples():
     before = {ROWS[0].peer: [info(2, cpu=1.0), info(3, cpu=5.0, created=1.0)]}
     after = {
-        ROWS[0].peer: [info(2, cpu=1.5), info(3, cpu=0.2, created=9.0)],  # another 3 than before
+        ROWS[0].peer: [info(2, cpu=1.5), info(3, cpu=0.2, created=9.0)],  # pid 3 was reused
         ROWS[1].peer: [info(2, cpu=2.0)],
     }
     found = [(u.row.tail, u.info.pid, u.share) for u in shares(ROWS, before, after, 2.0)]
@@ -224,7 +224,7 @@ def test_below_returns_a_process_and_its_descendants():
     assert below(infos, 77) == []
 
 
-# --- ends ---
+# --- exit codes ---
 def test_run_of_several_processes_exits_with_the_first_failure():
     def ran(*reasons, interrupted=0):
         return Ran("p", "z", [("2@x", ROWS[0], 0.1, reason) for reason in reasons], interrupted)
@@ -247,7 +247,7 @@ def test_wait_exits_with_the_code_of_the_failed_process():
     assert Done("killed", ["2@x"]).to_json() == {"killed": ["2@x"], "failed": []}
 
 
-# --- output of several ---
+# --- output of several processes ---
 def test_labelled_output_lines_do_not_interleave(tmp_path):
     path = tmp_path / "out"
     with path.open("wb") as stream:

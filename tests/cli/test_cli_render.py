@@ -41,7 +41,7 @@ def terminal(monkeypatch):
     monkeypatch.setenv("TERM", "xterm-256color")
     monkeypatch.setenv("COLUMNS", "100")
 
-    def begin():  # within the test: pytest puts its own streams in place after the fixtures
+    def begin():  # called inside the test, because pytest installs its streams after the fixtures
         stream = Terminal()
         monkeypatch.setattr(sys, "stdout", stream)
         monkeypatch.setattr(sys, "stderr", stream)

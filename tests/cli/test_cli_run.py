@@ -26,7 +26,7 @@ def result(exit_code=0, *, quiet=True):
 
 @pytest.fixture
 def requests(monkeypatch):
-    """Run nothing: keep what would be run, and answer as the test says."""
+    """Record run requests instead of running them, and return a scripted result."""
     seen = []
 
     async def run_embedded(request, *, on_slow, on_loaded):
@@ -236,4 +236,4 @@ def test_ww_new_is_suggested_only_for_a_folder_without_an_entry_point(tmp_path):
 
     assert "ww new" in hint()
     (tmp_path / "__main__.py").write_text("print('hello')")
-    assert not hint()  # whatever is wrong with it, the message tells
+    assert not hint()  # the error message explains any other problem

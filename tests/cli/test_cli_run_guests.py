@@ -16,12 +16,12 @@ from ww_process import NOTE, START, environment
 
 from wetware.cli.exit_codes import ExitCode
 
-CAP = 60  # seconds that a test waits for something that takes milliseconds
+CAP = 60  # timeout in seconds for events that normally take milliseconds
 
 
 @pytest.fixture
 def start():
-    """Start `ww run …` and leave it running; whatever is left at the end is killed."""
+    """Start `ww run …` in the background, and kill it after the test."""
     running = []
 
     def begin(*arguments, env=None, **options):
@@ -154,7 +154,7 @@ def test_folder_exits_126_and_missing_file_exits_127(ww, tmp_path):
 
 @pytest.mark.parametrize("command", ["run", "inspect"])
 def test_unreadable_file_exits_126(ww, tmp_path, command):
-    """As in shells: found, but not runnable."""
+    """As in shells, 126 means found but not runnable."""
     loop = tmp_path / "loop.wasm"
     loop.symlink_to(loop)
     done = ww(command, loop)
@@ -222,7 +222,7 @@ def test_ctrl_c_leaves_no_child_processes(start, c_program, options):
     assert process.stdout.readline() == b"spinning\n"
     process.send_signal(signal.SIGINT)
     process.wait(CAP)
-    with pytest.raises(ProcessLookupError):  # nobody of its group is alive
+    with pytest.raises(ProcessLookupError):  # no process of its group is alive
         os.killpg(process.pid, 0)
 
 
@@ -288,14 +288,14 @@ def test_ctrl_c_always_exits_130(c_program, patch, first_line, signals):
     with process:
         assert process.stdout.readline() == first_line
         process.send_signal(signal.SIGINT)
-        while signals == 2 and process.poll() is None:  # the first one may still be on its way
+        while signals == 2 and process.poll() is None:  # the first signal may still be pending
             process.send_signal(signal.SIGINT)
             select.select([], [], [], 0.01)
         assert process.wait(CAP) == ExitCode.INTERRUPTED
 
 
 def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
-    """In order, and not by leaving everything where it stands: the patience of this one is endless."""
+    """The shutdown timeout is disabled here, so only an orderly shutdown can pass."""
     bomb = tmp_path / "bomb.wasm"
     bomb.write_bytes(loops_over_many_variables(64 * 1024))
     process = subprocess.Popen(
@@ -319,7 +319,7 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
 
 
 def below(pid):
-    """The processes that a process has started."""
+    """Return the children of a process."""
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
@@ -342,7 +342,7 @@ ATTACK = r"""(module
 
 
 def seen_on_a_terminal(*arguments, **env):
-    """What a terminal receives from `ww run`."""
+    """Return what a terminal receives from `ww run`."""
     controller, terminal = pty.openpty()
     process = subprocess.Popen(
         [sys.executable, "-c", START, "run", *map(str, arguments)],
@@ -359,7 +359,7 @@ def seen_on_a_terminal(*arguments, **env):
         try:
             if readable and not (piece := os.read(controller, 4096)):
                 break
-        except OSError:  # Linux says so once the other end is closed
+        except OSError:  # Linux raises once the other end is closed
             break
         if readable:
             seen += piece
@@ -385,7 +385,7 @@ def test_output_to_a_pipe_is_not_filtered(ww, tmp_path):
 
 
 def imported_by(*arguments):
-    """The modules that `ww` imports, in the order in which they were done."""
+    """Return the modules that `ww` imports, in order of completion."""
     done = subprocess.run(
         [sys.executable, "-X", "importtime", "-c", START, *map(str, arguments)],
         env=environment(),
@@ -398,7 +398,7 @@ def imported_by(*arguments):
 
 def test_run_does_not_import_heavy_modules(c_program):
     program = c_program("hello")
-    imported_by("run", program)  # compiles it, which takes more
+    imported_by("run", program)  # the first run compiles, which imports more
     imported = set(imported_by("run", program))
     assert "wetware.host.executor" in imported
     assert not {"rich", "wasmtime", "importlib.metadata", "wetware.cli.inspect", "pycapnp"} & imported

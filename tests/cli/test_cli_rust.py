@@ -16,7 +16,7 @@ from wetware.cli.rust_toolchain import compile_rust, find_rust, rust_missing
 
 @pytest.fixture
 def compilers(tmp_path, monkeypatch):
-    """Folders with cargo, and rustc with these targets: the first on the PATH, the second the system's."""
+    """Create toolchain folders with these targets. The first is on PATH, and the second is the system's."""
 
     def install(*targets, cargo=""):
         folders = []

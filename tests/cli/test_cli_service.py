@@ -11,11 +11,11 @@ from node_fleet import CAP, until
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * CAP)]
 
 BOUND = 10.0
-"""Seconds after the loss of a node in which the wished number runs again."""
+"""Seconds within which the desired replica count is restored after a node is lost."""
 
 
 def service(fleet, name):
-    """The state of a service, as `ww service ls` tells it."""
+    """Return the state of a service from `ww service ls`."""
     (found,) = json.loads(fleet.ww("service", "ls", name, "--json", code=0).stdout)["services"]
     return found
 
@@ -32,7 +32,7 @@ def test_replicas_are_replaced_when_their_nodes_fail(fleet, tmp_path):
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
     fleet.meet(nodes)
-    fleet.ww("kv", "put", "a", "b", code=0)  # now there is a store, and all nodes look at it
+    fleet.ww("kv", "put", "a", "b", code=0)  # creates the store, which all nodes then watch
     time.sleep(5)
     fleet.ww("service", "run", "waiters", "--replicas", "3", str(program), code=0)
     assert len(nodes_of(fleet, "waiters")) == 3

@@ -40,7 +40,7 @@ async def test_session_can_be_listed_forked_exported_imported_and_removed(ww, tm
 
 @pytest.mark.slow
 async def test_forked_session_resumes_on_another_node_after_its_node_dies(tmp_path):
-    """Forked at the first node, kept by the second one, too, and gone on with when the first is dead."""
+    """The session is forked on the first node, replicated to the second, and resumed there."""
     fleet = Fleet(tmp_path)
     places = [tmp_path / f"node{number}" for number in range(2)]
     try:

@@ -39,7 +39,7 @@ class Started:
         self.lines.put(None)
 
     def event(self, name):
-        """The next event of this name."""
+        """Return the next event with this name."""
         while True:
             found = self.lines.get(timeout=CAP)
             assert found is not None, f"it ended without {name}: {self.process.stderr.read()}"
@@ -64,7 +64,7 @@ def env(tmp_path):
     return {
         "WW_RUNTIME": str(tmp_path / "run"),
         "WW_DATA": str(tmp_path / "data"),
-        "WW_TIMEOUT": f"{CAP}s",  # a busy machine is no failure
+        "WW_TIMEOUT": f"{CAP}s",  # a busy machine must not fail a test
     }
 
 
@@ -93,7 +93,7 @@ def ls(ww, env):
 
 @pytest.mark.slow
 def test_unconfigured_nodes_discover_each_other_and_stop_cleanly(start, ls, ww, env):
-    """Two nodes see each other, a client sees both, and a signal ends each in order."""
+    """Two nodes see each other, a client sees both, and a signal stops each gracefully."""
     one, other = start("--meta", "disk=big"), start()
     facts = [node.event("started") for node in (one, other)]
     assert [fact["cluster_key"] for fact in facts] == [None, None]
@@ -208,7 +208,7 @@ def test_unreachable_peer_is_reported_with_its_cause(ww, env):
 
 
 def test_run_does_not_import_cluster_modules(python):
-    """`ww run` does not need `cryptography`, and does not pay for it."""
+    """`ww run` does not need `cryptography`, which is slow to import."""
     loaded = python(
         "import sys\n"
         "import wetware.cli.run, wetware.cli.embedded, wetware.node\n"

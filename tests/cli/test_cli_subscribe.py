@@ -13,7 +13,7 @@ from wetware.services.pubsub.topic import join, router_of
 
 
 async def test_subscription_continues_after_its_node_is_lost(tmp_path):
-    """Each message is published where it is heard: nodes may take more than a second to tell each other."""
+    """Each message is published on the subscriber's node, because subscriptions can be slow to propagate."""
     one, two = [await Started.start(tmp_path) for _ in range(2)]
     command = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", START, "cluster", "subscribe", "news", "--count", "2"),

@@ -111,7 +111,7 @@ def test_text_without_control_characters_is_unchanged(text, cut):
 def test_visible_produces_one_printable_line(name):
     text = visible(name)
     assert not FORBIDDEN.search(text.replace("\n", ""))
-    text.encode()  # it can be printed, whatever was in it
+    text.encode()  # any input can be encoded
 
 
 def test_visible_escapes_control_and_bidi_characters():

@@ -31,12 +31,12 @@ asyncio.run(main())
 
 
 def ask(fleet, *words, code=0):
-    """What `ww work … --json` answers."""
+    """Return the parsed output of `ww work … --json`."""
     return json.loads(fleet.ww("work", *words, "--json", code=code).stdout)
 
 
 def python(fleet, program, cap=CAP):
-    """What a program of this user prints."""
+    """Run a client program, and return its output."""
     command = [sys.executable, "-c", program]
     done = subprocess.run(command, env=fleet.env, capture_output=True, text=True, timeout=cap, check=False)
     assert done.returncode == 0, done.stderr
@@ -73,7 +73,7 @@ def test_work_commands_list_show_and_remove_jobs(fleet):
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 def test_no_job_is_lost_when_nodes_are_killed(fleet):
-    """Each of three nodes is killed and started again, while nobody waits for the jobs."""
+    """Each of three nodes is killed and restarted, while no client waits for the jobs."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place) for place in places]
     fleet.meet(nodes)
@@ -91,12 +91,12 @@ def test_no_job_is_lost_when_nodes_are_killed(fleet):
 @pytest.mark.slow
 @pytest.mark.timeout(10 * CAP)
 def test_pipeline_completes_after_its_client_exits_and_nodes_die(fleet):
-    """Whoever has added 600 jobs is gone, two nodes die, and every result is read."""
+    """The client adds 600 jobs and exits, two nodes die, and then every result is read."""
     nodes = [fleet.start("--data", str(fleet.folder / f"node{number}")) for number in range(3)]
     nodes += [fleet.start() for _ in range(2)]
     fleet.meet(nodes)
     fleet.ww("kv", "put", "a", "b", code=0)
-    time.sleep(8)  # three nodes have a copy of the store
+    time.sleep(8)  # until three nodes have a replica of the store
     assert pipeline(fleet, "600", "--leave") == []
     time.sleep(2)
     nodes[1].kill()
@@ -105,7 +105,7 @@ def test_pipeline_completes_after_its_client_exits_and_nodes_die(fleet):
 
 
 def pipeline(fleet, *words):
-    """What the example prints."""
+    """Run the example, and return its output."""
     command = [sys.executable, EXAMPLES / "pipeline" / "pipeline.py", *words, "--cluster"]
     done = subprocess.run(command, env=fleet.env, capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stderr

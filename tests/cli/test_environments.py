@@ -35,7 +35,10 @@ LARGE = "\n".join(
 
 @pytest.fixture
 def program(tmp_path):
-    """Writes a line; its exit code is what its write gave. It is large enough for a process that compiles."""
+    """Provide a program that writes a line and exits with the errno.
+
+    It is too large to compile in-process.
+    """
     path = tmp_path / "writer.wat"
     path.write_text(WRITER.format(more=LARGE))
     return path
@@ -43,7 +46,7 @@ def program(tmp_path):
 
 @pytest.fixture(scope="module")
 def sh(tmp_path_factory):
-    """Run a shell script in which `ww` is this source tree's command, with no variables but these."""
+    """Run a shell script with a minimal environment, in which `ww` is this source tree's command."""
     commands = tmp_path_factory.mktemp("bin")
     (commands / "ww").write_text(f'#!/bin/sh\nexec "{sys.executable}" -c "{START}" "$@"\n')
     (commands / "ww").chmod(0o755)
@@ -111,7 +114,7 @@ def test_program_runs_in_each_environment(sh, name, program, tmp_path):
 )
 @pytest.mark.slow
 def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
-    """Its user's commands find it, and it ends in order."""
+    """The user's commands find the node, and it stops gracefully."""
     (tmp_path / "run").mkdir(mode=0o700)
     os.mkfifo(tmp_path / "log")
     script = """
@@ -127,7 +130,7 @@ def test_node_starts_and_stops_in_each_environment(sh, prepare, tmp_path):
 
 
 def test_commands_work_with_closed_standard_descriptors(sh, program):
-    """As daemons start programs: what is closed is not there, and all else works."""
+    """Daemons start programs with closed standard streams."""
     assert sh(f"ww run {program} 2>&-").stdout == "line\n"
     assert sh(f"ww run {program} <&- >&- 2>&-").returncode == 0
     assert sh(f"ww run --stdin {program} <&-").stdout == "line\n"
@@ -136,11 +139,11 @@ def test_commands_work_with_closed_standard_descriptors(sh, program):
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full on this system")
 def test_unwritable_output_is_reported_and_fails_the_command(sh, program, tmp_path):
-    """The program is told by its write, the user in words, and both by the exit code."""
+    """The program gets a write error, the user gets a message, and the exit code is nonzero."""
     done = sh(f"ww run {program} >/dev/full")
     assert done.returncode == 51  # ENOSPC in WASI
     assert "its output cannot be written: No space left on device" in done.stderr
-    silent = tmp_path / "silent.wat"  # it does not look at what its write gave
+    silent = tmp_path / "silent.wat"  # this program ignores the result of its write
     silent.write_text(program.read_text().replace("(call $exit (call $write", "(drop (call $write"))
     done = sh(f"ww run {silent} >/dev/full")
     assert (done.returncode, done.stderr.count("cannot be written")) == (1, 1)
@@ -153,7 +156,7 @@ def test_unwritable_output_is_reported_and_fails_the_command(sh, program, tmp_pa
 
 
 def test_unrelated_ww_variables_do_not_affect_commands(sh, program):
-    """As images set them; options of a command are another thing."""
+    """Container images set such variables. Variables for a command's options still apply."""
     done = sh(f"ww run {program}", WW_VERSION="0.1.0", WW_HELP="1", WW_RUN_HELP="1")
     assert (done.returncode, done.stdout) == (0, "line\n")
     assert sh(f"ww run {program}", WW_RUN_OUTPUT="2").returncode == 125
@@ -162,7 +165,7 @@ def test_unrelated_ww_variables_do_not_affect_commands(sh, program):
 # --- signals ---
 @pytest.mark.skipif(shutil.which("unshare") is None or os.getuid() != 0, reason="pid namespaces take root")
 def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
-    """The system gives it only those signals that it handles."""
+    """The kernel delivers only handled signals to pid 1."""
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     with subprocess.Popen(
@@ -184,18 +187,17 @@ def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
 
 
 def test_interrupted_process_group_kills_all_descendants(tmp_path):
-    """Nor what its child has started."""
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     with contextlib.suppress(KeyboardInterrupt), process_group(["sh", "-c", f"sleep 100 >{fifo} & wait"]):
-        reader = fifo.open("rb")  # it is open once the grandchild runs
+        reader = fifo.open("rb")  # open returns once the grandchild runs
         raise KeyboardInterrupt
     with reader:
-        assert reader.read() == b""  # it ends with the last process that could write
+        assert reader.read() == b""  # EOF means that every writer has exited
 
 
 def test_signal_during_child_startup_kills_the_child(tmp_path, monkeypatch):
-    """Before anybody knows of the child."""
+    """The signal arrives before the child's pid is recorded."""
     started = []
 
     class Popen(subprocess.Popen):

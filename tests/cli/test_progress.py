@@ -14,7 +14,7 @@ def stderr(*, terminal):
 
 @pytest.fixture
 def shown(monkeypatch):
-    """The lines that were shown, on a terminal, and a clock that the test turns."""
+    """Provide the lines shown on a fake terminal, and a manual clock."""
     lines, clock = [], [100.0]
     monkeypatch.setattr(progress, "sys", stderr(terminal=True))
     monkeypatch.setattr(progress, "transient", lines.append)
@@ -25,7 +25,7 @@ def shown(monkeypatch):
 def test_long_transfer_shows_percentage_and_rate(shown):
     lines, clock = shown
     with Progress("sending data") as told:
-        told(1 << 20, 9 << 20)  # was there before
+        told(1 << 20, 9 << 20)  # already transferred before the start
         clock[0] += 1
         told(3 << 20, 9 << 20)
         told(4 << 20, 9 << 20)  # too soon

@@ -71,7 +71,7 @@ def test_comments_and_blank_lines_are_skipped():
 @pytest.mark.parametrize("name", sorted(SAVED.keys() - {"utf-16 without a mark"}))
 @pytest.mark.parametrize("size", [1, 3, 1000])
 def test_stream_is_decoded_in_chunks(name, size):
-    """Of a stream only a mark can say how it is encoded."""
+    """Only a BOM can identify the encoding of a stream."""
     content, stream = SAVED[name]("rain\nsnow\n"), SavedStream()
     pieces = [stream.feed(content[at : at + size]) for at in range(0, len(content), size)]
     assert b"".join([*pieces, stream.feed(b"", final=True)]).replace(b"\r", b"") == b"rain\nsnow\n"
@@ -119,7 +119,7 @@ def test_key_files_are_read_in_any_saved_form(save, tmp_path):
 
 @saved
 def test_certificates_are_read_in_any_saved_form(save):
-    """OpenSSL reads PEM files as ASCII alone; what stands between them may be in any encoding."""
+    """OpenSSL reads PEM files as ASCII only, but text between the blocks may have any encoding."""
     text = "# für uns\n-----BEGIN CERTIFICATE-----\nTUlJQg==\n-----END CERTIFICATE-----\n"
     assert pem(save(text), "it") == text.encode()
     assert pem(text.replace("\n", "\r").encode("latin-1"), "it") == text.encode("latin-1")
@@ -148,7 +148,7 @@ async def test_non_utf8_wat_error_names_the_line():
 
 @saved
 def test_dependencies_are_read_in_any_saved_form(save, tmp_path):
-    """Of a script's head, a requirements file, and a project: each says `shapes`."""
+    """Inline script metadata, a requirements file and a project each declare `shapes`."""
     script = tmp_path / "app.py"
     script.write_bytes(save('# /// script\n# dependencies = ["shapes"]\n# ///\nimport shapes\n'))
     assert declared(script).requirements == ("shapes",)

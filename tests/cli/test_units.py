@@ -89,7 +89,8 @@ def test_arbitrary_text_parses_or_raises_value_error(text):
         try:
             assert parse(text) >= 0
         except ValueError as problem:
-            assert "write it like" in str(problem) or "too l" in str(problem)  # noqa: PT017  # either is right
+            # either message is correct
+            assert "write it like" in str(problem) or "too l" in str(problem)  # noqa: PT017
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,7 @@ except ExitTrap as ended:
 
 
 def found():
-    """Give the tests, or one parameter that is skipped with the reason."""
+    """Return the tests, or a single parameter that is skipped with the reason."""
     if not FOLDER:
         reason = "WASI_TESTSUITE names no folder with WASI's own tests"
     elif paths := sorted(path for path in Path(FOLDER).rglob("*.wasm") if path.parent.name in TARGETS):
@@ -58,7 +58,7 @@ def found():
 
 
 def judged(done, spec):
-    """Say what is not as it should be; nothing if all is."""
+    """Return the differences from the expected result, if any."""
     if done.returncode != spec.get("exit_code", 0):
         return f"it ended with {done.returncode}: {done.stderr.decode()}"
     if "stdout" in spec and done.stdout != spec["stdout"].encode():

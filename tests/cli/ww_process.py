@@ -12,7 +12,7 @@ START = "from wetware.cli.main import main; main()"
 
 
 def environment(**changes):
-    """A plain environment: no colours, no WW_ variables but the tests' own cache, this source tree."""
+    """Return a clean environment: this source tree, no colors, and no WW_ variables except the cache."""
     foreign = {name for name in os.environ if name.startswith(("WW_", "_WW")) and name != "WW_CACHE"}
     kept = {name: value for name, value in os.environ.items() if name not in foreign}
     return {**kept, "PYTHONPATH": str(SRC), "NO_COLOR": "1", **changes}

@@ -18,7 +18,7 @@ from wetware.process.reasons import Exited, Linked, NodeLost, Shutdown
 
 @pytest.mark.slow
 async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path):
-    """Three real nodes; one is killed. What ran there runs elsewhere; who was linked or waited is told."""
+    """One of three real nodes is killed. Its processes restart elsewhere, and links and waits fire."""
     async with started(tmp_path, "role=entry", "role=worker", "role=worker") as (nodes, client):
         entry = RemoteNode(client.session)
         seen = Seen(entry)
@@ -62,7 +62,7 @@ async def test_graceful_node_exit_reports_shutdown(tmp_path):
 
 
 class Nodes(Seen):
-    """A cluster of nodes that behave as they are told."""
+    """A cluster of scripted nodes."""
 
     def __init__(self, **behaviour):
         super().__init__(None)
@@ -103,7 +103,7 @@ async def test_spawn_falls_back_when_a_node_is_unreachable():
     assert nodes.asked == ["a", "b"]
     nodes.asked.clear()
     roaming.process.reason = Exited(0)
-    assert (await roaming()).node.peer == "b"  # `a` is asked last from now on
+    assert (await roaming()).node.peer == "b"  # `a` is tried last from now on
     assert nodes.asked == ["b"]
     roaming.process.reason = NodeLost("b")
     assert (await roaming()).node.peer == "c"
@@ -120,7 +120,7 @@ async def test_sequential_starts_are_spread_evenly():
 
 
 async def test_simultaneous_starts_are_spread():
-    """As after the loss of a node; what could not be started counts no more."""
+    """This happens after the loss of a node. Failed starts are not counted as placements."""
     nodes = Nodes(a=None, b=None, c=None, d=BrokenError("asleep"))
     many = await asyncio.gather(*[Roaming(nodes, b"")() for _ in range(9)])
     assert Counter(process.node.peer for process in many) == {"a": 3, "b": 3, "c": 3}

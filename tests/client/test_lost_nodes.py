@@ -16,7 +16,7 @@ WAITS = "print('begun', flush=True)\nimport asyncio\nawait asyncio.sleep(1000)"
 
 
 async def running(node):
-    """A run that never ends, once it has begun."""
+    """Start a run that never ends, and return once it is running."""
     begun = asyncio.Event()
     run = asyncio.create_task(node.run(WAITS, on_output=lambda _text: begun.set()))
     await begun.wait()
@@ -25,9 +25,9 @@ async def running(node):
 
 @pytest.mark.slow
 async def test_frozen_node_is_dropped_when_the_cluster_declares_it_dead(tmp_path):
-    """Long before the connection's own patience ends; and a node that stops is left at once.
+    """This happens long before the connection times out. A stopping node is dropped immediately.
 
-    A pool has runs under way all the time, and none is lost.
+    A pool has runs in progress throughout, and none is lost.
     """
     async with started(tmp_path, "n=0", "n=1", "n=2") as (nodes, client):
         pool, done = client.pool(), []
@@ -63,7 +63,7 @@ async def test_frozen_node_is_dropped_when_the_cluster_declares_it_dead(tmp_path
 
 
 async def test_draining_node_reports_that_the_process_was_not_started():
-    """What was not begun is told from what may have happened."""
+    """The error distinguishes a call that never started from one with an unknown outcome."""
     async with Cluster() as cluster:
         client = await cluster.client()
         await cluster.nodes[0].drain()

@@ -77,7 +77,8 @@ def test_unknown_load_counts_as_average():
     unknown = [Candidate("z"), Candidate("y", meta=("ww.load=nan", "ww.load=-1", "ww.load=1e9"))]
     assert [node.load for node in unknown] == [None, None]
     assert least_loaded(unknown).peer == "y"
-    assert least_loaded([*unknown, NODES[1]]).peer == "12D3KooWa"  # as loaded as the average, and named first
+    # counts as the average load, and sorts first
+    assert least_loaded([*unknown, NODES[1]]).peer == "12D3KooWa"
     assert least_loaded([*unknown, NODES[0], NODES[1]]).host == "bert"
 
 

@@ -14,14 +14,14 @@ from wetware.services.capstore.server import NodeStore
 
 
 class Thing(BytecodeCache_Server):
-    """Something to be provided."""
+    """A capability to provide."""
 
 
 Thing.__abstractmethods__ = frozenset()
 
 
 class Nodes:
-    """Stores of nodes, as a client of the node `a` reaches them."""
+    """The stores of several nodes, as seen by a client of node `a`."""
 
     peer, timeout = "a", 60
 
@@ -33,7 +33,7 @@ class Nodes:
             self.start(peer)
 
     def start(self, peer):
-        """Start a node, or start it anew."""
+        """Start or restart a node."""
         self.stores[peer] = NodeStore()
         self.servers[peer] = self.servers.get(peer, 0) + 1
 
@@ -49,14 +49,14 @@ class Nodes:
         return Store(self.stores["a"].client())
 
     def held(self):
-        """What each node has: by name, the version and the state."""
+        """Return the version and state of each entry, by node and name."""
         return {
             peer: {name: (version, state) for name, version, state in store.table.page("")[0]}
             for peer, store in self.stores.items()
         }
 
     def lose(self, peer, name):
-        """The node loses its connection to the provider."""
+        """Break the node's connection to the provider."""
         store = self.stores[peer]
         store.lose(name, store.table.get(name)[0])
 
@@ -98,7 +98,7 @@ async def test_capability_is_registered_again_when_a_node_returns(nodes):
     await one.update(nodes, nodes.servers)
     del nodes.stores["b"]
     one._stores.pop("b")  # its connection is lost
-    await one.update(nodes, nodes.servers)  # nobody knows yet that it is dead
+    await one.update(nodes, nodes.servers)  # its death has not been detected yet
     assert (one.nodes, one.failed) == ({"a"}, {"b": "b cannot be reached"})
     await one.update(nodes, {"a": 1})
     assert (one.nodes, one.failed) == ({"a"}, {})
@@ -108,7 +108,7 @@ async def test_capability_is_registered_again_when_a_node_returns(nodes):
 
 
 async def test_provider_replaces_its_own_entries_after_reconnecting(nodes):
-    """The entries of the old one may still be seen as live; they are this provider's own."""
+    """Entries from the old connection may still look live, but belong to the same provider."""
     one = Provider("http", Thing())
     await one.update(nodes, nodes.servers)
     again = Nodes()

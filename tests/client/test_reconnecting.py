@@ -23,13 +23,13 @@ from wetware.process.reasons import Killed, NodeLost
 
 @contextlib.asynccontextmanager
 async def several(path, count):
-    """Nodes, and a client that was told of the first one alone, and knows the others from it."""
+    """Start nodes, and a client that is given only the first and discovers the others."""
     async with asyncio.timeout(CAP), started(path, *["n=x"] * count) as (nodes, client):
         yield SimpleNamespace(nodes=nodes, client=client)
 
 
 async def lose(node):
-    """kill -9, and its end."""
+    """Kill a node with SIGKILL, and wait for it to exit."""
     node.process.kill()
     await node.process.wait()
 
@@ -46,7 +46,7 @@ async def test_client_fails_over_to_another_node(tmp_path):
         assert here.peer == str(client.node) == client.session.local.peer != lost.peer
         assert old.is_closed
         assert not client.connection.is_closed
-        # new calls, those that change something among them
+        # New calls work, including those that change state.
         process = await here.spawn(SLEEP)
         assert process.pid in {info.pid for info in await client.repeat(lambda node: node.ps())}
 
@@ -75,10 +75,10 @@ async def test_in_flight_call_raises_outcome_unknown(tmp_path):
     async with several(tmp_path, 1) as cluster:
         node = await cluster.client.reached()
         cid = (await node.spawn(SLEEP)).cid
-        cluster.nodes[0].process.send_signal(signal.SIGSTOP)  # so that nothing is answered any more
+        cluster.nodes[0].process.send_signal(signal.SIGSTOP)  # so that no call is answered
         calls = [asyncio.ensure_future(node.spawn(cid, detached=detached)) for detached in (False, True)]
         calls.append(asyncio.ensure_future(node.ask(node.executor.ps())))
-        await asyncio.sleep(0)  # they are sent
+        await asyncio.sleep(0)  # sends the calls
         await lose(cluster.nodes[0])
         attached, detached, other = await asyncio.gather(*calls, return_exceptions=True)
         for error in (attached, detached, other):
@@ -92,7 +92,7 @@ async def test_in_flight_call_raises_outcome_unknown(tmp_path):
 
 
 async def test_detached_process_is_found_again_after_failover(tmp_path):
-    """The node between is lost while one waits, follows the output, and kills."""
+    """The relaying node is lost while the client waits, follows the output, and kills."""
     async with several(tmp_path, 3) as cluster:
         client = cluster.client
         far = await client.at(cluster.nodes[1].peer)
@@ -103,13 +103,13 @@ async def test_detached_process_is_found_again_after_failover(tmp_path):
         await lose(cluster.nodes[0])
         assert await process.log() == (0, b"", False)
         await process.kill()
-        await process.kill()  # has no effect any more
+        await process.kill()  # has no effect now
         assert await end == Killed()
         assert await log == (0, b"", True)
 
 
 async def test_client_connects_directly_and_falls_back_to_relaying(tmp_path, monkeypatch):
-    """Another node is still there when the first one is lost; one that cannot be reached leads through it."""
+    """Direct connections survive the loss of the first node. Unreachable nodes are relayed through it."""
     async with several(tmp_path, 2) as cluster:
         client, (first, second) = cluster.client, cluster.nodes
         far, same = await asyncio.gather(client.at(second.peer), client.at(second.peer))
@@ -152,7 +152,7 @@ async def test_reused_pid_is_not_mistaken_for_the_old_process(tmp_path):
         client = cluster.client
         far = await client.at(cluster.nodes[1].peer)
         process = await client.process((await far.spawn(SLEEP, detached=True)).address)
-        process._process.created -= 1.0  # as one that another start of the node had under this number
+        process._process.created -= 1.0  # as if an earlier incarnation of the node had used this pid
         await lose(cluster.nodes[0])
         with pytest.raises(RemoteError, match="has ended, and its node no longer has the exit reason"):
             await process.monitor()

@@ -30,17 +30,17 @@ async def cluster():
 
 @pytest.fixture
 async def here(cluster):
-    """The node itself."""
+    """Return the local node."""
     return cluster.nodes[0]
 
 
 @pytest.fixture
 async def there(cluster):
-    """The node as a client sees it."""
+    """Return the node as a client sees it."""
     return (await cluster.client()).node
 
 
-# --- the verbs ---
+# --- operations ---
 async def test_remote_process_reports_exit_code_and_info(there):
     process = await there.spawn(EXIT_7, args=["a", "b"], name="seven")
     assert await process.wait() == 7
@@ -79,7 +79,7 @@ async def test_spawn_under_an_ended_parent_fails(there, here):
 
 
 async def test_numbered_spawn_prepends_pid_ppid_and_cid_to_arguments(there, c_program):
-    """Behind pid, parent and CID; the name is only shown."""
+    """The name is only for display, and is not passed as an argument."""
     program = c_program("env_args").read_bytes()
     process = await there.spawn(program, name="crawler", args=["a"], numbered=True, stdout="pipe")
     written = b""
@@ -105,7 +105,7 @@ async def test_remote_process_can_be_isolated(there, here):
 
 
 async def test_isolation_on_an_older_node_is_refused(there, here, monkeypatch):
-    """As of an older version, which does not know what it is asked for."""
+    """An older node does not understand the isolation request."""
     spawn = ExecutorFacade.spawn
 
     async def older(self, *, request, context):
@@ -192,7 +192,7 @@ async def test_killing_a_parent_kills_its_child(there):
 
 
 async def test_ppid_from_a_remote_caller_is_not_trusted(there, here):
-    """A number that a caller from elsewhere names may be one of its own node: it is never believed."""
+    """A remote caller's ppid may refer to a process on its own node."""
     stranger = await here.spawn(SLEEP)
     bytecode = wat_to_wasm(SLEEP)
     for ppid in (0, 1, stranger.pid, 99999):
@@ -229,7 +229,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
 
 
 async def test_limits_above_the_node_maximum_are_refused(there):
-    """And not lowered in silence."""
+    """They must not be lowered silently."""
     with pytest.raises(LimitError, match=r"can be at most .*, not 1 GiB"):
         await there.spawn(EXIT_7, limits=Limits(memory=1 << 30))
     with pytest.raises(LocalError, match="limit of 0 on children"):  # 0 is the default on the wire
@@ -239,7 +239,7 @@ async def test_limits_above_the_node_maximum_are_refused(there):
 
 
 def test_every_spawn_argument_has_a_wire_field():
-    """One that has no form of its own in `spawn/wire.py` is sent as the field of its name."""
+    """An argument without a special encoding in `spawn/wire.py` is sent in the field of the same name."""
     assert [
         name
         for name in SpawnSpec.__annotations__.keys() - wire._TRANSLATED
@@ -252,7 +252,7 @@ async def test_uploaded_program_can_be_spawned_by_cid(there, here):
     cid = (await there.spawn(EXIT_7)).cid
     assert cid == Cid.of(wat_to_wasm(EXIT_7))
     assert here.bytecode.has(cid)
-    assert await (await there.spawn(cid)).wait() == 7  # by its name alone
+    assert await (await there.spawn(cid)).wait() == 7  # by CID only
 
 
 async def test_large_program_is_uploaded_in_chunks(there, here):
@@ -277,10 +277,10 @@ async def test_prepare_uploads_and_compiles_a_program(there, here):
         await there.prepare(Cid.of(b"what nobody has"))
 
 
-# --- ends ---
+# --- exits ---
 @pytest.mark.parametrize("detached", [False, True])
 async def test_cancelled_spawn_leaves_no_process(there, here, detached):
-    """At whatever point it is cancelled; the session is held on."""
+    """The spawn is cancelled at every point, while the session stays open."""
     running = await there.spawn(SLEEP)
     started = 0
     for turns in range(40):
@@ -295,7 +295,7 @@ async def test_cancelled_spawn_leaves_no_process(there, here, detached):
         else:
             await (await spawn).kill()
     assert started, "some were cancelled after the process had begun"
-    # the last one may begin, and end, after its cancellation was answered
+    # The last process may start and end after its cancellation has returned.
     await until(lambda: [row.pid for row in here.ps()] == [running.pid])
 
 
@@ -340,7 +340,7 @@ async def test_lost_node_ends_waits_with_node_lost(cluster):
 
 @pytest.mark.parametrize("first", ["prepare", "spawn"])
 async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, first):
-    """For as long as its node answers other questions, which it has `timeout` seconds for."""
+    """The client waits as long as the node answers other calls within `timeout` seconds."""
     loader, asked, find = here.guests.loader, asyncio.Event(), ExecutorFacade.find
     compile_core = loader._core
 
@@ -398,9 +398,8 @@ async def test_unresponsive_node_times_out(there):
         await there.ask(never())
 
 
-# --- nothing is orphaned ---
+# --- no orphaned processes ---
 async def test_lost_client_kills_all_but_detached_processes(cluster, here):
-    """An abrupt end lets go of everything; what was spawned as detached lives on."""
     client = await cluster.client()
     kept = [await client.node.spawn(SLEEP) for _ in range(3)]
     forgotten = (await client.node.spawn(SLEEP)).pid
@@ -413,7 +412,7 @@ async def test_lost_client_kills_all_but_detached_processes(cluster, here):
 
 
 async def test_process_does_not_keep_itself_alive_through_its_executor(cluster, here):
-    """It was handed the executor through which it was spawned, which keeps alive what was."""
+    """The process received the executor that spawned it, and an executor keeps its processes alive."""
     accepts = b"""(import "wasi_snapshot_preview1" "sock_accept" (func (param i32 i32 i32) (result i32)))"""
     talks = SLEEP.replace(b"(memory", accepts + b"(memory", 1)  # so it keeps its session
     client = await cluster.client()
@@ -443,7 +442,7 @@ async def test_process_lives_while_its_session_or_capability_is_held(cluster, he
 
 
 async def test_found_process_survives_the_session_that_found_it(cluster, here):
-    """A process that was only found is not the finder's, and ends with nobody who merely looked at it."""
+    """Looking up a process does not take ownership of it."""
     stranger = await here.spawn(SLEEP)
     client = await cluster.client()
     assert (await client.node.find(stranger.pid)).pid == stranger.pid
@@ -478,7 +477,7 @@ async def test_account_limits_cap_process_limits(cluster, here):
     for more in ({"memory": 1 << 21}, {"children": 4}, {"deadline": 601}, {"cpu": 61}, {"output": 5001}):
         with pytest.raises(LimitError, match=f"on {next(iter(more))} at most.*policy"):
             await client.spawn(SLEEP, limits=replace(most, **more))
-    # nor does the call of the original give more, or an executor that reaches less
+    # Neither the Go implementation's `exec` nor a narrowed executor bypasses the limits.
     await client.prepare(SLEEP)
     cid = unsaid.cid.binary
     for executor in (client.executor, client.executor.narrowed().executor):
@@ -493,7 +492,7 @@ async def test_account_limits_cap_process_limits(cluster, here):
 
 
 async def test_account_process_limit_counts_all_sessions_and_descendants(cluster, here):
-    """All its sessions together, with what its processes spawn, detached or not."""
+    """Detached processes count, too."""
     cluster.members[0].limits = AccountLimits(processes=2)
     one, two = [(await cluster.client()).node for _ in range(2)]
     first = await one.spawn(SLEEP)
@@ -512,7 +511,7 @@ async def test_account_process_limit_counts_all_sessions_and_descendants(cluster
     await until(lambda: here.find(first.pid) is None)
     again = (await cluster.client()).node
     await again.spawn(SLEEP)
-    with pytest.raises(LimitError):  # what is detached still counts
+    with pytest.raises(LimitError):  # detached processes still count
         await again.spawn(SLEEP)
     here.find(detached.pid).kill()
     await until(lambda: here.find(detached.pid) is None)
@@ -520,7 +519,7 @@ async def test_account_process_limit_counts_all_sessions_and_descendants(cluster
 
 
 async def test_revocation_kills_detached_processes(cluster, here):
-    """Whether or not a session is left of those that have spawned it."""
+    """This holds even if the sessions that spawned them are gone."""
     client = await cluster.client()
     process = await client.node.spawn(SLEEP, detached=True)
     other = (await cluster.client(name="other")).node
@@ -533,7 +532,7 @@ async def test_revocation_kills_detached_processes(cluster, here):
     here.guests.revoke(key_of("nobody").peer, "of one that has nothing here")
     here.guests.revoke(key_of("somebody").peer, "the account is denied from now on")
     assert await reason == Killed()
-    await until(lambda: [row.pid for row in here.ps()] == [theirs.pid])  # with what is below it
+    await until(lambda: [row.pid for row in here.ps()] == [theirs.pid])  # including its descendants
     assert await below.monitor() == Killed(process.pid)
 
 

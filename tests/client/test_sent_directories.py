@@ -51,7 +51,6 @@ async def test_remote_program_reads_an_uploaded_directory_read_only(tmp_path, da
 
 
 async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
-    """Three nodes have it, and this program has sent each byte once."""
     async with blob_nodes(tmp_path, 3) as world:
         nodes = [await world.client(number) for number in range(3)]
         sent = await SentDirectory.of(data)
@@ -71,7 +70,7 @@ async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
 
 
 async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):
-    """Three nodes that get it together follow each other, and this program still sends each byte once."""
+    """The nodes fetch from each other while the upload is in progress."""
     monkeypatch.setattr(
         "wetware.services.blobs.transfer.STALL_TIMEOUT_SECONDS", CAP
     )  # however busy this machine is
@@ -87,7 +86,7 @@ async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, m
 
 
 async def test_unconnected_nodes_each_get_the_directory_from_the_client(tmp_path, data):
-    """They get nothing from each other, and so each gets it from here."""
+    """The nodes cannot fetch from each other."""
     policy = Policy("allow", Grant(frozenset({"exec", "blobs"})))
     async with blob_nodes(tmp_path, 2, policy=policy) as world:
         sent = await SentDirectory.of(data)

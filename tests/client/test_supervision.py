@@ -47,7 +47,7 @@ def test_restart_delay_doubles_up_to_the_maximum():
 
 
 class Life:
-    """Children that live and die at random, and the rules that hold for them at every moment."""
+    """Children that start and exit at random, and the invariants that hold at every step."""
 
     def __init__(self, seed):
         self.rng = rng = random.Random(seed)
@@ -118,7 +118,7 @@ def test_random_histories_satisfy_supervision_invariants(seed):
             break
         life.step()
     if life.end is None:
-        # whatever was going on: left alone, it comes to rest with all that are to run running
+        # Without further faults, the supervisor settles with all required children running.
         for _ in range(1000):
             if life.end is not None:
                 break
@@ -147,7 +147,7 @@ def test_random_histories_satisfy_supervision_invariants(seed):
 
 
 def calls(work):
-    """How many functions are called."""
+    """Return the number of function calls that `work` makes."""
     count = 0
 
     def see(_frame, event, _arg):
@@ -165,7 +165,7 @@ def calls(work):
 
 @pytest.mark.parametrize("strategy", ["one-for-one", "one-for-all", "rest-for-one"])
 def test_cost_is_linear_in_the_number_of_children(strategy):
-    """To start and to stop ten times as many takes about ten times as long."""
+    """Starting and stopping ten times as many children takes about ten times as many calls."""
 
     def life(number):
         core = Supervision({f"c{at}": "permanent" for at in range(number)}, strategy=strategy)

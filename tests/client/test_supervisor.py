@@ -24,7 +24,7 @@ def sleeper(node, name, **options):
 
 
 async def running(supervisor, name, but=None):
-    """The child of this name, when it runs, and is another one."""
+    """Wait until the named child is running as a process other than `but`, and return it."""
     await until(lambda: supervisor.running.get(name) not in (None, but))
     return supervisor.running[name]
 
@@ -168,7 +168,6 @@ async def test_one_for_all_restarts_remote_children():
 
 
 async def test_child_on_a_lost_node_restarts_elsewhere():
-    """It is started again elsewhere; the connection to the first one is gone."""
     async with asyncio.timeout(CAP), Cluster(2) as cluster:
         clients = [await cluster.client(number) for number in range(2)]
         places = iter(clients)
@@ -181,7 +180,7 @@ async def test_child_on_a_lost_node_restarts_elsewhere():
             second = await running(supervisor, "roamer", but=first)
             assert second.node is clients[1].node
             assert any(text.startswith("roamer lost with node") for text in said)
-            # what has run there ends, since nobody holds it any more
+            # Processes on the lost node end, because no client holds them.
             await until(lambda: not cluster.nodes[0].ps())
         await until(lambda: not cluster.nodes[1].ps())
 
@@ -234,7 +233,7 @@ async def test_ready_raises_when_the_supervisor_gives_up(node):
             await supervisor.ready()
 
 
-# --- supervisors below supervisors ---
+# --- nested supervisors ---
 async def test_supervisors_can_be_nested(node):
     teams = []
 
@@ -245,7 +244,7 @@ async def test_supervisors_can_be_nested(node):
     async with Supervisor([Child("team", team), sleeper(node, "alone")]) as supervisor:
         await supervisor.ready()
         assert len(node.ps()) == 3
-        teams[0].running["a"].kill()  # it bears none, gives up, and is started again
+        teams[0].running["a"].kill()  # it allows no restarts, so it gives up and is restarted
         await until(lambda: len(teams) == 2)
         await supervisor.ready()
         assert len(node.ps()) == 3

@@ -16,7 +16,7 @@ def parts(members):
 
 @given(st.dictionaries(st.integers(0, 200), st.integers(0, 3), max_size=20), st.randoms())
 def test_hashes_depend_only_on_current_members(members, chance):
-    """Whatever came and went before, and in which order."""
+    """Earlier members and the order of changes have no effect."""
     made = Parts()
     steps = [(n, e) for n in members for e in range(4)] + [(n, 9) for n in range(5)]
     chance.shuffle(steps)

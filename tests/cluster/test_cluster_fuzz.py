@@ -91,7 +91,7 @@ PARSERS = {
 
 
 def damaged(draw, good):
-    """A good input with some bytes changed, cut out, doubled or put in."""
+    """Return a valid input with some bytes changed, removed, duplicated or inserted."""
     data = bytearray(good)
     for _ in range(draw(st.integers(0, 4))):
         at = draw(st.integers(0, len(data)))
@@ -161,7 +161,7 @@ def test_forged_entries_are_dropped_and_counted():
 
 
 def test_known_heartbeats_skip_signature_checks(monkeypatch):
-    """A flood of what was heard already costs no signature checks."""
+    """A flood of known heartbeats costs no signature checks."""
     made = core()
     old = VOICES[OTHER.peer].beat(1, 1, 10_000)
     unknown = VOICES[OTHER.peer].obituary(NodeKey(bytes([9]) * 32).peer, 1, 1)
@@ -175,7 +175,7 @@ def test_known_heartbeats_skip_signature_checks(monkeypatch):
 def test_oversized_messages_are_rejected():
     with pytest.raises(WetwareError, match="too long"):
         read_gossip(bytes(1 << 20), core())
-    bomb = pack(bytes(8 << 20))  # sixteen thousand times smaller than what it stands for
+    bomb = pack(bytes(8 << 20))  # compressed by a factor of 16,000
     with pytest.raises(WetwareError):
         read_gossip(bomb[: 64 << 10], core())
     many = Known((1,), tuple((THIRD.peer, n) for n in range(5000)))

@@ -34,7 +34,7 @@ INDICES = st.one_of(
 
 
 class NaiveTable:
-    """A list, and the rules one by one."""
+    """A list-based model that applies the rules one by one."""
 
     def __init__(self, most):
         self.rows, self.now, self.most = {}, float("-inf"), most
@@ -58,7 +58,7 @@ class NaiveTable:
 
 
 def naive_query(beats, selector, constraints, reverse):
-    """By the definition: sort, cut at both ends, take each node once, count."""
+    """Run a query by its definition: sort, trim both ends, deduplicate, and limit."""
     kind = "id" if isinstance(selector, All) else selector.index.kind
     keys = {
         "id": lambda b: [str(b.peer)],
@@ -73,7 +73,7 @@ def naive_query(beats, selector, constraints, reverse):
         return key[: len(index.value)] == index.value if index.prefix else key == index.value
 
     def before(index, key):
-        """Whether a key stands before an index, in the order of the walk."""
+        """Return whether a key precedes an index in iteration order."""
         return not meant(index, key) and (key > index.value if reverse else key < index.value)
 
     def behind(index, key):

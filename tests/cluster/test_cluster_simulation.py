@@ -6,20 +6,20 @@ import random
 import pytest
 from cluster_simulation import Recovered, Superseded, Suspected, World, full, peer_number
 
-# two that have found something stand beside the first fifty
+# The first fifty seeds, plus two that have found bugs.
 SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(50), 152, 155]
 MORE = range(50, 400)
 
 
 def history(seed):
-    """A small cluster through everything that can happen to it, one thing after the other."""
+    """Put a small cluster through every kind of fault in turn."""
     chance = random.Random(seed)
     count = chance.randint(3, 12)
     world = World(seed, loss=chance.choice([0.0, 0.02, 0.1]), delay=(0.001, chance.choice([0.01, 0.2])))
     peers = [world.start(number) for number in range(count)]
     joined = world.until(world.agree, 5)
 
-    # under loss, delay and stalls below the threshold, nobody is ever removed
+    # Loss, delay and stalls below the threshold never remove a member.
     quiet = world.now
     for _ in range(6):
         world.freeze(chance.choice(peers), chance.uniform(0.2, 2.0))
@@ -27,7 +27,7 @@ def history(seed):
         world.run(chance.uniform(2, 5))
     assert not world.removals(quiet), f"seed {seed}: {world.story()}"
 
-    # a death is seen by all in time, and nothing else is; one that ran late by habit was given more of it
+    # All nodes detect a death in time, and remove no other member. A lagging node gets more time.
     victim = chance.choice(peers[1:])
     patience = world.patience()
     world.crash(victim)
@@ -37,13 +37,13 @@ def history(seed):
     assert {(node, event.peer) for _, node, event in removed} == {(node, victim) for node in others}
     assert len(removed) == len(others), f"seed {seed}: {world.story()}"
 
-    # the same key started again converges at once, and its old epoch is forgotten
+    # A restart with the same key converges immediately, and the old epoch is forgotten.
     world.start(next(n for n in range(count) if peer_number(n) == victim))
     world.until(world.agree, 5)
 
-    # a partition: each side sees itself; healed, all see all
+    # In a partition, each side sees only itself. After healing, all nodes see each other.
     world.until(lambda: world.patience() == 1, 30)
-    world.run(15)  # until all know that nobody is late
+    world.run(15)  # until all nodes know that none is lagging
     chance.shuffle(peers)
     cut = chance.randint(1, count - 1)
     world.partition(peers[:cut], peers[cut:])
@@ -51,15 +51,15 @@ def history(seed):
     world.heal()
     world.until(world.agree, 30)
 
-    # a node that is cut off one way and back
+    # A one-way partition that heals.
     world.partition(peers[1:], peers[:1], both=False)
     world.run(chance.uniform(1, 12))
     world.heal()
     world.until(world.agree, 30)
 
-    world.run(5)  # who was about to be given up at that moment is, and is back
+    world.run(5)  # a node that was about to be removed is removed, and rejoins
 
-    # restarts without the others noticing the end
+    # Restarts that are too quick for the others to detect a death.
     for number in range(min(count, 3)):
         peer = peer_number(number)
         world.crash(peer)
@@ -97,7 +97,7 @@ def test_same_seed_replays_the_same_history():
 
 @pytest.mark.parametrize("seed", range(5))
 def test_one_way_partition_removes_only_the_cut_off_node(seed):
-    """One node hears nobody: it loses all others, which may lose that one, and none of each other."""
+    """One node receives nothing and removes all others. They may remove it, but not each other."""
     world = World(seed)
     peers = [world.start(number) for number in range(10)]
     world.until(world.agree, 5)
@@ -112,7 +112,7 @@ def test_one_way_partition_removes_only_the_cut_off_node(seed):
 
 @pytest.mark.parametrize("seed", range(5))
 def test_one_broken_link_removes_no_member(seed):
-    """Two nodes do not reach each other, and everybody else does: the others vouch for both."""
+    """Two nodes cannot reach each other, and indirect probes through the others keep both alive."""
     world = World(seed, loss=0.05)
     peers = [world.start(number) for number in range(6)]
     world.until(world.agree, 5)
@@ -125,7 +125,7 @@ def test_one_broken_link_removes_no_member(seed):
 
 
 def test_restart_with_a_clock_set_back_gets_a_higher_epoch():
-    """A node whose clock has jumped back starts with an epoch below its last one."""
+    """After its clock jumped back, a node starts with an epoch below its previous one."""
     world = World(1)
     peers = [world.start(number, epoch=1000) for number in range(5)]
     world.until(world.agree, 5)
@@ -138,7 +138,7 @@ def test_restart_with_a_clock_set_back_gets_a_higher_epoch():
 
 
 def test_simultaneous_stall_of_all_nodes_removes_no_member():
-    """The machine sleeps for an hour with all nodes on it: nobody is removed by anybody."""
+    """The machine that runs all nodes is suspended for an hour."""
     world = World(2)
     peers = [world.start(number) for number in range(8)]
     world.until(world.agree, 5)
@@ -161,7 +161,7 @@ def test_long_stall_removes_the_node_until_it_recovers():
 
 
 def test_stalls_below_the_threshold_remove_no_member():
-    """Every node stalls again and again, up to the threshold of dead_after - interval - a tick's worth."""
+    """Every node stalls repeatedly, for up to `dead_after - interval - tick`."""
     world = World(4, loss=0.02)
     peers = [world.start(number) for number in range(8)]
     world.until(world.agree, 5)
@@ -178,7 +178,7 @@ def test_stalls_below_the_threshold_remove_no_member():
 
 
 def overload(seed, count, cost, seconds):
-    """All nodes are so busy that what they usually say to each other would be too much."""
+    """Slow all nodes down so much that they cannot handle their normal gossip traffic."""
     world = World(seed)
     peers = [world.start(number) for number in range(count)]
     world.until(world.agree, 5)
@@ -190,7 +190,7 @@ def overload(seed, count, cost, seconds):
     patience = world.patience()
     assert patience > 1
     world.crash(victim)
-    world.until(world.agree, 5 * patience**2)  # one that is late is waited for by others that are late
+    world.until(world.agree, 5 * patience**2)  # lagging nodes wait for other lagging nodes
     assert {event.peer for _, _, event in world.removals()} == {victim}
     for peer in world.nodes:
         world.slow(peer, 0.0)
@@ -214,7 +214,7 @@ def test_long_overload_removes_no_member(seed):
 
 
 def test_slow_node_gets_extra_time_without_delaying_failure_detection():
-    """It is given time, and nobody else is; and who is in time is not held up by it."""
+    """Only the slow node gets longer timeouts."""
     world = World(8)
     peers = [world.start(number) for number in range(10)]
     world.until(world.agree, 5)
@@ -240,7 +240,7 @@ def test_graceful_leave_spreads_quickly():
 
 
 def big(seed, count, seconds):
-    """A large membership: its message cost, a death, a join."""
+    """Measure a large cluster's message cost, and the time to spread a death and a join."""
     world = full(seed, count, loss=0.01)
     world.run(2)
     world.sent.clear()

@@ -23,7 +23,7 @@ def end(peer, session=1, ring=RING, ns="ww"):
 
 
 def meet(one, other):
-    """Let two ends know each other's session."""
+    """Establish a session between two ends."""
     heard = other.receive(one.greeting(nonce()))
     assert heard == Heard(one.me, reply=True, session=heard.session)
     met = one.receive(other.reply(heard, nonce()))
@@ -38,7 +38,7 @@ def pair():
 
 
 def test_greeting_is_stateless_and_its_reply_establishes_a_session():
-    """A greeting changes nothing at whoever hears it; the answer is as long, and leads to messages."""
+    """The receiver stores nothing for a greeting, and its reply is no longer than the greeting."""
     anna, bert = end(ANNA, 11), end(BERT, 22)
     greeting = anna.greeting(nonce())
     heard = bert.receive(greeting)
@@ -55,14 +55,14 @@ def test_replayed_datagram_is_dropped_but_reordering_is_allowed(pair):
     anna, bert = pair
     first, second = (anna.message(BERT, text, nonce()) for text in (b"one", b"two"))
     assert bert.receive(second).message == b"two"
-    assert bert.receive(first).message == b"one"  # the network may swap them
+    assert bert.receive(first).message == b"one"  # the network may reorder datagrams
     assert bert.receive(first) is None
     assert bert.receive(second) is None
     assert bert.replayed == 2
 
 
 def test_datagram_for_an_earlier_incarnation_is_not_delivered(pair):
-    """A recording of what was said to a node's earlier start, or to another node, is not heard."""
+    """The same holds for a datagram that was addressed to another node."""
     anna = pair[0]
     recorded = anna.message(BERT, b"BERT, listen", nonce())
     again, carl = end(BERT, 33), end(CARL, 44)
@@ -71,7 +71,7 @@ def test_datagram_for_an_earlier_incarnation_is_not_delivered(pair):
         assert heard.reply
         assert not heard.message
         assert not other.knows(ANNA)
-    # the sender learns the present session from the reply, and is heard again
+    # The reply gives the sender the current session, and its messages are accepted again.
     assert anna.receive(again.reply(again.receive(anna.message(BERT, b"x", nonce())), nonce())).met
     assert again.receive(anna.message(BERT, b"now", nonce())).message == b"now"
 
@@ -133,7 +133,6 @@ def test_corrupted_datagrams_are_dropped(pair):
 
 
 def test_replay_window_matches_an_unbounded_set():
-    """Against a set that remembers everything."""
     chance = random.Random(9)
     for _ in range(200):
         window, seen, highest, counter = Window(), set(), 0, 0
@@ -169,5 +168,5 @@ def test_budget_enforces_rate_and_burst():
     assert [budget.take(0.0) for _ in range(4)] == [True, True, True, False]
     assert budget.take(0.5)
     assert not budget.take(0.6)
-    assert not budget.take(0.2)  # time that runs back gives nothing
+    assert not budget.take(0.2)  # a clock that goes back adds no tokens
     assert [budget.take(100.0) for _ in range(4)] == [True, True, True, False]

@@ -18,7 +18,7 @@ def heard(*beats):
 
 
 def told(messages):
-    """What a round said: versions of heartbeats, and whose obituaries."""
+    """Return the heartbeat versions and the obituaries that a round sent."""
     assert all(message.spread for message in messages)
     return (
         [(b.peer, b.seq, age) for m in messages for b, age in m.beats],
@@ -37,7 +37,7 @@ def test_change_is_repeated_for_the_urgent_rounds():
 
 
 def test_change_is_sent_with_the_latest_heartbeat():
-    """What joined and said something newer since goes out with the newer heartbeat."""
+    """A node that joined and has since sent a newer heartbeat is announced with the newer one."""
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
     rumours.changed(beat(1, 5))
     table.upsert(beat(1, 6), 2.0)

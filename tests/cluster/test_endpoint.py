@@ -13,7 +13,7 @@ from wetware.errors import LocalError
 
 @pytest.fixture
 def bound():
-    """Binds endpoints, and closes their sockets with the test."""
+    """Bind endpoints, and close their sockets after the test."""
     sockets = []
 
     async def bound(*arguments):
@@ -43,7 +43,7 @@ async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypat
 
 
 async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, monkeypatch, caplog):
-    """As /etc/hosts has it on many machines: others would be told an address that is their own."""
+    """Many /etc/hosts files do this. Other nodes would then be given their own loopback address."""
 
     async def addresses(host, port):
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.1.1", 0))]

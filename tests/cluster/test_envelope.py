@@ -16,7 +16,7 @@ def test_sealed_envelope_opens_with_signer_and_payload():
 
 
 def test_encoding_matches_libp2p():
-    """The fields by hand: 1 key, 2 type, 3 payload, 5 signature over the three parts behind their lengths."""
+    """Fields: 1 key, 2 type, 3 payload, and 5 signature over the three length-prefixed parts."""
     sealed = seal(KEY, USE, b"hello")
     head = b"\x0a\x24" + KEY.peer.encoded_key + b"\x12\x02\xde\xea" + b"\x1a\x05hello" + b"\x2a\x40"
     assert sealed[:-64] == head

@@ -22,7 +22,7 @@ def test_silent_node_is_suspected_then_declared_dead():
 
 
 def test_late_tick_suspects_before_declaring_dead():
-    """However late, suspicion comes before death: there is always a moment to ask around."""
+    """This always leaves time for indirect probes."""
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     assert detector.advance(100) == Findings(suspected=(A,))
@@ -34,7 +34,7 @@ def test_new_heartbeat_clears_suspicion():
     detector.watch(A, 0)
     detector.advance(3)
     assert detector.heard(A, 3.5, 3.5)
-    assert not detector.heard(A, 3.6, 3.6)  # it was no suspect any more
+    assert not detector.heard(A, 3.6, 3.6)  # it was no longer suspected
     assert detector.suspects == frozenset()
     assert detector.advance(6) == Findings()
     assert detector.advance(6.2) == Findings(suspected=(A,))
@@ -44,7 +44,7 @@ def test_old_heartbeat_delays_death_without_clearing_suspicion():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.advance(2.6)
-    assert not detector.heard(A, 0.5, 3.0)  # said long ago: silence is shorter, and still silence
+    assert not detector.heard(A, 0.5, 3.0)  # an old heartbeat shortens the silence without ending it
     assert detector.suspects == {A}
     assert detector.advance(4.4) == Findings()
     assert not detector.heard(A, 0.2, 4.4)
@@ -81,7 +81,7 @@ def test_invalid_thresholds_are_rejected():
 def test_lagging_node_gets_longer_timeouts():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
-    detector.watch(B, 0, lag=1)  # as its heartbeat says
+    detector.watch(B, 0, lag=1)  # as reported in its heartbeat
     assert detector.patience == 2
     assert detector.advance(4.9) == Findings(suspected=(A,))
     assert detector.heard(A, 4.9, 4.9, lag=3)
@@ -91,14 +91,13 @@ def test_lagging_node_gets_longer_timeouts():
     assert detector.advance(14.8) == Findings()
     assert detector.suspect(A, 14.8)
     assert detector.advance(20.7) == Findings()
-    assert detector.heard(A, 20.7, 20.7)  # it is in time again
+    assert detector.heard(A, 20.7, 20.7)  # it is no longer lagging
     assert detector.patience == 1
     assert detector.advance(23.2) == Findings(suspected=(A,))
     assert detector.advance(24.7) == Findings(dead=(A,))
 
 
 def test_lag_in_an_old_heartbeat_still_extends_timeouts():
-    """What a node says of itself counts though the moment of it is past."""
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     assert not detector.heard(A, 0, 1, lag=2)

@@ -26,9 +26,9 @@ def processes(fleet, *words):
     return fleet.ask("ps", *words)["processes"]
 
 
-# --- the main job ---
+# --- running programs ---
 def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
-    """Through one of them: output and exit code come back, `ww ps` shows all, the end is clean."""
+    """Output and exit codes are returned, `ww ps` shows all processes, and shutdown is clean."""
     nodes = fleet.start_many(3, "--meta", "lab=x")
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer for node in nodes}
     for node in nodes:
@@ -43,7 +43,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
     rows = processes(fleet)
     assert {row["node"] for row in rows} == {node.peer for node in nodes}
     assert {f"{row['pid']}@{row['node'][8:14]}" for row in rows} == set(started)
-    for node in nodes:  # whichever node is asked first
+    for node in nodes:  # with each node as the entry node
         seen = processes(fleet, "--peer", node.address)
         assert {row["process"] for row in seen} == {row["process"] for row in rows}
     fleet.ww("kill", *started, code=0)
@@ -53,7 +53,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
 
 
 def test_demo_runs_and_cleans_up():
-    """As `make.py demo` ends; it shows what it does, and leaves nothing behind."""
+    """Runs the last step of `make.py demo`."""
     done = subprocess.run(
         [sys.executable, EXAMPLES / "cluster" / "three_nodes.py"],
         env={**os.environ, "PYTHONPATH": str(SRC)},
@@ -64,7 +64,7 @@ def test_demo_runs_and_cleans_up():
     )
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.count("hello, world") == 3
-    assert len(re.findall(r" (?:running|runnable) ", done.stdout)) == 3  # on a processor or not
+    assert len(re.findall(r" (?:running|runnable) ", done.stdout)) == 3  # scheduled or not
     assert done.stdout.endswith("all three have ended in order\n")
 
 
@@ -74,7 +74,7 @@ def test_pause_resume_top_kill_and_wait_work_remotely(fleet):
     pid = name.partition("@")[0]
     assert fleet.ask("pause", name) == {"paused": [f"{pid}@{other.peer}"], "failed": []}
     assert processes(fleet)[0]["state"] == "paused"
-    fleet.ww("resume", pid, code=0)  # the number alone: no other node has such a process
+    fleet.ww("resume", pid, code=0)  # the pid alone is unambiguous
     until(lambda: processes(fleet)[0]["state"] == "running")
     top = fleet.ask("top", "--interval", "500ms", pid)
     assert top["processes"][0]["share"] > 0
@@ -83,7 +83,7 @@ def test_pause_resume_top_kill_and_wait_work_remotely(fleet):
     code, out, _ = finish(waiting)
     assert code == 137
     assert json.loads(out)["ended"][0]["reason"]["kind"] == "killed"
-    assert fleet.ww("wait", name).returncode == 137  # it is remembered, since it was detached
+    assert fleet.ww("wait", name).returncode == 137  # retained because it was detached
     assert one.peer != other.peer
 
 
@@ -112,7 +112,7 @@ def test_missing_and_invalid_programs_are_reported(fleet, tmp_path):
     done = fleet.ww("cluster", "run", junk, code=126)
     assert b"junk.wasm: " in done.stderr
     assert b"ww inspect" in done.stderr
-    # the node's compiler alone can tell: there is nothing on the stack to be taken off
+    # Only the node's compiler detects this error: a pop from an empty stack.
     wrong = tmp_path / "wrong.wat"
     wrong.write_text('(module (memory (export "memory") 1) (func (export "_start") drop))')
     done = fleet.ww("cluster", "run", wrong, code=126)
@@ -123,7 +123,6 @@ def test_missing_and_invalid_programs_are_reported(fleet, tmp_path):
 
 
 def test_original_option_prepends_pid_ppid_and_cid(fleet, c_program):
-    """They are told who they are before their arguments."""
     program = c_program("env_args")
     fleet.start("--compile-time", "5m", "--compile-memory", "3GiB")
     said = fleet.ww("cluster", "run", "--original", program, "a", code=0).stdout.decode()
@@ -158,7 +157,7 @@ def test_stdio_and_exit_codes_reach_the_remote_client(fleet, wat_program):
     assert b"trapped" in fleet.ww(*there, wat_program("trap_unreachable"), code=134).stderr
     name = fleet.ww("cluster", "run", "-d", HELLO, code=0).stdout.decode().strip()
     assert fleet.ww("wait", name, code=0).stdout == b"exited with code 0\n"
-    for _ in range(2):  # looking takes nothing away
+    for _ in range(2):  # reading logs does not consume them
         assert fleet.ww("logs", name, code=0).stdout == b"hello, world\n"
     assert fleet.ww("logs", "--follow", name, code=0).stdout == b"hello, world\n"
 
@@ -183,7 +182,7 @@ def test_killed_command_leaves_no_remote_process(fleet):
 
 
 def test_published_messages_reach_a_subscriber_on_another_node(fleet):
-    """From the shell, at different nodes: lines of stdin, bytes that are no text, an end after so many."""
+    """Covers lines from stdin, binary messages, and exiting after a given count."""
     one, other = fleet.start_many(2)
     hearing = fleet.command("cluster", "subscribe", "--json", "--count", "5", "--peer", one.address, "news")
     assert b"subscribed to news" in hearing.stderr.readline()
@@ -199,7 +198,7 @@ def test_published_messages_reach_a_subscriber_on_another_node(fleet):
 
 
 def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
-    """One that was named when the node was started: nobody else's files, and read-only unless it says so."""
+    """The volume is named at node start, exposes no other files, and is read-only by default."""
     (tmp_path / "kept").mkdir()
     node = fleet.start("--volume", f"kept={tmp_path / 'kept'}")
     files = c_program("files")
@@ -221,9 +220,9 @@ def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
     assert node.stop() == 0
 
 
-# --- nodes that end ---
+# --- node failures ---
 def test_node_death_ends_its_processes_as_lost(fleet):
-    """What ran there counts as lost, at once; the others find the node dead."""
+    """Its processes are reported lost immediately, and the other nodes then declare it dead."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
     until(lambda: processes(fleet))
@@ -236,13 +235,13 @@ def test_node_death_ends_its_processes_as_lost(fleet):
 
 
 def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
-    """`ww ps` names it on stderr and in the exit code, until the membership finds it; thawed, it is back."""
+    """Until it is declared dead, `ww ps` reports it on stderr and in the exit code."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
     until(lambda: processes(fleet))
     other.send(signal.SIGSTOP)
     done = fleet.ww("ps", "--json", "--peer", one.address, "--timeout", "1s")
-    if done.returncode:  # else it was found dead before it was asked
+    if done.returncode:  # otherwise it was declared dead before the command ran
         assert other.peer[8:14].encode() in done.stderr
         assert other.peer in [row["peer"] for row in json.loads(done.stdout)["unreachable"]]
     assert one.event("left", peer=other.peer)["why"] in ENDING
@@ -263,7 +262,7 @@ def test_restarted_node_keeps_its_peer_id(fleet, tmp_path):
     other.kill()
     again = fleet.start(*data)
     assert again.peer == other.peer
-    # it is found dead first, or found anew before that
+    # Either its death or its restart is detected first.
     until(lambda: len(one.told("joined")) == 2 or [e for e in one.told("updated") if e["restarted"]])
     there = ("cluster", "run", "--on", again.short, "--peer", one.address)
     until(lambda: fleet.ww(*there, HELLO).returncode == 0)
@@ -287,7 +286,7 @@ def test_no_reachable_node_is_reported_with_a_hint(fleet):
     assert b"127.0.0.1:1" in done.stderr
 
 
-# --- many ---
+# --- large clusters ---
 def test_ten_nodes_see_each_other(fleet):
     nodes = fleet.start_many(10)
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} == {node.peer for node in nodes}
@@ -299,7 +298,6 @@ def test_ten_nodes_see_each_other(fleet):
 
 @pytest.mark.nightly
 def test_fifty_nodes_converge_and_remove_only_killed_nodes(fleet):
-    """They see each other, run something, and lose some: all miss those, and nobody misses anybody else."""
     nodes = fleet.start_many(50)
     assert len(fleet.ask("ls", "--timeout", "60s")["nodes"]) == 50
     done = fleet.ww("cluster", "run", "--spread", "50", "--timeout", "60s", HELLO, code=0)
@@ -316,21 +314,21 @@ def test_fifty_nodes_converge_and_remove_only_killed_nodes(fleet):
     assert missed == []
 
 
-# --- strangers ---
+# --- outsiders ---
 def shared_key(fleet):
-    """One cluster key for all nodes of the test; on loopback, so that strangers stand on this machine too."""
+    """Create one cluster key for all nodes. They listen on loopback, so outsiders run on this machine too."""
     fleet.ww("cluster", "key", "create", code=0)
     return ("--listen", "127.0.0.1:0", "--no-multicast")
 
 
 def test_node_with_another_key_cannot_join(fleet, tmp_path):
-    """It neither joins nor is told anything, whichever side dials; nor does its client."""
+    """Neither it nor its client learns anything, whichever side dials."""
     node = fleet.start(*shared_key(fleet))
     home = {"WW_RUNTIME": str(tmp_path / "foreign-run"), "WW_DATA": str(tmp_path / "foreign")}
     fleet.ww("cluster", "key", "create", code=0, **home)
     rogue = fleet.start("--listen", "127.0.0.1:0", "--no-multicast", "--peer", node.address, env=home)
     victim = fleet.start("--listen", "127.0.0.1:0", "--no-multicast", "--peer", rogue.address)
-    fleet.meet([node, victim])  # by the run-time directory that they share
+    fleet.meet([node, victim])  # through their shared runtime directory
     done = fleet.ww("ls", "--peer", node.address, "--timeout", "2s", code=1, **home)
     assert node.address.encode() in done.stderr
     assert node.peer.encode() not in done.stdout + done.stderr
@@ -339,7 +337,7 @@ def test_node_with_another_key_cannot_join(fleet, tmp_path):
 
 
 def test_junk_traffic_does_not_disturb_the_cluster(fleet):
-    """Junk on the stream and the datagram port, again and again: the cluster works, and nobody is removed."""
+    """Junk is sent repeatedly to the TCP and UDP ports, and no member is removed."""
     nodes = fleet.start_many(2)
     host, _, port = nodes[0].address.rpartition(":")
     where = (host, int(port))
@@ -367,11 +365,11 @@ def test_junk_traffic_does_not_disturb_the_cluster(fleet):
         flooding.join()
     for node in nodes:
         assert node.told("left") == []
-        assert len(node.told("joined")) <= 1  # the other one, and nobody else
+        assert len(node.told("joined")) <= 1  # only the other node
 
 
 def test_idle_connections_do_not_block_members(fleet):
-    """Strangers that connect and say nothing are dropped; a member gets in all the while."""
+    """Silent unauthenticated connections are dropped, and members can connect throughout."""
     node = fleet.start()
     host, _, port = node.address.rpartition(":")
     with contextlib.ExitStack() as streams:
@@ -384,7 +382,7 @@ def test_idle_connections_do_not_block_members(fleet):
 
 
 def test_replayed_datagrams_change_nothing(fleet):
-    """All that two nodes said to each other is said again, by somebody else, after one of them has left."""
+    """A third party replays all traffic between two nodes after one of them has left."""
     try:
         tap = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x0800))
     except (OSError, AttributeError) as error:
@@ -416,7 +414,7 @@ def test_replayed_datagrams_change_nothing(fleet):
 
 @pytest.mark.nightly
 def test_ten_minutes_of_full_load_remove_no_member(fleet):
-    """Every processor is busy, with guests of the nodes and with others: no node is missed for a moment."""
+    """Guests and other programs keep every CPU busy."""
     nodes = fleet.start_many(8)
     others = [
         subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(2 * (os.cpu_count() or 1))

@@ -38,7 +38,7 @@ def core(*others, epoch=1, **options):
 
 
 def wait(made, seconds, start=0.0):
-    """Time passes in ticks; what came of it."""
+    """Advance time in ticks, and return the resulting instructions."""
     out = []
     for tick in range(1, round(seconds * 10) + 1):
         out += made.advance(start + tick / 10)
@@ -67,15 +67,15 @@ def test_stale_heartbeat_does_not_revive_a_dead_node():
             made.receive(peer(other), News(((beat(other, 5 + second), 0.0),)), second)
         out = wait(made, 1, second)
     assert peer(1) not in made.table
-    # its last beat still goes round, and a later one that somebody else has heard long ago
+    # Its last heartbeat is still circulating, as is a later one that another node heard long ago.
     for seq, age in [(5, 0.0), (4, 0.0), (6, 3.0)]:
         out = made.receive(peer(2), News(((beat(1, seq), age),), spread=True), 6.1)
         assert events(out, Joined) == []
         assert peer(1) not in made.table
-    # whoever passes the old one on is told
+    # A node that forwards the old heartbeat gets the obituary.
     out = made.receive(peer(2), News(((beat(1, 5), 0.0),)), 6.1)
     assert [to for to, m in sent(out, News) if m.obituaries] == [peer(2)]
-    # a beat of a moment ago, or of a newer start, is a sign of life
+    # A recent heartbeat, or one from a newer epoch, revives the node.
     assert events(made.receive(peer(2), News(((beat(1, 7), 0.5),)), 6.1), Joined)
     made.table.remove(peer(1))
     made._gone(peer(1), (1, 7), 6.2, None)
@@ -89,7 +89,7 @@ def test_obituary_of_a_live_node_is_refuted():
     ((to, answer),) = sent(out, News)
     assert to == peer(1)
     assert answer.beats[0][0].seq > before
-    # one that is older than what we know of somebody else is answered with what we know
+    # An obituary older than a known heartbeat is answered with that heartbeat.
     out = made.receive(peer(1), News(obituaries=(Obituary(peer(2), 1, 4, peer(1)),)), 0.5)
     assert peer(2) in made.table
     assert [m.beats[0][0].version for _, m in sent(out, News)] == [(1, 5)]
@@ -106,7 +106,7 @@ def test_obituary_counts_only_from_an_observer_or_the_node_itself():
 
 
 def test_obituary_with_a_newer_version_is_forwarded_once():
-    """Observers lose different last heartbeats; the first obituary must not be the last that spreads."""
+    """Observers may miss different last heartbeats, so later obituaries must spread too."""
     made = core(1, 2, 3)
     made.receive(peer(2), News(obituaries=(Obituary(peer(1), 1, 5, peer(2)),), spread=True), 0.5)
     wait(made, 2, 0.5)
@@ -118,7 +118,7 @@ def test_obituary_with_a_newer_version_is_forwarded_once():
 
 
 def test_node_with_a_newer_heartbeat_than_the_obituary_probes_directly():
-    """A node that is no observer has a newer heartbeat than the observers, and an old one."""
+    """A non-observer has a heartbeat that is newer than the observers', but already old."""
     made = core(*range(1, 40))
     for tick in range(30):
         for other in made.detector.watched:
@@ -134,7 +134,7 @@ def test_node_with_a_newer_heartbeat_than_the_obituary_probes_directly():
 
 
 def test_observer_forwards_an_old_rumor_once():
-    """Else the rumour ends at the observers, most of a small cluster; and once, or it never ends."""
+    """Otherwise rumors would end at the observers, which are most of a small cluster."""
     made = core(1, 2, 3)
     wait(made, 1)
     old = beat(1, 4)
@@ -168,25 +168,25 @@ def test_lost_connection_triggers_probes_immediately():
     assert asked[0] == peer(1)
     assert len(asked) == 4
     assert made.connection_lost(peer(9), 0.2) == []
-    # who answers lives
+    # A node that responds is alive.
     made.receive(peer(1), News(((beat(1, 6), 0.0),)), 0.3)
     assert made.detector.suspects == frozenset()
 
 
 def test_probe_is_answered_or_relayed():
     made = core(1, 2)
-    # about me: a beat, to who asks and to who wants to know
+    # A probe about this node: a heartbeat goes to the sender and to the original requester.
     out = made.receive(peer(1), Probe(ME, (1, 1), peer(2)), 1.0)
     assert {to for to, _ in sent(out, News)} == {peer(1), peer(2)}
-    # about somebody of whom I know more
+    # A probe about a node with a newer known heartbeat is answered directly.
     out = made.receive(peer(1), Probe(peer(2), (1, 4), peer(1)), 1.0)
     assert [(to, m.beats[0][0].version) for to, m in sent(out, News)] == [(peer(1), (1, 5))]
-    # about somebody of whom I know no more: I ask, once, and pass the answer on
+    # Otherwise the node is probed once, and its response is forwarded.
     out = made.receive(peer(1), Probe(peer(2), (1, 5), peer(1)), 1.0)
     assert sent(out, Probe) == [(peer(2), Probe(peer(2), (1, 5), peer(1)))]
     out = made.receive(peer(2), News(((beat(2, 6), 0.0),)), 1.1)
     assert [to for to, _ in sent(out, News)] == [peer(1)]
-    # what was asked for somebody else is not asked on
+    # A probe on behalf of another node is not relayed again.
     assert made.receive(peer(1), Probe(peer(2), (1, 9), peer(7)), 1.1) == []
 
 
@@ -251,7 +251,7 @@ def test_is_news_filters_already_known_heartbeats():
     made = core(1)
     assert made.is_news(beat(1, 6))
     assert made.is_news(beat(2, 1))
-    assert made.is_news(beat(1, 9, epoch=0))  # an earlier start: its node may have to be told
+    assert made.is_news(beat(1, 9, epoch=0))  # an earlier epoch: that node may need to be notified
     assert not made.is_news(beat(1, 5))
     assert not made.is_news(beat(1, 4))
     assert not made.is_news(beat(50, 1, epoch=1))

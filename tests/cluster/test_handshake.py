@@ -43,7 +43,7 @@ def test_handshake_identifies_both_ends():
 
 
 def test_an_unauthenticated_peer_learns_nothing():
-    """Without the key no hello opens, and of one that was heard nothing but its length is seen."""
+    """A hello cannot be opened without the key, and reveals only its length."""
     for said in (said_hello(OTHER_RING), said_hello(ns="other"), bytes(HELLO_BYTES), b""):
         with pytest.raises(HandshakeError):
             open_hello(RING, "ww", CHALLENGE, said)
@@ -57,9 +57,9 @@ def test_replayed_hello_is_rejected():
 
 
 def test_relayed_hello_does_not_admit_the_relay():
-    """A rogue in the middle can pass on what it hears, and each end then expects the other's key in TLS."""
+    """An attacker can relay the messages, but each end then expects the other's key in TLS."""
     who, challenge = open_hello(RING, "ww", CHALLENGE, said_hello())
-    assert who.peer == ANNA  # not the rogue that has passed it on
+    assert who.peer == ANNA  # not the attacker that relayed it
     reply = answered(challenge=challenge, peer=who.peer)
     assert open_answer(RING, "ww", MINE, ANNA, reply).peer == BERT
     with pytest.raises(HandshakeError, match="does not match the hello"):
@@ -67,7 +67,7 @@ def test_relayed_hello_does_not_admit_the_relay():
 
 
 def test_reflected_message_is_rejected():
-    """What one side says cannot be given back to it as the other's."""
+    """One side's message cannot be sent back to it as the other side's."""
     with pytest.raises(HandshakeError):
         open_hello(RING, "ww", MINE, answered())
     with pytest.raises(HandshakeError):

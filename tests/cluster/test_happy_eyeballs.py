@@ -7,7 +7,7 @@ from wetware.errors import BrokenError
 
 
 class Way:
-    """One way to a goal, opened and closed by the test."""
+    """One connection attempt, whose outcome the test controls."""
 
     def __init__(self, name):
         self.name = name
@@ -37,8 +37,8 @@ async def test_next_address_is_tried_when_one_is_slow_or_fails():
         await ways[0].begun.wait()
         assert not ways[1].begun.is_set()
         ways[0].gate.set()
-        await ways[1].begun.wait()  # at once, since the first has failed
-        await ways[2].begun.wait()  # since the second is slow
+        await ways[1].begun.wait()  # immediately, because the first has failed
+        await ways[2].begun.wait()  # because the second is slow
         ways[2].gate.set()
         assert await task == "c"
     assert ways[1].cancelled

@@ -36,7 +36,7 @@ def test_signed_heartbeat_round_trips():
 
 
 def test_original_fields_keep_their_offsets():
-    """A reader that knows only ttl, server, host and meta reads them: the new fields stand behind."""
+    """New fields come last, so a reader that knows only ttl, server, host and meta still works."""
     payload = unpack(pack(frame(Wire.new(ttl=1, server=2, host="h", meta=["k=v"], epoch=3, seq=4))))
     words = [int.from_bytes(payload[at : at + 8], "little") for at in range(0, len(payload), 8)]
     assert words[2:6] == [1, 2, 3, 4]  # segment table and root pointer, then the data section

@@ -14,10 +14,10 @@ def test_suspects_are_probed_again_after_the_interval():
     inquiries.asked(B, 1.5)
     assert inquiries.due({A, B}, 0.9) == []
     assert inquiries.due({A, B}, 1.0) == [A]
-    assert inquiries.due({A, B}, 1.1) == [A]  # until it was asked
+    assert inquiries.due({A, B}, 1.1) == [A]  # due until it is probed
     inquiries.asked(A, 2.0)
     assert inquiries.due({B}, 3.0) == [B]
-    assert inquiries.due({A, B}, 3.0) == [B]  # A was none for a moment
+    assert inquiries.due({A, B}, 3.0) == [B]  # A was briefly not a suspect
     inquiries.forget(B)
     assert inquiries.due({B}, 3.0) == []
 
@@ -27,7 +27,7 @@ def test_requester_is_notified_once():
     assert inquiries.wait(A, B, 2.0)
     assert inquiries.wait(A, C, 1.0)
     assert inquiries.answered(B, 0.5) == []
-    assert inquiries.answered(A, 1.5) == [B]  # the other one has given up
+    assert inquiries.answered(A, 1.5) == [B]  # the other request has expired
     assert inquiries.answered(A, 1.5) == []
     inquiries.wait(A, B, 9.0)
     inquiries.forget(A)
@@ -38,7 +38,7 @@ def test_pending_requests_are_bounded():
     inquiries = Inquiries(4)
     took = [inquiries.wait(peer(n), peer(1000 + m), 1.0) for n in range(300) for m in range(6)]
     assert took.count(True) == len(inquiries) == MAX_ASKED_FOR * 4
-    assert inquiries.wait(peer(0), peer(1000), 5.0)  # who waits already may wait longer
+    assert inquiries.wait(peer(0), peer(1000), 5.0)  # an existing request can be extended
     inquiries.expire(1.0)
     assert len(inquiries) == 1
     assert inquiries.wait(peer(299), peer(1), 5.0)

@@ -36,7 +36,7 @@ async def test_dial_and_accept_identify_both_ends():
 
 
 async def test_concurrent_handshakes_identify_each_peer():
-    """Each is taken for whom it is, though handshakes wait for each other."""
+    """The handshakes are queued behind a concurrency limit."""
     async with open_door(max_handshakes=2) as (_, address, came):
         keys = [key(number) for number in range(10, 40)]
         mine = await asyncio.gather(*(dial(address, Tls(one), RING, "ww") for one in keys))
@@ -47,7 +47,6 @@ async def test_concurrent_handshakes_identify_each_peer():
 
 
 async def test_client_with_any_key_of_the_ring_is_admitted():
-    """Who has one of the listener's keys comes in, whichever it is."""
     one, two = RING.keys[0], OTHER_RING.keys[0]
     async with open_door(ring=KeyRing([one, two])) as (_, address, came):
         for ring in (RING, OTHER_RING, KeyRing([two, one])):
@@ -59,7 +58,7 @@ async def test_client_with_any_key_of_the_ring_is_admitted():
 
 @pytest.mark.parametrize("said", [b"", b"GET / HTTP/1.1\r\n\r\n" + bytes(400), bytes(HELLO_BYTES), bytes(1)])
 async def test_an_unauthenticated_peer_learns_nothing(said):
-    """Whatever a stranger says, 24 bytes that never repeat are all that it hears."""
+    """An unauthenticated peer receives only a 24-byte random challenge, whatever it sends."""
     async with open_door() as (listener, address, came):
         heard = set()
         for _ in range(3):
@@ -99,7 +98,7 @@ async def test_fragmented_hello_is_accepted():
 
 
 async def test_unauthenticated_connections_evict_each_other():
-    """However many stand there, one who has the key comes in."""
+    """A peer with the key is admitted, however many unauthenticated connections are open."""
     async with open_door(max_unauthenticated=5) as (listener, address, came):
         strangers = [await asyncio.open_connection(address.host, address.port) for _ in range(20)]
         for reader, _ in strangers:
@@ -164,7 +163,7 @@ async def test_dialing_a_non_node_raises_unreachable(monkeypatch):
 
 
 async def test_man_in_the_middle_fails_the_tls_handshake():
-    """It passes on what both say, and then has to show its own key in TLS."""
+    """The attacker relays both hellos, and then has to show its own key in TLS."""
     rogue = key(9)
     from wetware.cluster.net.secure_connection import secure
 
@@ -172,14 +171,14 @@ async def test_man_in_the_middle_fails_the_tls_handshake():
     async with open_door() as (_, address, came):
 
         async def relay(reader, writer):
-            """Pass on the hello and the answer, then pretend to be the node."""
+            """Relay the hello and the answer, then impersonate the node."""
             up_reader, up_writer = await asyncio.open_connection(address.host, address.port)
             writer.write(await up_reader.readexactly(CHALLENGE_BYTES))
             up_writer.write(await reader.readexactly(HELLO_BYTES))
             writer.write(await up_reader.read(1000))
             with pytest.raises(BrokenError, match="TLS"):
                 await secure(writer.transport, Tls(rogue), End(BERT.peer, 1), b"name", server=True)
-            # one that calls has done its part before the node has looked who it is
+            # A client finishes its handshake before the node has verified it.
             secured = await secure(up_writer.transport, Tls(rogue), End(ANNA.peer, 1), b"name", server=False)
             secured.transport.set_protocol(Ear())
             await until(secured.transport.is_closing)
@@ -220,14 +219,14 @@ async def test_random_bytes_are_rejected():
 
 
 async def test_challenge_received_early_is_buffered():
-    """Some event loops cannot be kept from reading at the beginning."""
+    """Some event loops cannot start a transport with reading paused."""
     read = []
     transport = SimpleNamespace(pause_reading=lambda: read.append("paused"), resume_reading=lambda: None)
     caller = _Caller()
     caller.connection_made(transport)
     caller.get_buffer(-1)[:] = b"c" * CHALLENGE_BYTES
     caller.buffer_updated(CHALLENGE_BYTES)
-    assert read == ["paused"]  # what follows is not the caller's
+    assert read == ["paused"]  # the following bytes belong to the next protocol
     assert await caller.read(CHALLENGE_BYTES) == b"c" * CHALLENGE_BYTES
     answer = asyncio.ensure_future(caller.read(3))
     await asyncio.sleep(0)

@@ -21,14 +21,14 @@ def test_clock_runs_slower_under_lag():
     clock.read(0.0)
     clock.lag = 3
     assert clock.read(0.4) == pytest.approx(0.1)
-    assert clock.read(10.4) == pytest.approx(0.225)  # a stall at that
+    assert clock.read(10.4) == pytest.approx(0.225)  # also a stall
     assert clock.stalled
     clock.lag = 0
     assert clock.read(10.8) == pytest.approx(0.625)
 
 
 def play(lateness, gaps):
-    """Regular work with these gaps; the lag after each."""
+    """Tick with these gaps, and return the lag after each."""
     lags = []
     for gap in gaps:
         lateness.worked(gap)
@@ -38,14 +38,14 @@ def play(lateness, gaps):
 
 def test_only_repeated_lateness_counts_as_lag():
     lags = play(LocalHealth(0.1, 1.0), [0.1, 0.3, 3600, 0.1, 0.34, 0.1])
-    assert lags == [0] * 6  # one stall, and what is no lateness
+    assert lags == [0] * 6  # one stall, and delays below the threshold
     lags = play(LocalHealth(0.1, 1.0), [0.5, 0.5, 0.1, 2.0, 0.1, 3.0, 0.1])
     assert lags == [0, 1, 1, 1, 1, 3, 3]
     assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MAX_LAG, MAX_LAG]
 
 
 def test_lag_decays_after_a_window_of_timely_ticks():
-    """With time in which the work was done in time; however long that takes, nothing else is no habit."""
+    """Late ticks that are more than a window apart do not count as lag."""
     lateness = LocalHealth(0.1, 1.0)
     assert play(lateness, [2.0, 2.0, 1.0])[-1] == 3
     assert play(lateness, [0.1] * (WINDOW_INTERVALS * 10 - 4))[-1] == 3

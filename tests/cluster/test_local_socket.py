@@ -19,7 +19,7 @@ pytestmark = pytest.mark.skipif(not hasattr(socket, "SO_PEERCRED"), reason="Linu
 
 
 async def test_local_socket_authenticates_both_ends():
-    """The keys are proven as over TCP, and what follows is as it is."""
+    """Keys are verified as over TCP, and the data that follows is not encrypted."""
     async with open_door() as (_, address, came), Vat() as vat:
         mine = await dial(address, Tls(BERT), RING, "ww", expected=ANNA.peer)
         theirs = await came_in(came)
@@ -34,7 +34,7 @@ async def test_local_socket_authenticates_both_ends():
 
 
 async def test_data_sent_right_after_the_handshake_is_delivered():
-    """The end that connects may speak before the other one has seen that the handshake is complete."""
+    """The client may send before the server has seen the end of the handshake."""
     async with open_door() as (_, address, came):
         mine = await dial(address, Tls(BERT), RING, "ww")
         mine.transport.write(b"hello")
@@ -52,7 +52,7 @@ async def test_unexpected_peer_is_refused():
 
 
 async def test_other_user_falls_back_to_tcp(monkeypatch):
-    """Whose socket it is makes no difference to who comes to the port."""
+    """The TCP port works regardless of who owns the Unix socket."""
     async with open_door() as (listener, address, came):
         monkeypatch.setattr(local_socket.os, "geteuid", lambda: os.getuid() + 1)
         assert connect_locally(address) is None
@@ -60,7 +60,7 @@ async def test_other_user_falls_back_to_tcp(monkeypatch):
         assert not is_local(mine.transport)
         assert not is_local((await came_in(came)).transport)
         mine.transport.abort()
-        # one who does not ask is refused before a word
+        # A client that skips the ownership check is refused before any data is sent.
         monkeypatch.setattr("wetware.cluster.net.dialer.connect_locally", _without_asking)
         with pytest.raises(UnreachableError):
             await dial(address, Tls(BERT), RING, "ww")
@@ -74,7 +74,7 @@ def _without_asking(address):
 
 
 async def test_taken_socket_name_disables_only_the_shortcut():
-    """The port serves all the same."""
+    """The TCP port still works."""
     with socket.socket() as port, socket.socket(socket.AF_UNIX) as squatter:
         port.bind(("127.0.0.1", 0))
         squatter.bind(f"\0wetware/127.0.0.1:{port.getsockname()[1]}")

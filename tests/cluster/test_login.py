@@ -19,7 +19,7 @@ NONCE = bytes(range(16))
 
 
 def tls(which):
-    """The hash of a TLS key."""
+    """Return the hash of a TLS key."""
     return bytes([which.peer.public_key[0]]) * 32
 
 
@@ -38,12 +38,12 @@ def test_signed_challenge_logs_in_the_account():
 
 
 def test_a_relayed_challenge_is_not_signed():
-    """A rogue node that the account has dialled dials the node itself and passes its challenge on."""
+    """The account dials a rogue node, which dials the real node and relays its challenge."""
     at_node = begin(NODE, ROGUE)
     signer = AccountSigner(ACCOUNT, channel(ACCOUNT, ROGUE))
     with pytest.raises(LoginError, match="relayed"):
         signer.sign(at_node.challenge)
-    # and a challenge that the rogue writes itself is of no use at the node
+    # A challenge that the rogue creates itself is useless at the real node.
     forged = begin(ROGUE, ACCOUNT)
     signed = signer.sign(forged.challenge)
     with pytest.raises(LoginError, match="does not match the login challenge"):
@@ -51,7 +51,7 @@ def test_a_relayed_challenge_is_not_signed():
 
 
 def test_man_in_the_middle_is_detected():
-    """The rogue terminates both channels; even one that could pass for both peers shows its own TLS key."""
+    """The attacker terminates both channels. Even with both peer ids, it shows its own TLS key."""
     to_rogue = Channel(ACCOUNT.peer, NODE.peer, tls(ACCOUNT), tls(ROGUE))
     from_rogue = Channel(NODE.peer, ACCOUNT.peer, tls(NODE), tls(ROGUE))
     login = Login(from_rogue, NONCE, 0.0)
@@ -76,11 +76,11 @@ def test_wrong_signer_nonce_or_channel_is_rejected():
     # at another node
     with pytest.raises(LoginError, match="does not match the login challenge"):
         begin(key(4), ACCOUNT).finish(signed, 1.0)
-    # a signature made for another use
+    # a signature for another purpose
     for use in (Use("ww.heartbeat", LOGIN.payload_type), Use(LOGIN.domain, b"\xde\xea")):
         with pytest.raises(LoginError, match="not a signed challenge"):
             begin().finish(seal(ACCOUNT, use, good.challenge), 1.0)
-    # nothing signed
+    # no signature
     for nothing in (b"", b"\0", good.challenge):
         with pytest.raises(LoginError):
             begin().finish(nothing, 1.0)
@@ -93,7 +93,7 @@ def test_challenge_is_single_use():
     login.finish(signed, 1.0)
     with pytest.raises(ClosedError):
         login.finish(signed, 1.0)
-    # a wrong answer uses it up too
+    # A wrong response also consumes the challenge.
     login = begin()
     with pytest.raises(LoginError):
         login.finish(b"guess", 1.0)
@@ -131,7 +131,7 @@ def test_challenge_for_another_account_is_not_signed():
 
 
 def test_bare_nonce_is_not_signed():
-    """Sixteen bytes name no channel: they are what can be relayed."""
+    """A bare 16-byte nonce is not bound to a channel, so it could be relayed."""
     for challenge in (NONCE, b"", b"\xff" * 16, bytes(5000)):
         with pytest.raises(LoginError):
             AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(challenge)
@@ -140,7 +140,7 @@ def test_bare_nonce_is_not_signed():
 def test_signer_is_single_use():
     signer = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE))
     with pytest.raises(LoginError):
-        signer.sign(b"malformed login challenge")  # nothing was signed: it may still be asked
+        signer.sign(b"malformed login challenge")  # nothing was signed, so the signer is still usable
     signer.sign(begin().challenge)
     with pytest.raises(ClosedError):
         signer.sign(begin().challenge)

@@ -10,7 +10,7 @@ from wetware.process.reasons import NodeLost
 
 @pytest.fixture
 def speaks_and_stays(tmp_path):
-    """A program that writes a line, and never ends by itself."""
+    """Return a program that writes one line and then runs forever."""
     path = tmp_path / "speaks.wat"
     path.write_text(HELLO.read_text().rstrip().removesuffix("))") + "(loop $again (br $again))))")
     return path
@@ -18,19 +18,19 @@ def speaks_and_stays(tmp_path):
 
 @pytest.mark.slow
 def test_commands_fail_over_to_another_node(fleet, speaks_and_stays):
-    """`ww logs --follow` and `ww wait` go on with a detached process, and `ww cluster run` with its own."""
+    """Covers `ww logs --follow` and `ww wait` on a detached process, and `ww cluster run`."""
     entry, home = fleet.start_many(2)
     on_home = ("cluster", "run", "--on", home.short)
     name = fleet.ww(*on_home, "--detach", speaks_and_stays, code=0).stdout.decode().strip()
     through = ("--peer", entry.address)
     follows = fleet.command("logs", "--follow", *through, name)
-    line = follows.stdout.readline()  # so it follows
+    line = follows.stdout.readline()  # it is now following
     waits = fleet.command("wait", *through, "--peer", home.address, name)
     runs = fleet.command(*on_home, *through, SPIN)
     until(lambda: len(fleet.ask("ps", "--peer", home.address)["processes"]) == 2)
     entry.kill()
 
-    # the code is 1 as long as the lost node is still asked
+    # The exit code is 1 while the lost node is still being queried.
     until(lambda: len(fleet.ask("ps", code=None)["processes"]) == 2)
     assert follows.poll() is waits.poll() is runs.poll() is None
     fleet.ww("kill", f"3@{home.peer}", code=0)
@@ -54,7 +54,7 @@ def test_loss_of_the_process_node_is_reported(fleet, speaks_and_stays):
 
 
 def test_loss_of_a_relaying_node_is_reported_with_a_hint():
-    """The user is told which node that was, and what helps; not where the process's own node was lost."""
+    """The message names the relay and a remedy. It has no hint if the process's own node was lost."""
     home = NodeRow("home", 7, "anna")
     said = [
         Ran("spin.wat", "z", [("2@home", home, 1.0, NodeLost(lost))]).blocks()[0].text.splitlines()

@@ -26,7 +26,7 @@ def agrees(made):
     assert set(made.ring.peers) == members
     parts = Parts()
     for record in made.table:
-        if record.beat.peer != ME:  # its own part is put by whoever speaks for it
+        if record.beat.peer != ME:  # the caller maintains the node's own record
             parts.put(record.beat.peer, record.beat.epoch)
     assert made.parts.hashes == parts.hashes
     assert not others & set(made.tombstones)
@@ -68,8 +68,8 @@ def test_lagging_member_extends_the_detector_timeout():
 def test_obituaries_are_returned_only_for_matching_epochs():
     made = member_list(1, 2)
     made.bury(peer(1), (1, 5), 0.0, Obituary(peer(1), 1, 5, ME))
-    made.bury(peer(2), (1, 5), 0.0, None)  # no proof of it
+    made.bury(peer(2), (1, 5), 0.0, None)  # without an obituary
     assert [o.peer for o in made.obituaries({peer(1): 1, peer(2): 1, peer(3): 1})] == [peer(1)]
-    assert made.obituaries({peer(1): 2}) == []  # it has been started anew
+    assert made.obituaries({peer(1): 2}) == []  # it has restarted
     assert made.version(peer(1)) == (1, 5)
     assert made.version(peer(9)) is None

@@ -31,7 +31,7 @@ async def place(tmp_path):
 
 
 def alone(**options):
-    """Options of a node that finds others by what a test names only."""
+    """Return options for a node that discovers only the peers that the test names."""
     return {"ring": RING, "listen": "127.0.0.1:0", "runtime": False, "multicast": False, **options}
 
 
@@ -42,7 +42,7 @@ def free_port():
 
 
 def cut(*groups):
-    """Let datagrams pass within a group only; what is returned heals it."""
+    """Allow datagrams only within each group. Return a function that heals the partition."""
     senders = {}
     for group in groups:
         ports = {cluster.address.port for cluster in group}
@@ -64,7 +64,6 @@ def cut(*groups):
 
 
 async def test_one_static_peer_is_enough_to_discover_all(place):
-    """From any one of them the others are found."""
     first = await place.start(**alone())
     second = await place.start(**alone(peers=[first.address]))
     third = await place.start(**alone(peers=[second.address]))
@@ -83,7 +82,7 @@ async def test_static_peer_that_starts_later_is_discovered(place):
 
 
 async def test_dns_name_with_several_addresses_joins_all_nodes(place, monkeypatch):
-    """Those behind a name know nobody; whoever asks for the name brings them together."""
+    """The nodes behind the name know no peers. A node that resolves the name connects them."""
     port = free_port()
     hosts = [f"127.0.0.{number}" for number in range(2, 14)]
 
@@ -97,7 +96,6 @@ async def test_dns_name_with_several_addresses_joins_all_nodes(place, monkeypatc
 
 
 async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
-    """A node that comes back elsewhere with its key is the same node, at its new address."""
     key = ephemeral_key()
     first = await place.start(**alone())
     async with Place(tmp_path) as there:
@@ -112,7 +110,7 @@ async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
 
 
 async def test_quick_restart_is_reported_without_a_removal(tmp_path, place):
-    """It died unseen, and came back before it was missed: told as a restart, with no one removed."""
+    """The node dies and returns before its death is detected."""
     key = ephemeral_key()
     first = await place.start(**alone(settings=PATIENT))
     events = []
@@ -146,7 +144,7 @@ async def test_membership_converges_after_a_partition_heals(place):
 
 
 async def test_nodes_converge_despite_packet_loss(place):
-    """With a third of all datagrams lost nodes find each other, and nobody is removed for good."""
+    """A third of all datagrams is lost, and no member is removed permanently."""
     chance = random.Random(4)
     first = await place.start(**alone())
     clusters = [first]
@@ -174,7 +172,7 @@ async def test_suspected_node_recovers_when_heard_again(place):
 
 
 async def test_foreign_and_replayed_datagrams_change_nothing(place):
-    """Noise, foreign keys, replays and floods: everybody still sees everybody, and nobody is removed."""
+    """Covers noise, foreign keys, replays and floods."""
     clusters = await place.several(3)
     events = []
     for cluster in clusters:
@@ -215,14 +213,14 @@ async def test_foreign_and_replayed_datagrams_change_nothing(place):
     assert heard == 0, "no one answers a stranger, or a replay"
     assert target.membership._datagrams.foreign
     assert target.membership._datagrams.replayed
-    # on a busy machine a heartbeat may come late, and nodes publish their load
+    # On a busy machine, heartbeats may be late and nodes publish load changes.
     others = [event for event in events if not isinstance(event, Suspected | Recovered)]
     assert [event for event in others if event != Updated(event.peer, restarted=False)] == []
     assert target.membership.member_at(stranger) is None
 
 
 async def test_malformed_messages_from_a_member_remove_no_member(place):
-    """A holder of the key can seal anything; whatever it is, it ends nothing and removes nobody."""
+    """A key holder can seal arbitrary content, which must not crash a node either."""
     clusters = [await place.start(**alone(settings=PATIENT))]
     clusters.append(await place.start(**alone(peers=[clusters[0].address])))
     await all_see_all(clusters)
@@ -271,7 +269,6 @@ async def test_unusable_listen_address_is_reported(place):
 
 
 async def test_wildcard_listener_advertises_a_reachable_address(place):
-    """A node that listens on all addresses tells others one that they can reach."""
     first = await place.start(**alone(listen="0.0.0.0:0"))
     second = await place.start(**alone(listen="0.0.0.0:0", peers=[Address("127.0.0.1", first.address.port)]))
     await all_see_all([first, second])
@@ -306,7 +303,7 @@ async def test_nodes_discover_each_other_by_multicast(place):
 
 
 def test_gossip_is_split_to_fit_packets_without_loss():
-    """Whatever the heartbeats hold, each piece fits, and nothing is lost or comes twice."""
+    """Each chunk fits a packet, and no entry is lost or duplicated."""
     chance = random.Random(2)
     beats, deaths = [], []
     for number in range(40):
@@ -323,7 +320,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     assert max(map(len, pieces)) <= 1200 - HEAD_BYTES
     assert len(pieces) < 35
     messages = [read_gossip(piece, Gossip(me, voice, 1, chance, 0.0)).message for piece in pieces]
-    # one's own is not news
+    # The sender's own heartbeat is left out.
     assert [beat for message in messages for beat, _ in message.beats] == [beat for beat, _ in beats[1:]]
     known = [read_gossip(piece, core).message for piece in pieces]
     assert [death for message in known for death in message.obituaries] == deaths
@@ -336,7 +333,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
 
 
 async def test_idle_node_is_not_woken_by_datagrams(place):
-    """At rest no datagram wakes it; what happens does, and then it hears at once what comes."""
+    """While idle, the node does not wake for datagrams. Once active, it reads them immediately."""
     one = await place.start(**alone(settings=PATIENT))
     other = await place.start(**alone(peers=[one.address]))
     await all_see_all([one, other])
@@ -354,7 +351,7 @@ async def test_idle_node_is_not_woken_by_datagrams(place):
 
 
 async def test_discovery_sleeps_until_its_next_poll(monkeypatch):
-    """Whoever looks in one place sleeps until the next look there, and is not woken for the others."""
+    """A node with one discovery source is not woken for the other sources' intervals."""
     naps, rested = [], asyncio.Event()
 
     async def nap(seconds):

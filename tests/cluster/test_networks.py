@@ -14,12 +14,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT
 def network(fleet):
     network = Network()
     yield network
-    fleet.close()  # nothing may run on a host whose network is taken down
+    fleet.close()  # no process may run on a host whose network is deleted
     network.close()
 
 
 def start(fleet, host, *words):
-    """A node on a host, which knows of the others only what the network tells it."""
+    """Start a node on a host, without any configured peers."""
     home = {"WW_RUNTIME": str(fleet.folder / host.name), "WW_DATA": fleet.env["WW_DATA"]}
     return fleet.start(*words, prefix=host.prefix, env=home)
 
@@ -36,7 +36,7 @@ def names(fleet, host):
 
 @pytest.fixture
 def lan(fleet, network):
-    """Four hosts that hold one cluster key, and a node on each; nothing else is configured."""
+    """Provide four hosts with one cluster key and a node on each, and no other configuration."""
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(4)
     nodes = [start(fleet, host) for host in hosts]
@@ -45,7 +45,7 @@ def lan(fleet, network):
 
 
 def test_hosts_discover_each_other_by_multicast(fleet, lan):
-    """By multicast alone; a program runs on each, started on one."""
+    """A command on one host then runs a program on each."""
     for host, _ in lan:
         assert names(fleet, host) == {node.peer for _, node in lan}
     done = ww(fleet, lan[0][0], "cluster", "run", "--spread", "4", str(HELLO))
@@ -53,7 +53,7 @@ def test_hosts_discover_each_other_by_multicast(fleet, lan):
 
 
 def test_cluster_splits_and_merges_with_a_network_partition(fleet, lan):
-    """Both sides find the other one gone, and go on; healed, they are one cluster again."""
+    """Each side removes the other and keeps working."""
     (lone_host, lone), *others = lan
     lone_host.cut()
     for _, node in others:
@@ -69,7 +69,7 @@ def test_cluster_splits_and_merges_with_a_network_partition(fleet, lan):
         lone.event("joined")
     for host, _ in lan:
         assert len(names(fleet, host)) == 4
-    # the others have never lost each other
+    # The other nodes never lost each other.
     for _, node in others:
         assert {event["peer"] for event in node.told("left")} == {lone.peer}
 
@@ -87,7 +87,7 @@ def test_unplugged_host_fails_its_remote_run(fleet, lan):
 
 
 def test_packet_loss_removes_no_member(fleet, lan):
-    """A tenth of what each sends is lost, for as long as it takes to tell many beats: nobody is removed."""
+    """Each host loses 10 % of its outgoing packets for many heartbeat intervals."""
     try:
         for host, _ in lan:
             host.lossy(10)
@@ -100,7 +100,7 @@ def test_packet_loss_removes_no_member(fleet, lan):
 
 
 def test_host_with_another_key_cannot_join(fleet, network, lan, tmp_path):
-    """Another key, on the same network: neither side learns of the other one, named or not."""
+    """Neither side learns of the other, even if it is given as a static peer."""
     (stranger_host,) = network.add(1)
     other = tmp_path / "other"
     home = {"WW_RUNTIME": str(tmp_path / "other-run"), "WW_DATA": str(other)}
@@ -118,7 +118,7 @@ def test_host_with_another_key_cannot_join(fleet, network, lan, tmp_path):
 
 
 def test_nodes_started_before_the_network_form_a_cluster(fleet, network):
-    """Nodes that start at boot, before there is a network, are one cluster once there is one."""
+    """This happens when nodes start at boot."""
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(2)
     for host in hosts:
@@ -131,7 +131,7 @@ def test_nodes_started_before_the_network_form_a_cluster(fleet, network):
 
 @pytest.mark.parametrize("kind", ["of one link", "global"])
 def test_cluster_works_on_an_ipv6_only_network(fleet, network, kind):
-    """Nothing is configured; programs run there, too."""
+    """No configuration is needed, and remote programs run."""
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(2)
     for number, host in enumerate(hosts, 1):
@@ -143,7 +143,6 @@ def test_cluster_works_on_an_ipv6_only_network(fleet, network, kind):
 
 
 def test_unreachable_static_peer_is_logged_once_with_its_cause(fleet, network):
-    """What is wrong with an address that the user named is said once, with its cause."""
     fleet.ww("cluster", "key", "create", code=0)
     (host,) = network.add(1)
     node = start(fleet, host, "--no-multicast", "--peer", "127.0.0.1:9", "--peer", "nobody.invalid:7000")

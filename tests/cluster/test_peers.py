@@ -28,7 +28,7 @@ async def session(one, other):
 
 
 def connections(cluster):
-    """(peer, connection) of all."""
+    """Return all (peer, connection) pairs."""
     return [(peer, c) for peer, found in cluster.peers._connections.items() for c in found]
 
 
@@ -48,7 +48,7 @@ async def test_simultaneous_dials_both_succeed(place):
 
 
 async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkeypatch):
-    """Of two that one node has dialled, the other one has taken that which came too late."""
+    """One node dials twice, and the other node uses the connection that arrived second."""
     monkeypatch.setattr(peers, "LATE", 0.0)
     one, other = await place.several(2)
     late, unused = await one.peers._to(other.me, other.address)
@@ -66,7 +66,6 @@ async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkey
 
 
 async def test_undialable_node_is_reached_over_its_own_connection(place, monkeypatch):
-    """The connection that it has dialled itself serves both."""
     one, hidden = await place.several(2)
     mine = await session(hidden, one)
     monkeypatch.setattr(one.membership, "addresses", lambda peer: [Address("127.0.0.1", 1)])
@@ -80,7 +79,7 @@ async def test_undialable_node_is_reached_over_its_own_connection(place, monkeyp
 
 
 async def test_client_with_a_node_key_is_not_treated_as_that_node(place):
-    """Its connection leads to no start of the node, and serves nobody else."""
+    """Its connection is not associated with any incarnation of the node, and is not shared."""
     one, other = await place.several(2)
     ring = KeyRing([place.runtime.key()])
     secured = await dial(one.address, Tls(other.key), ring, "ww")
@@ -91,7 +90,7 @@ async def test_client_with_a_node_key_is_not_treated_as_that_node(place):
 
 
 async def test_node_is_reached_despite_dead_addresses(place, monkeypatch):
-    """A node of which some addresses are dead, or silent, is reached at the one that is not."""
+    """Some addresses refuse connections, and others never respond."""
     one, other = await place.several(2)
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
@@ -124,7 +123,7 @@ async def test_lost_connection_is_reported_on_both_ends(place):
     connections(one)[0][1].kill("for the test")
     await until(lambda: len(told) == 2)
     assert told == [(one, other.me), (other, one.me)]
-    # both live, so nobody is removed, and a new connection is made when it is needed
+    # Both nodes are alive, so neither is removed, and they reconnect on demand.
     assert (await session(one, other)).local.peer == str(other.me)
     assert len(one.members()) == len(other.members()) == 2
 
@@ -146,12 +145,12 @@ async def test_failing_callback_is_logged(place, caplog):
 
 
 async def test_connection_to_a_dead_node_is_closed(place):
-    """Calls that wait for it fail as soon as it is found dead, though the connection stands."""
+    """Pending calls fail as soon as it is declared dead, even though the connection is still open."""
     one, other = await place.several(2)
     found = await session(one, other)
     told = []
     one.peers.on_lost(lambda peer, why: told.append(why))
-    # it falls silent: its datagrams are lost, TCP stays
+    # Its datagrams are dropped, while TCP stays open.
     other.membership._udp.send = lambda datagram, address: None
     await until(lambda: told)
     assert told == ["the node is dead"]
@@ -161,10 +160,9 @@ async def test_connection_to_a_dead_node_is_closed(place):
 
 
 async def test_restart_closes_connections_to_the_previous_incarnation(tmp_path, place, monkeypatch):
-    """A node that comes back with its key has nothing of what was opened to its earlier start."""
     monkeypatch.setattr(
         "wetware.cluster.net.dialer.connect_locally", lambda address: None
-    )  # which would tell
+    )  # which would reveal the restart
     key = ephemeral_key()
     one = await place.start(settings=PATIENT)
     events = []
@@ -173,7 +171,7 @@ async def test_restart_closes_connections_to_the_previous_incarnation(tmp_path, 
         other = await first.start(key=key)
         await all_see_all([one, other])
         old = await session(one, other)
-        # it ends without a word, and its machine cannot tell that the connection is gone
+        # It exits without leaving, and its machine does not close the connection.
         other.membership.core.leave = lambda now: []
         [(_, connection)] = connections(one)
         connection.link._transport.pause_reading()
@@ -194,7 +192,7 @@ async def test_connections_per_key_are_limited(place, monkeypatch):
     tls = Tls(key)
     open_ = [await dial(one.address, tls, ring, "ww") for _ in range(6)]
     for held in open_:
-        held.transport.set_protocol(Ear())  # who does not listen is not told of the end
+        held.transport.set_protocol(Ear())  # without a protocol, the close would go unnoticed
     await until(lambda: sum(held.transport.is_closing() for held in open_) == 3)
     assert len(connections(one)) == 3
     another = await dial(one.address, Tls(ephemeral_key()), ring, "ww")
@@ -211,7 +209,7 @@ async def test_local_connection_limit_raises_limit_error(place, monkeypatch):
 
 
 async def test_nodes_stay_connected_throughout_a_key_rotation(place):
-    """Old and new key, new and old, new alone; at each step the nodes see and reach each other."""
+    """The rings are: old and new key, new and old key, and the new key alone."""
     old, new, wrong = (ClusterKey(bytes([n]) * 32) for n in (1, 2, 3))
     clusters = await place.several(3, ring=KeyRing([old]), listen="127.0.0.1:0", multicast=False)
     for ring in (KeyRing([old, new]), KeyRing([new, old]), KeyRing([new])):

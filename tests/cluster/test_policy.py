@@ -87,7 +87,7 @@ def test_deny_overrides_grants():
 
 
 def test_account_limits_override_login_limits_and_defaults():
-    """Of an account its own, else those of [login], else what does no harm."""
+    """An account's own limits take precedence over those of [login], and those over the defaults."""
     policy = Policy.parse(f"""
         [login]
         policy = "allow"
@@ -160,7 +160,7 @@ def test_invalid_policy_is_rejected(text):
 
 
 def test_unknown_grant_name_is_rejected_with_a_suggestion():
-    """`ww start` knows all names; from Python there may be others."""
+    """`ww start` knows all grant names. Python programs may define others."""
     text = '[login]\ngrant = ["veiw", "exec", "volume:kept", "volume:", "exce"]'
     with pytest.raises(
         LocalError, match=r"'veiw' .did you mean 'view'..*'volume:'.*'exce' .did you mean 'exec'"

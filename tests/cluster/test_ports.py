@@ -22,7 +22,7 @@ async def test_tcp_and_udp_share_one_port():
 
 
 async def test_another_port_is_tried_when_udp_is_taken(monkeypatch):
-    """The system chooses a port that is free for TCP; for UDP somebody may have it."""
+    """The kernel picks a free TCP port, which may be in use for UDP."""
     taken = []
 
     class Taken(socket.socket):
@@ -57,7 +57,7 @@ async def test_name_resolves_to_a_numeric_address():
 
 
 def test_wildcard_expands_to_reachable_addresses():
-    """Addresses that can be reached, never the wildcard; loopback only where there is nothing else."""
+    """The wildcard is never advertised, and loopback only if there is no other address."""
     for wildcard in ("0.0.0.0", "::"):
         hosts = reachable_hosts(wildcard)
         assert 1 <= len(hosts) <= 8

@@ -99,7 +99,7 @@ def test_from_and_to_select_inclusive_ranges(snapshot):
 
 
 def test_range_past_the_last_entry_terminates(snapshot):
-    """In the original it dereferences nil."""
+    """The Go implementation dereferences nil here."""
     assert run(snapshot, From(host("alpha")), To(host("zzz"))) == [1, 3, 4, 2]
     assert run(snapshot, From(host("zzz"))) == []
     assert run(snapshot, From(host("alpha")), To(host("")), reverse=True) == [3, 1, 5]
@@ -114,7 +114,8 @@ def test_range_end_on_another_index_is_rejected(snapshot):
 def test_smallest_limit_applies_and_limits_are_reusable(snapshot):
     limit = Limit(2)
     assert run(snapshot, All(), limit) == [1, 2]
-    assert run(snapshot, All(), limit) == [1, 2]  # in the original it counts on from the last query
+    # the Go implementation continues counting from the last query
+    assert run(snapshot, All(), limit) == [1, 2]
     assert run(snapshot, All(), Limit(3), limit, Limit(9)) == [1, 2]
     assert run(snapshot, All(), Limit(4), To(ident(3))) == [1, 2, 3]
     assert run(snapshot, All(), Limit(1 << 63)) == [1, 2, 3, 4, 5]

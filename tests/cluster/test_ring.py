@@ -33,7 +33,7 @@ def test_successors_and_predecessors_wrap_around():
 
 @given(st.sets(st.integers(0, 60), min_size=1, max_size=30), st.integers(1, 8))
 def test_successor_and_predecessor_relations_agree(members, count):
-    """Nodes that know the same members agree: one follows another exactly if that one precedes it."""
+    """With the same members, A is a successor of B exactly if B is a predecessor of A."""
     rings = {me: ring(me, *(members - {me})) for me in members}
     for a in members:
         for b in members - {a}:

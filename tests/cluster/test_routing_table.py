@@ -26,7 +26,7 @@ def test_upsert_keeps_the_newest_version(old, new, outcome):
 
 
 def test_newer_epoch_replaces_the_record_immediately():
-    """The original rejects a rebooted host with the same key until its old record ends."""
+    """The Go implementation rejects a rebooted host with the same key until its old record expires."""
     table = Table()
     table.upsert(beat(1, 10**18, epoch=1, server=7), 0)
     assert table.upsert(beat(1, 1, epoch=2, server=8), 0.1) is Upserted.RESTARTED
@@ -44,7 +44,7 @@ def test_records_expire_after_their_ttl():
     table = Table()
     for number, ttl in ((1, 1000), (2, 2000), (3, 3000)):
         table.upsert(beat(number, ttl=ttl), 100)
-    assert table.advance(101) == []  # the deadline itself is still in time
+    assert table.advance(101) == []  # not yet expired at the deadline itself
     assert [r.beat.peer for r in table.advance(101.001)] == [peer(1)]
     assert [r.beat.peer for r in table.advance(110)] == [peer(2), peer(3)]
     assert len(table) == 0
@@ -52,7 +52,7 @@ def test_records_expire_after_their_ttl():
 
 
 def test_refreshed_record_never_expires():
-    """A record with a time to live of 100 ms, refreshed every 50 ms, is never lost."""
+    """The record has a TTL of 100 ms, and is refreshed every 50 ms."""
     table = Table()
     for step in range(400):
         now = step * 0.05
@@ -75,7 +75,7 @@ def test_deadline_counts_from_when_the_heartbeat_was_heard():
     assert table.upsert(beat(2, ttl=1000), 100, heard=95) is Upserted.EXPIRED
     assert peer(2) not in table
     assert table.upsert(beat(3, ttl=1000), 100, heard=200) is Upserted.ADDED
-    assert table.get(peer(3)).heard == 100  # nobody has heard anything in the future
+    assert table.get(peer(3)).heard == 100  # future times are clamped to now
 
 
 def test_time_does_not_run_backwards():
@@ -141,7 +141,7 @@ def test_index_is_reused_while_members_are_unchanged():
 
 
 def test_two_nodes_may_share_a_server_number():
-    """In the original the second overwrites the first."""
+    """In the Go implementation, the second overwrites the first."""
     table = Table()
     table.upsert(beat(1, server=9), 0)
     table.upsert(beat(2, server=9), 0)

@@ -59,7 +59,7 @@ def test_entries_are_listed_per_namespace_newest_first(directory, register):
 
 
 def test_entry_of_a_killed_node_is_removed(directory):
-    """A node that was killed leaves its entry, and not its lock."""
+    """A killed node leaves its entry behind, but not its lock."""
     program = (
         "import os, sys, pathlib\n"
         "from wetware.cluster.net.runtime_directory import *\n"
@@ -130,7 +130,7 @@ def test_runtime_key_is_created_once(directory):
 
 
 def test_deleted_directory_is_restored_with_the_same_key(directory):
-    """What is removed while a node runs comes back with its next look."""
+    """A running node restores deleted files on its next refresh."""
     key, registration = directory.key(), directory.register(entry(1))
     shutil.rmtree(directory.path)
     assert directory.key() == key
@@ -141,7 +141,6 @@ def test_deleted_directory_is_restored_with_the_same_key(directory):
 
 
 def test_key_recreated_by_another_process_is_adopted(directory):
-    """All nodes then go on with the key that is there."""
     old = directory.key()
     (directory.path / "runtime.key").unlink()
     new = RuntimeDirectory(directory.path).key()
@@ -149,7 +148,7 @@ def test_key_recreated_by_another_process_is_adopted(directory):
 
 
 def test_path_is_independent_of_tmpdir_and_has_a_fallback(monkeypatch, tmp_path):
-    """Whatever TMPDIR is; and one that cannot be used is no reason to fail."""
+    """An unusable candidate directory is skipped."""
     monkeypatch.delenv("WW_RUNTIME", raising=False)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr("tempfile.tempdir", None)
@@ -181,7 +180,7 @@ def test_directory_open_to_other_users_is_rejected(tmp_path):
 def test_symlink_owned_by_another_user_is_rejected(tmp_path):
     (tmp_path / "mine").mkdir(mode=0o700)
     (tmp_path / "run").symlink_to(tmp_path / "mine")
-    assert RuntimeDirectory(tmp_path / "run").entries() == []  # one's own is as good as a directory
+    assert RuntimeDirectory(tmp_path / "run").entries() == []  # a link that the user owns is accepted
     os.lchown(tmp_path / "run", 12345, 12345)
     with pytest.raises(LocalError, match="link that belongs to another user"):
         RuntimeDirectory(tmp_path / "run")

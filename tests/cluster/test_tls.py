@@ -34,7 +34,7 @@ class Handshake:
             )
 
     def run(self):
-        """Drive both ends until neither has anything to say; the errors are left to the caller."""
+        """Exchange bytes until neither end has any to send. Errors propagate to the caller."""
         done = [False, False]
         for _ in range(10):
             for at, (end, _, outgoing) in enumerate(self.ends):
@@ -72,7 +72,6 @@ def test_tls_13_and_alpn_are_negotiated_without_tickets():
 
 
 def test_all_data_is_read_regardless_of_chunking():
-    """Whatever the pieces are in which it comes."""
     handshake = Handshake(
         Tls(ANNA).context(BERT.peer, server=False), Tls(BERT).context(ANNA.peer, server=True)
     )
@@ -105,7 +104,6 @@ def test_the_wrong_peer_is_refused():
 
 
 def test_client_aborts_before_sending_its_certificate_to_a_wrong_server():
-    """It ends the handshake before its own certificate has left it."""
     client = Tls(ANNA).context(BERT.peer, server=False)
     handshake = Handshake(client, Tls(ROGUE).context(ANNA.peer, server=True))
     with pytest.raises(ssl.SSLError, match="but the peer is"):
@@ -113,7 +111,7 @@ def test_client_aborts_before_sending_its_certificate_to_a_wrong_server():
 
 
 def plain(pem, path, *, server, verify=ssl.CERT_REQUIRED):
-    """A context that checks no peer."""
+    """Return a context that does not verify the peer's key."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = verify
@@ -130,7 +128,6 @@ def test_client_without_a_certificate_is_refused(tmp_path):
 
 
 def test_certificate_does_not_load_without_its_private_key(tmp_path):
-    """The certificate is no secret; it does not load without its key."""
     mine, theirs = node_pem(ROGUE), node_pem(ANNA)
     mixed = mine[: mine.index(b"-----BEGIN CERT")] + theirs[theirs.index(b"-----BEGIN CERT") :]
     with pytest.raises(ssl.SSLError, match="KEY_VALUES_MISMATCH"):
@@ -172,7 +169,7 @@ def test_key_hash_is_the_sha256_of_the_spki():
 
 
 def test_certificates_pass_strict_checks_and_never_expire():
-    """As RFC 5280 and OpenSSL's strict checks want them, and valid whatever the clock says."""
+    """They satisfy RFC 5280 and OpenSSL's strict mode, and are valid at any clock setting."""
     pem = node_pem(ANNA)
     certificate = x509.load_pem_x509_certificate(pem[pem.index(b"-----BEGIN CERT") :])
     assert certificate.not_valid_before_utc.year == 2000

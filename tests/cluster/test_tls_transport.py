@@ -12,7 +12,7 @@ ANNA, BERT, ROGUE = key(1), key(2), key(3)
 
 
 class Wire(asyncio.Transport):
-    """A plain transport that keeps what it is given."""
+    """A plain transport that records what is written."""
 
     def __init__(self):
         super().__init__()
@@ -49,7 +49,7 @@ class Wire(asyncio.Transport):
 
 
 class Pair:
-    """Two ends, and the way between them."""
+    """Two TLS endpoints, and the wires between them."""
 
     def __init__(self, client=ANNA, server=BERT):
         self.wires = Wire(), Wire()
@@ -59,11 +59,11 @@ class Pair:
         )
 
     def carry(self, *, piece=1 << 20, change=None):
-        """Let each end read what the other one has said, in pieces; whether there was anything.
+        """Deliver each end's output to the other in chunks. Return whether there was any.
 
         Args:
-            piece: bytes of each.
-            change: of what the first end has said, the byte that arrives as another one.
+            piece: the chunk size in bytes.
+            change: the index of a byte to corrupt in the first end's output.
         """
         some = False
         for at, wire in enumerate(self.wires):
@@ -79,7 +79,7 @@ class Pair:
         return some
 
     async def agree(self, piece=1 << 20):
-        """The handshake, as far as it gets."""
+        """Run the handshake until it completes or fails."""
         shaking = [asyncio.ensure_future(end.handshake()) for end in self.ends]
         await asyncio.sleep(0)
         while self.carry(piece=piece):  # noqa: ASYNC110 - the ends, and nothing else, have turns between
@@ -88,7 +88,7 @@ class Pair:
 
 
 async def met(**options):
-    """Two ends that have agreed, and who listens to each."""
+    """Return a connected pair, and the protocol of each end."""
     pair = Pair(**options)
     assert await pair.agree() == [None, None]
     ears = Ear(), Ear()
@@ -99,7 +99,6 @@ async def met(**options):
 
 @pytest.mark.parametrize("piece", [1, 7, 1 << 20])
 async def test_data_flows_encrypted_both_ways_in_any_chunking(piece):
-    """Whatever the pieces are in which it comes."""
     pair, one, other = await met()
     pair.ends[0].write(b"hello")
     pair.ends[0].write(b" there")
@@ -118,7 +117,7 @@ async def test_write_larger_than_a_tls_record_is_delivered():
 
 
 async def test_buffered_protocol_can_resize_its_buffer():
-    """None of its views is held when the next one is asked for."""
+    """No view of the buffer is held when the next one is requested."""
 
     class Growing(asyncio.BufferedProtocol):
         def __init__(self):
@@ -176,7 +175,6 @@ async def test_paused_reading_delays_data_until_resumed():
 
 
 async def test_data_written_before_eof_is_delivered():
-    """The other end reads all of it, and is told that this was the end."""
     pair, one, other = await met()
     pair.ends[0].write(b"last words")
     pair.ends[0].write_eof()
@@ -196,16 +194,16 @@ async def test_tampered_byte_closes_the_connection():
     assert not other.heard
     assert isinstance(other.lost, OSError)
     assert pair.wires[1].closed
-    assert isinstance(one.lost, OSError)  # it is told
+    assert isinstance(one.lost, OSError)  # it receives an alert
 
 
 async def test_unexpected_peer_is_refused():
     for who in ({"client": ROGUE}, {"server": ROGUE}):
         pair = Pair(**who)
         shaking = asyncio.ensure_future(pair.agree())
-        for _ in range(100):  # all that they have to say
+        for _ in range(100):  # enough rounds for the whole handshake
             await asyncio.sleep(0)
-        for wire in pair.wires:  # the end that was not told of it loses the connection
+        for wire in pair.wires:  # the end that got no alert loses the connection
             wire.protocol.connection_lost(None)
         found = await shaking
         assert any("but the peer is" in str(error) for error in found), found

@@ -139,7 +139,7 @@ async def test_failing_handler_fails_the_call(world):
 
 
 async def test_slow_handler_applies_backpressure():
-    """No more than a window of the stream is under way, whatever the size of the table."""
+    """At most one stream window is in flight, for any table size."""
     async with asyncio.timeout(60):
         table = Table()
         for number in range(500):

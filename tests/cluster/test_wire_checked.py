@@ -59,7 +59,7 @@ def test_cache_evicts_the_oldest_entries():
 
 
 def test_cache_size_follows_the_cluster_size():
-    """A node of three once grew for an hour, until it had kept 4096 heartbeats."""
+    """Regression test: a node in a cluster of three grew for an hour, until it held 4096 heartbeats."""
     checked = Checked()
     voice = KeyVoice(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(200)]

@@ -1,13 +1,14 @@
-"""Collects what users of wetware may build upon, as data.
+"""Collects wetware's documented interface as data.
 
     python tests/compat/versions.py 3 tests/compat/collect.py CHECKOUT > tests/compat/interface_v3.json
 
-reads README.md, `docs/`, `examples/`, `sdk/` and the templates of `ww new` of a checkout (such as
-`build/versions/af3b5cd4`, which `versions.py` makes) for the names that they use or document, and asks the
-checkout's own code what these names are. `test_interface.py` asks today's code the same about the same names
-(`describe`), in a process of its own, and compares. What nothing documented leads to is not promised.
+This finds the names used or documented in README.md, `docs/`, `examples/`, `sdk/` and the `ww new` templates
+of a checkout (such as `build/versions/af3b5cd4`, created by `versions.py`), and describes them using the
+checkout's own code. `test_interface.py` describes the same names with the current code (`describe`) in a
+separate process, and compares. Undocumented names have no compatibility guarantee.
 
-Signatures are written as in Python, without annotations; `name=` can be left out: `node, *, args=, **more`.
+Signatures use Python syntax without annotations, and `name=` marks an optional parameter: `node, *, args=,
+**more`.
 """
 
 import argparse
@@ -38,7 +39,7 @@ WITHOUT_MODULE = {
     ("wetware.services.topic", "join"),
     ("wetware.services.topic", "router_of"),
 }
-"""What the documents name without telling where it is; the paths are those of commit 6cadd7c."""
+"""Names that the documents mention without their module. The paths are those of commit 6cadd7c."""
 RETURNED = {
     "wetware.client.functions": ["Functions", "FunctionState"],
     "wetware.client.jobs": ["Jobs", "JobResult", "JobState"],
@@ -67,21 +68,21 @@ NOT_MEANT = {
     | {"memory", "opaque", "outcome", "prepare", "uses_native_wasi"},
     "RaftNode": {"known", "member", "pause", "resume", "runner", "taken"},
 }
-"""Members that share their names with words of the documents, which mean something else."""
+"""Members whose names occur in the documents only with another meaning."""
 
 
 # -- what is documented --------------------------------------------------------------------------------------
 
 
 def sources(root):
-    """The texts that tell users what there is: path -> text."""
+    """Return the user-facing texts, by path."""
     found = [root / "README.md", *(root / "docs").rglob("*.md"), *(root / "examples").rglob("*.py")]
     found += [*(root / "sdk").rglob("*.md"), *(root / "src/wetware/cli/templates").rglob("*.txt")]
     return {path: path.read_text(encoding="utf-8") for path in sorted(found)}
 
 
 def names_in_code(code):
-    """The modules and names of wetware that a program uses, as (module, name); the name may be empty."""
+    """Return the (module, name) pairs of wetware that a program uses. The name may be empty."""
     tree = ast.parse(code)
     modules, found = {}, set()
     for node in ast.walk(tree):
@@ -101,9 +102,9 @@ def names_in_code(code):
 
 
 def documented(root):
-    """All (module, name) that the texts use or name.
+    """Return all (module, name) pairs that the texts use or mention.
 
-    The name is empty for a module that is named by itself, and None for one that is only run by `python -m`.
+    The name is empty for a module that is mentioned on its own, and None for one only run by `python -m`.
     """
     texts = sources(root)
     words = set(re.findall(r"\w+", "\n".join(texts.values())))
@@ -122,14 +123,14 @@ def documented(root):
 
 
 def interface(root):
-    """Module -> names that users may use; one that is named by itself stands for all that it exports."""
+    """Return the public names by module. A module mentioned on its own stands for all its exports."""
     wanted = {}
     for module, name in documented(root):
         try:
             imported = importlib.import_module(module)
         except ImportError:
-            continue  # a class of which an attribute is used
-        names = wanted.setdefault(imported.__name__, set())  # of a module that has moved, the new path
+            continue  # an attribute of a class is used
+        names = wanted.setdefault(imported.__name__, set())  # the new path, if the module has moved
         if name == "":
             names.update(getattr(imported, "__all__", ()))
         elif name and not inspect.ismodule(getattr(imported, name, None)):
@@ -138,13 +139,13 @@ def interface(root):
 
 
 def without_internals(names, root):
-    """Leave out what a class has, and the texts neither use nor name, nor its own docstring tells of."""
+    """Remove class members that neither the texts nor the class's docstring mention."""
     text = "\n".join(sources(root).values())
     code = "\n".join([*FENCE.findall(text), *re.findall(r"`([^`\n]+)`", text), *examples(root)])
     known = set(re.findall(r"\w+", code))
     for module, described in names.items():
         for name, found in list(described.items()):
-            if "missing" in found:  # it stands in annotations alone, which nobody evaluates
+            if "missing" in found:  # it appears only in annotations, which are never evaluated
                 del described[name]
                 continue
             if found["kind"] != "class":
@@ -152,9 +153,9 @@ def without_internals(names, root):
             cls = getattr(importlib.import_module(module), name)
             record = hasattr(cls, "__dataclass_fields__") or issubclass(cls, enum.Enum)
             if not record and not re.search(rf"\b{name}\(", code):
-                found.pop("call", None)  # users get such objects, and make none
+                found.pop("call", None)  # users receive such objects, but do not create them
             if not re.search(rf"\b{name}\.Server\b", code):
-                found.pop("served by", None)  # nobody is told to serve it
+                found.pop("served by", None)  # users are not expected to implement it
             for member in list(found["members"]):
                 named = member in known and member not in NOT_MEANT.get(name, ())
                 if not record and not named and not is_documented(cls, member):
@@ -163,20 +164,20 @@ def without_internals(names, root):
 
 
 def examples(root):
-    """The programs among the texts."""
+    """Return the texts that are programs."""
     return [text for path, text in sources(root).items() if path.name.endswith((".py", ".py.txt"))]
 
 
 def is_documented(cls, member):
-    """Whether the docstring of a class tells of an attribute."""
+    """Return whether a class's docstring mentions an attribute."""
     return any(re.search(rf"^\s*{member}: ", base.__doc__ or "", re.MULTILINE) for base in cls.__mro__)
 
 
-# -- what it is ----------------------------------------------------------------------------------------------
+# --- descriptions ---
 
 
 def spread(function, parameters):
-    """Put the keys of a `TypedDict` in the place of `**name: Unpack[Type]`, which stands for them."""
+    """Replace `**name: Unpack[Type]` with the keys of its `TypedDict`."""
     for parameter in parameters:
         unpacked = re.fullmatch(r"(?:\w+\.)?Unpack\[(\w+)\]", str(parameter.annotation))
         owner = function.__init__ if inspect.isclass(function) else function
@@ -214,7 +215,7 @@ def signature_text(function, *, bound=False):
 
 
 def instance_attributes(cls):
-    """The public attributes that a class annotates, declares as slots, documents, or assigns to `self`."""
+    """Return the public attributes that a class annotates, has as slots, documents, or assigns to `self`."""
     found = set()
     for base in cls.__mro__:
         if base.__module__.split(".")[0] != "wetware":
@@ -235,8 +236,8 @@ def instance_attributes(cls):
 
 
 def describe_member(cls, name):
-    """What a class has under a name: `method: …`, `async method: …`, `attribute`, `class`, or a number."""
-    value = getattr(cls, name)  # first, since generated classes make their members when they are used
+    """Describe a class member: `method: …`, `async method: …`, `attribute`, `class`, or a number."""
+    value = getattr(cls, name)  # first, because generated classes create their members lazily
     raw = inspect.getattr_static(cls, name)
     if isinstance(value, enum.Enum):
         return f"= {value.value}"
@@ -251,7 +252,7 @@ def describe_member(cls, name):
 
 
 def describe_class(cls):
-    """A class: how it is made, its public members, for errors its family."""
+    """Describe a class: its constructor, its public members, and its family if it is an error."""
     members = dict.fromkeys(instance_attributes(cls), "attribute")
     for name in dir(cls):
         if name.startswith("_") or hasattr(object, name):
@@ -263,7 +264,7 @@ def describe_class(cls):
         members[name] = describe_member(cls, name)
     found = {"kind": "class", "members": dict(sorted(members.items()))}
     if getattr(cls, "_is_protocol", False):
-        found["kind"] = "protocol"  # users write such classes themselves
+        found["kind"] = "protocol"  # users implement such classes themselves
     elif not issubclass(cls, enum.Enum):
         found["call"] = signature_text(cls)
     if issubclass(cls, BaseException):
@@ -277,7 +278,7 @@ def describe_class(cls):
 
 
 def describe_name(module, name):
-    """What a module has under a name."""
+    """Describe a name in a module."""
     try:
         value = getattr(importlib.import_module(module), name)
     except Exception as problem:  # noqa: BLE001 - whatever it is, a user's program would end by it
@@ -295,7 +296,7 @@ def describe_name(module, name):
 
 
 def describe_modules(names):
-    """Import each module: name -> what went wrong."""
+    """Import each module, and return any errors by module name."""
     found = {}
     for name in names:
         try:
@@ -309,7 +310,7 @@ def describe_modules(names):
 
 
 def stand_in_for_hosts():
-    """Let the SDK for guests be imported outside of one: what the interpreter gives it is empty here."""
+    """Stub the interpreter's host modules, so that the guest SDK can be imported outside a guest."""
     for name in ("wit_world", "wit_world.imports", "componentize_py_types", "poll_loop"):
         module = types.ModuleType(name)
         module.__path__ = []
@@ -324,7 +325,7 @@ def _refuse(name):
 
 
 def describe_options(command, prefix):
-    """The options of a command, by every spelling, and its arguments."""
+    """Describe a command's arguments, and its options under every spelling."""
     options, arguments = {}, []
     for parameter in command.params:
         if parameter.param_type_name == "argument":
@@ -346,7 +347,7 @@ def describe_options(command, prefix):
 
 
 def describe_commands(command, words=("ww",)):
-    """Every command of `ww`, by its words."""
+    """Describe every `ww` command, by its full name."""
     import click
 
     prefix = "_".join(words).upper().replace("-", "_")
@@ -359,7 +360,7 @@ def describe_commands(command, words=("ww",)):
 
 
 def describe_exit_codes():
-    """What `ww` exits with, and what each end of a process answers to `wait`, to `ww run` and as JSON."""
+    """Describe the exit codes of `ww`, and each exit reason's wait code, exit status and JSON."""
     from wetware.cli.exit_codes import MEANINGS, ExitCode
     from wetware.process import reasons
 
@@ -383,7 +384,7 @@ def describe_exit_codes():
 
 
 def type_text(kind):
-    """A type of the schema language, in words."""
+    """Return a schema type as text."""
     if kind is None:
         return "group"
     if kind.element is not None:
@@ -392,7 +393,7 @@ def type_text(kind):
 
 
 def describe_schemas():
-    """The nodes of all schemas by id: fields with their places, methods and enumerants with their numbers."""
+    """Describe all schema nodes by id: field offsets, and the numbers of methods and enumerants."""
     import wetware.schema
     from wetware.capnp.generate.compiler import compile_schemas
     from wetware.capnp.schema.decode import decode_request
@@ -415,7 +416,7 @@ def describe_schemas():
 
 
 def describe_go(root):
-    """The exported declarations of the Go SDK, as they are written."""
+    """Return the exported declarations of the Go SDK as source text."""
     found = {}
     for path in sorted((root / "sdk" / "go").glob("*.go")):
         if not path.name.endswith("_test.go"):
@@ -424,7 +425,7 @@ def describe_go(root):
 
 
 def describe(names, root):
-    """What the files `interface_v*.json` hold, of the code that this process imports."""
+    """Return the contents of an `interface_v*.json` file for the code that this process imports."""
     from wetware.cli.app import app
 
     return {
@@ -439,7 +440,7 @@ def describe(names, root):
 
 
 def readable(value, indent=0):
-    """JSON, in which a small object stands on one line."""
+    """Format JSON with small objects on one line."""
     short = json.dumps(value, ensure_ascii=False)
     if not isinstance(value, (dict, list)) or len(short) + indent < 110:
         return short
@@ -452,7 +453,7 @@ def readable(value, indent=0):
 
 
 def main():
-    """Print the interface of a checkout, or what it makes of those of earlier ones."""
+    """Print the interface of a checkout, or its description of the names in earlier interfaces."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

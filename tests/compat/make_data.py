@@ -1,23 +1,24 @@
-"""Makes files as a version of wetware writes them, for the tests of all later versions to open.
+"""Writes data with one version of wetware, for the tests of all later versions to read.
 
     python tests/compat/versions.py 4 tests/compat/make_data.py tests/compat/data_v4
 
-The folder gets
+The folder will contain:
 
-    raft/1, raft/2      two of three members of a group: snapshots, several segments, a change of members
-    raft/joint          a log whose snapshot has a joint membership, with learners; its tail was replaced
-    home, run           the data and run-time directories of a user: account, cluster keys
-    node, volume        the directory of `ww start --data`, and what a program wrote to its volume
-    node/blobs          since format 2: a directory, and half of another one, whose transfer was interrupted
-    node/store          since format 3: the node's copy of the cluster's store, and one that it has replaced
-    work                since format 4: another node's directory, with a secret, jobs, schedules and a service
-    cache               of compiled programs: one, of which only the name is right
-    sent                messages and tokens, as bytes
-    programs            a C program, a Python program with a generated module, both made by `ww build`
-    modes.json          the modes of all directories and files; git keeps neither those nor empty directories
-    expected.json       what is in all of that, as the version that wrote it reads it
+- `raft/1`, `raft/2`: two of three members of a group, with snapshots, several segments and a membership
+  change.
+- `raft/joint`: a log with a replaced tail, whose snapshot has a joint membership with learners.
+- `home`, `run`: a user's data and runtime directories, with account and cluster keys.
+- `node`, `volume`: the directory of `ww start --data`, and files that a program wrote to its volume.
+- `node/blobs` (since format 2): a directory, and half of another whose transfer was interrupted.
+- `node/store` (since format 3): the node's store replica, and one that it has replaced.
+- `work` (since format 4): another node's directory, with a secret, jobs, schedules and a service.
+- `cache`: one compiled program, of which only the name is valid.
+- `sent`: messages and tokens, as bytes.
+- `programs`: a C program and a Python program with a generated module, both from `ww build`.
+- `modes.json`: the modes of all directories and files. Git stores neither those nor empty directories.
+- `expected.json`: the contents of all the above, as read by the version that wrote them.
 
-Every key in it was made for these tests and is used nowhere else.
+All keys in it were generated for these tests, and are used nowhere else.
 """
 
 import asyncio
@@ -71,7 +72,7 @@ UNLIMITED = 1 << 62
 
 
 def content_of(log):
-    """All that a log holds, as JSON; `test_stored_data.py` reads it the same way."""
+    """Return a log's contents as JSON. `test_stored_data.py` reads logs the same way."""
     state, membership = log.initial_state()
     snapshot = log.snapshot()
     entries = log.entries(log.first_index(), log.last_index() + 1, UNLIMITED)
@@ -86,7 +87,7 @@ def content_of(log):
 
 
 async def make_group(folder):
-    """Three members, 80 items, and one of them exchanged for a fourth; the logs of two are kept."""
+    """Run three members with 80 items, replace one with a fourth, and keep the logs of two."""
     options = Options(tick=0.05, snapshot_bytes=5000, keep_entries=20)
     nodes, vats = {}, {}
 
@@ -128,7 +129,7 @@ async def make_group(folder):
 
 
 def make_joint_log(folder):
-    """What a log may hold besides."""
+    """Write a log with the remaining features: a joint membership and a replaced tail."""
     membership = ConfState((1, 2, 2**64 - 3), (3, 4), (5,), (4,), auto_leave=False)
     change = ConfChange((Change(ChangeType.ADD_LEARNER, 9),), Transition.JOINT_EXPLICIT, b"context")
     with DurableLog.open(folder, SMALL) as log:
@@ -143,7 +144,7 @@ def make_joint_log(folder):
 
 
 def write_files(folder, word):
-    """Make a directory with a file of two pieces, and another one that can be run."""
+    """Create a directory with a file of two chunks, and an executable file."""
     folder.mkdir()
     (folder / "long").write_text(f"{word}\n" * 60_000)
     (folder / "run.sh").write_text(f"echo {word}\n")
@@ -152,12 +153,13 @@ def write_files(folder, word):
 
 
 def make_store(env, address):
-    """A store whose log has every kind of entry, behind a snapshot; returns what is in it."""
+    """Write a store with every kind of log entry after a snapshot, and return its contents."""
     ww(env, "kv", "put", "colour", "blue")
     ww(env, "kv", "txn", "--expect", "colour=1", "--put", "size=4", "--put", "name/ü=anna")
     ww(env, "kv", "put", "gone", "x")
     ww(env, "kv", "put", "bytes", "-", stdin=bytes(range(256)))
-    before = json.loads(ww(env, "kv", "recover", "--json"))["store"]  # begins with a snapshot of the old one
+    # starts from a snapshot of the old store
+    before = json.loads(ww(env, "kv", "recover", "--json"))["store"]
     since = int(ww(env, "kv", "put", "gone", "y"))  # a watch cannot start before a recovery
     ww(env, "kv", "rm", "gone")
     ww(env, "kv", "put", "colour", "green")
@@ -170,7 +172,7 @@ def make_store(env, address):
 
 
 def make_node(folder):
-    """A user's files after `ww start` has run with a cluster key, and a program with a volume."""
+    """Write a user's files by running `ww start` with a cluster key, and a program with a volume."""
     env = environment(TREE, folder)
     key = folder / "home" / "cluster.key"
     ww(env, "cluster", "key", "create")
@@ -218,7 +220,7 @@ def make_work(folder):
 
 
 def make_programs(folder):
-    """A C program and a Python one, each from its sources in `programs`."""
+    """Build a C program and a Python program from their sources in `programs`."""
     env = environment(TREE, folder)
     folder.mkdir()
     with tempfile.TemporaryDirectory() as name:
@@ -235,7 +237,7 @@ def make_programs(folder):
 
 
 def make_sent(folder):
-    """Messages and tokens, made with keys that are known."""
+    """Write messages and tokens, using known keys."""
     folder.mkdir()
     key = NodeKey(bytes(range(32)))
     ring = KeyRing([ClusterKey(bytes(range(32, 64)))])
@@ -265,7 +267,7 @@ def make_sent(folder):
 
 
 def main(folder):
-    """Make it all; what is there is replaced."""
+    """Write all data, replacing the folder's contents."""
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     expected = {"programs": make_programs(folder / "programs")}

@@ -26,13 +26,13 @@ HELLO, SPIN = ROOT / "examples" / "hello.wat", ROOT / "examples" / "spin.wat"
 
 @pytest.fixture(scope="module", params=LATEST_FIRST)
 def trees(request):
-    """The source trees: that of an earlier version, and today's."""
+    """Provide the source trees of an earlier version and the current one."""
     return {"before": checkout_or_skip(request.param), "today": ROOT}
 
 
 @pytest.fixture(scope="module")
 def cluster(trees, tmp_path_factory):
-    """The environment of a user of each version, and a node that he has started; the nodes see each other."""
+    """Provide a user environment and a node for each version. The nodes see each other."""
     key = tmp_path_factory.mktemp("key") / "cluster.key"
     users = {
         name: environment(tree, tmp_path_factory.mktemp(name), WW_CLUSTER_KEY=str(key))
@@ -77,7 +77,7 @@ def test_nodes_and_processes_are_listed(cluster, user, at):
 
 
 def keys_of(value):
-    """The keys of a JSON value, those inside included, as paths; of a list, those of its first element."""
+    """Return the paths of all keys in a JSON value. For a list, use its first element."""
     if isinstance(value, list):
         return keys_of(value[0]) if value else set()
     if not isinstance(value, dict):
@@ -87,7 +87,7 @@ def keys_of(value):
 
 
 def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
-    """Each command, of each version, against the same cluster."""
+    """Runs each command of each version against the same cluster."""
     users, nodes = cluster
     peer = ["--peer", nodes["today"].address]
     begun = ww(users["today"], "cluster", "run", *peer, "--detach", SPIN).strip()
@@ -131,7 +131,6 @@ def test_links_and_topics_work_across_versions(trees, cluster, user):
 
 
 def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path):
-    """Each of three nodes with data directories is stopped, and started again from the other version."""
     if not (trees["before"] / "src/wetware/schema/store.capnp").exists():
         pytest.skip("the version has no store")
     env = {name: environment(tree, tmp_path) for name, tree in trees.items()}
@@ -160,7 +159,7 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
 
 
 async def all_vote(folder, address):
-    """Wait until three nodes have a copy of the store, with content, and then for their votes."""
+    """Wait until three nodes have a non-empty replica of the store, and then until they are voters."""
     async with (
         asyncio.timeout(PATIENCE),
         connect([address], runtime=RuntimeDirectory(folder / "run")) as client,
@@ -175,7 +174,7 @@ async def all_vote(folder, address):
 
 @contextlib.contextmanager
 def member(tree, folder, number):
-    """A member in a process of its own, from a source tree."""
+    """Start a Raft member in a separate process, from a source tree."""
     process = subprocess.Popen(
         [sys.executable, PROGRAMS / "member.py", folder, str(number), "1", "2", "3"],
         env=environment(tree, folder),
@@ -192,7 +191,7 @@ def member(tree, folder, number):
 
 @pytest.mark.parametrize("more", ["before", "today"])
 async def test_raft_members_replicate_across_versions(trees, tmp_path, more):
-    """The leader is killed, and comes back from the other version, until each member has been of both."""
+    """The leader is killed and restarted with the other version, until each member has run both."""
     versions = {1: "before", 2: "today", 3: more}
     other = {"before": "today", "today": "before"}
     async with Vat() as vat:

@@ -42,7 +42,7 @@ def test_exit_codes_are_unchanged(tmp_path, code, words):
 
 @pytest.mark.parametrize(("sent", "code"), [("SIGHUP", 129), ("SIGINT", 130), ("SIGTERM", 143)])
 def test_signal_exit_codes_are_unchanged(tmp_path, sent, code):
-    talks = tmp_path / "talks.wat"  # it says that it runs, and goes on for ever
+    talks = tmp_path / "talks.wat"  # It prints that it is running, and never exits.
     talks.write_text(
         """(module
         (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))

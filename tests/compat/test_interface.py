@@ -26,7 +26,7 @@ POSITIONAL, NAMED, REST = "positional", "named", "rest"
 
 @pytest.fixture(scope="module")
 def today():
-    """What today's code makes of everything that the files list."""
+    """Provide the current description of all names that the files list."""
     told = subprocess.run(
         [sys.executable, str(HERE / "collect.py"), str(ROOT), "--like", *map(str, FILES.values())],
         env={name: value for name, value in os.environ.items() if name != "PYTHONPATH"},
@@ -39,7 +39,7 @@ def today():
 
 
 def parameters(text):
-    """Read what `collect.signature_text` wrote: name -> (how it is given, whether it may be left out)."""
+    """Parse the output of `collect.signature_text` into name -> (parameter kind, whether optional)."""
     found, how = {}, {POSITIONAL, NAMED}
     words = text.split(", ") if text else []
     for word in words:
@@ -56,10 +56,10 @@ def parameters(text):
 
 
 def lost_arguments(before, after):
-    """What calls of a signature would no longer find in another one, in words."""
+    """Describe the ways in which calls written for one signature would fail with another."""
     if before is None or after is None:
         return []
-    # a renamed keyword is compared under the name that the earlier version had
+    # A renamed keyword is compared under its name in the earlier version.
     old = parameters(re.sub(r"\w+>", "", before))
     new = parameters(re.sub(r"(\w+)>(\w+)", lambda names: names[1] if names[1] in old else names[2], after))
     lost = []
@@ -96,7 +96,7 @@ def test_lost_arguments_detects_incompatible_signatures():
 
 
 def lost_members(before, after):
-    """What users of a class would miss."""
+    """Describe the incompatible changes to a class."""
     lost = []
     for name, was in before.get("members", {}).items():
         now = after["members"].get(name)
@@ -111,7 +111,7 @@ def lost_members(before, after):
 
 
 def lost_of_name(before, after):
-    """What users of a name would miss."""
+    """Describe the incompatible changes to a name."""
     if "missing" in after:
         return [f"it is not there ({after['missing']})"]
     if after["kind"] != before["kind"] and before["kind"] != "value":
@@ -135,19 +135,19 @@ def lost_of_name(before, after):
             was = before["served by"].get(name)
             if was is None:
                 lost.append(f"users have written no method {name} for its server")
-            else:  # here the call comes from wetware
+            else:  # here wetware is the caller
                 lost += [f"servers' {name}(): {one}" for one in lost_arguments(signature, was)]
     return lost
 
 
 def everything(part):
-    """Every version with each thing that it has of a part of its interface."""
+    """Return each (version, item) pair for one part of the interface."""
     return [(version, one) for version, before in BEFORE.items() for one in before[part]]
 
 
 @pytest.fixture(params=BEFORE)
 def before(request):
-    """What a version offered."""
+    """Provide the recorded interface of an earlier version."""
     return BEFORE[request.param]
 
 
@@ -158,7 +158,7 @@ def test_documented_modules_can_be_imported(today):
 
 
 def test_moved_module_warns_with_its_new_location():
-    """And the warning names the line of whoever imports it."""
+    """The warning points to the importing line."""
     done = subprocess.run(
         [sys.executable, "-W", "always", "-c", "\nimport wetware.services.remote"],
         env={**os.environ, "PYTHONPATH": str(ROOT / "src")},

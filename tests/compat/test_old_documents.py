@@ -15,19 +15,19 @@ from versions import LATEST_FIRST, PATIENCE, ROOT, START, checkout_or_skip, envi
 pytestmark = pytest.mark.slow
 RUNNABLE = re.compile(r"^```(python|sh) run\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 QUIET = ["-W", "error", "-W", "ignore::DeprecationWarning"]
-"""What has moved says so; nothing else is to be warned of."""
+"""Moved names may emit deprecation warnings. Any other warning is an error."""
 OFFLINE = ("dial tcp", "lookup ", "module lookup disabled")
 
 
 @pytest.fixture(scope="module", params=LATEST_FIRST)
 def before(request):
-    """The checkout."""
+    """Provide the checkout of an earlier version."""
     return checkout_or_skip(request.param)
 
 
 @pytest.fixture
 def run(before, tmp_path):
-    """Run a command in the checkout, where `ww` and `python` are those of today; its output."""
+    """Run a command in the checkout with the current `ww` and `python`, and return its output."""
     tools = tmp_path / "tools"
     tools.mkdir()
     (tools / "ww").write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -P -c "{START}" "$@"\n')

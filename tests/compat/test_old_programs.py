@@ -19,12 +19,12 @@ from wetware import Node
 
 SCHEMA = Path(__file__).parent / "programs" / "shapes.capnp"
 MINUTES = pytest.mark.timeout(1200)
-"""The first test that runs a Python guest, or C, builds what they need."""
+"""The first test that runs a Python or C guest has to build its prerequisites."""
 
 
 @pytest.fixture(params=FORMATS)
 def written(request):
-    """The folder with what a version has built and sent."""
+    """Provide the folder with the programs and messages of an earlier version."""
     return Path(__file__).parent / f"data_v{request.param}"
 
 
@@ -56,7 +56,7 @@ async def test_old_python_program_finds_its_imports(written):
 
 @pytest.fixture
 def shapes(written, monkeypatch):
-    """The module that the version's generator wrote from `shapes.capnp`."""
+    """Provide the module that the earlier generator wrote from `shapes.capnp`."""
     archive = zipimport.zipimporter(str(written / "programs" / "app.pyz"))
     spec = archive.find_spec("shapes_capnp")
     module = importlib.util.module_from_spec(spec)
@@ -74,14 +74,13 @@ HELPER = re.compile("_Capabilities$|Params_Pipeline$")
 
 
 def _is_empty(was):
-    """Whether a class stood for the parameters or results of a method that has none."""
+    """Return whether a class stood for the empty parameters or results of a method."""
     if not isinstance(was, type) or not re.search("(Params|Results)(_Builder|_Promise)?$", was.__name__):
         return False
     return getattr(getattr(was, "_results", was), "_size", None) == (0, 0)
 
 
 def test_regenerated_module_keeps_its_names_and_reads_old_messages(written, shapes, tmp_path, monkeypatch):
-    """Whoever generates a module anew finds the same names in it, and reads the same messages."""
     command = [sys.executable, "-m", "wetware.capnp.generate", "-o", tmp_path, SCHEMA]
     subprocess.run(command, env={**os.environ, "PYTHONPATH": str(ROOT / "src")}, timeout=60, check=True)
     spec = importlib.util.spec_from_file_location("shapes_today", tmp_path / "shapes_capnp.py")
@@ -98,7 +97,7 @@ def test_regenerated_module_keeps_its_names_and_reads_old_messages(written, shap
 
 
 def check_shape(written, shapes):
-    """See that a generated module reads the message that another one has written."""
+    """Assert that a generated module reads the message that an earlier one wrote."""
     shape = shapes.Shape.read((written / "sent" / "shape").read_bytes())
     assert (shape.name, shape.colour, shape.which) == ("star", shapes.Colour.BLUE, "sides")
     assert [(point.x, point.y) for point in shape.points] == [(1, -1), (2, 3)]

@@ -42,25 +42,25 @@ UNLIMITED = 1 << 62
 
 @pytest.fixture(params=WRITTEN)
 def written(request):
-    """The folder of a version."""
+    """Provide the data folder of an earlier version."""
     return WRITTEN[request.param]
 
 
 @pytest.fixture
 def expected(written):
-    """What is in it."""
+    """Provide its expected contents."""
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))
 
 
 @pytest.fixture
 def stored(written, tmp_path):
-    """The files as they were written: with their modes, and with empty directories."""
+    """Provide a copy of the files, with their modes and empty directories restored."""
     restore(written, tmp_path)
     return tmp_path
 
 
 def content_of(log):
-    """All that a log holds, in the words of `expected.json`."""
+    """Return a log's contents in the format of `expected.json`."""
     state, membership = log.initial_state()
     snapshot = log.snapshot()
     entries = log.entries(log.first_index(), log.last_index() + 1, UNLIMITED)
@@ -90,7 +90,7 @@ def test_old_raft_log_opens_completely_and_accepts_appends(stored, expected, nam
 
 @contextlib.asynccontextmanager
 async def member(folder, number):
-    """A member of the group, with its log."""
+    """Start a member of the group from its stored log."""
 
     async def find(other):
         return (await vat.connect_unix(str(folder / f"{other}.sock"))).bootstrap(Raft)
@@ -103,12 +103,12 @@ async def member(folder, number):
         try:
             yield node
         finally:
-            node.pause()  # no need to hand over
+            node.pause()  # skips the leadership transfer
             await node.stop()
 
 
 async def test_raft_members_resume_from_old_logs(stored, expected):
-    """Two of three are a majority: they elect, and have all that was put."""
+    """Two of three members are a majority, so they elect a leader and have all items."""
     async with member(stored, 1) as first, member(stored, 2) as second:
         for node in (first, second):
             items = {key.decode(): bytes(value).decode() for key, value in await node.items()}
@@ -128,7 +128,7 @@ def test_old_key_files_are_read(stored, expected):
 
 
 def test_node_starts_from_an_old_data_directory(stored, expected):
-    """It has its name and its blobs, the cluster its key, the account its name, a program its files."""
+    """The peer id, blobs, cluster key, account and volume files are all preserved."""
     env = environment(ROOT, stored)
     words = ["--data", stored / "node", "--volume", f"kept={stored / 'volume'}"]
     account = (stored / "home" / "account.key").read_bytes()
@@ -152,13 +152,13 @@ def test_node_starts_from_an_old_data_directory(stored, expected):
 
 
 async def test_old_store_keeps_items_versions_and_events(stored, expected):
-    """Its items, versions and events are there, also those from before its snapshot; leases are new."""
+    """This includes those from before the snapshot. New leases get new numbers."""
     if "store" not in expected["node"]:
         pytest.skip("the version has no store")
     kept = expected["node"]["store"]
     items = [(item["key"], value_of(item), item["version"]) for item in kept["items"]]
     events = [(event["key"], value_of(event), event["version"]) for event in kept["events"]]
-    for turn in range(2):  # the second one opens what today's code has written
+    for turn in range(2):  # the second start reads what the current version wrote
         async with (
             Node(data=stored / "node") as node,
             contextlib.aclosing(node.store.watch(since=kept.get("since", 0))) as watch,
@@ -174,14 +174,14 @@ async def test_old_store_keeps_items_versions_and_events(stored, expected):
 
 
 def value_of(told):
-    """The value in the JSON of an item or an event; None for a deletion."""
+    """Return the value in the JSON of an item or event, or None for a deletion."""
     if "base64" in told:
         return base64.b64decode(told["base64"])
     return None if "deleted" in told else told["value"].encode()
 
 
 def test_old_interrupted_transfer_resumes(stored, expected):
-    """Of its pieces, those that had come need not come again."""
+    """Chunks that were already received are not fetched again."""
     if "interrupted" not in expected["node"]:
         pytest.skip("the version has no blobs")
     cid, here = expected["node"]["interrupted"]
@@ -196,7 +196,6 @@ def test_old_interrupted_transfer_resumes(stored, expected):
 
 
 def test_native_code_cached_by_another_version_is_recompiled(stored):
-    """An entry is made anew where it is not what this version has written under its name."""
     cache = stored / "cache" / "compiled"
     [stub] = cache.glob("*.cwasm")
     env = environment(ROOT, stored, WW_CACHE=str(stored / "cache"))

@@ -52,7 +52,6 @@ def test_old_session_is_found_by_name(written, tmp_path, monkeypatch):
 
 
 def test_host_functions_of_the_old_interpreter_keep_their_types(written):
-    """Whatever it calls is there, and has the types that it had."""
     before, today = (dict(FUNCTION.findall(path.read_text())) for path in (written / "guest.wit", TODAY))
     assert len(before) > 20
     for name, kind in before.items():

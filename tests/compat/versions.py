@@ -1,11 +1,10 @@
-"""The source trees of earlier versions, and nodes and commands that run from them.
+"""Source trees of earlier versions, and nodes and commands that run from them.
 
     python tests/compat/versions.py 1 PROGRAM [ARGUMENTS]...
 
-runs a Python program with the code of format 1, and with the packages that this needs in other versions than
-are installed.
+This runs a Python program with the code of format 1, and with the dependency versions that it needs.
 
-`FORMATS` has the commit of each version of what is stored and sent; CONTRIBUTING.md says how one is made.
+`FORMATS` lists the commit of each storage and wire format. CONTRIBUTING.md explains how to add one.
 """
 
 import io
@@ -38,15 +37,15 @@ PROGRAMS = Path(__file__).parent / "programs"
 LOOPBACK = ["--listen", "127.0.0.1:0", "--no-multicast"]
 START = "from wetware.cli.main import main; main()"
 PATIENCE = 60.0
-"""Seconds after which what should happen has failed to."""
+"""Seconds after which a wait fails."""
 
 
 class VersionMissing(Exception):  # noqa: N818 - a fact about the machine, which makes tests skip
-    """The commit is not in this clone, or its packages cannot be had."""
+    """The commit is not in this clone, or its dependencies are unavailable."""
 
 
 def checkout(version):
-    """The source tree of a format's version, unpacked once into `build/`."""
+    """Return the source tree of a format, unpacked once into `build/`."""
     commit = FORMATS[version]
     place = ROOT / "build" / "versions" / commit
     if not place.exists():
@@ -65,13 +64,13 @@ def checkout(version):
             try:
                 Path(scratch, "tree").rename(place)
             except OSError:
-                if not place.exists():  # another process was not faster: it went wrong
+                if not place.exists():  # a real failure, not a race with another process
                     raise
     return place
 
 
 def packages(tree):
-    """A folder with what a source tree needs in other versions than are installed; None if nothing."""
+    """Return a folder with the dependency versions that a tree needs, or None if they are installed."""
     folder = tree.with_name(f"{tree.name}-packages")
     if tree == ROOT or folder.exists():
         return None if tree == ROOT else folder
@@ -110,12 +109,12 @@ def restore(written, target):
 
 
 def python_path(tree):
-    """What `PYTHONPATH` has to be for a source tree."""
+    """Return the `PYTHONPATH` for a source tree."""
     return os.pathsep.join(str(folder) for folder in (tree / "src", packages(tree)) if folder)
 
 
 def environment(tree, folder, **changes):
-    """The environment of a user whose wetware is that of a source tree, and whose files are in a folder."""
+    """Return the environment of a user who runs a source tree, with files in a folder."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("WW_", "_WW"))}
     return {
         **kept,
@@ -130,7 +129,7 @@ def environment(tree, folder, **changes):
 
 
 def ww(env, *words, code=0, stdin=b""):
-    """Run `ww` to its end; what it wrote to stdout."""
+    """Run `ww` to completion, and return its stdout."""
     done = subprocess.run(
         [sys.executable, "-P", "-c", START, *map(str, words)],
         env=env,
@@ -171,7 +170,7 @@ def client_of(node, folder):
 
 
 class NodeProcess:
-    """`ww start --json`, on loopback, in a process of its own; to be used as a context manager."""
+    """A context manager that runs `ww start --json` on loopback in a separate process."""
 
     def __init__(self, env, *words):
         self.events = []
@@ -202,7 +201,7 @@ class NodeProcess:
         return self
 
     def event(self, name, **facts):
-        """The first event of this name and with these facts, as soon as there is one."""
+        """Wait for the first event with this name and these fields, and return it."""
         seen = 0
         while True:
             for found in self.events[seen:]:
@@ -217,12 +216,12 @@ class NodeProcess:
             self.events.append(news)
 
     def errors(self):
-        """What it has written to stderr."""
+        """Return the node's stderr."""
         self._errors.seek(0)
         return self._errors.read().decode(errors="replace")
 
     def stop(self):
-        """End it in order; its exit code."""
+        """Stop the node gracefully, and return its exit code."""
         self.process.terminate()
         return self.process.wait(PATIENCE)
 

@@ -1,4 +1,4 @@
-"""The examples import the modules beside them, as programs do."""
+"""Lets the examples import their sibling modules, as they do when run as programs."""
 
 import sys
 from pathlib import Path

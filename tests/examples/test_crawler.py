@@ -41,7 +41,7 @@ def program():
 
 
 def found(database):
-    """The statuses and links that a crawl has found."""
+    """Return the statuses and links that a crawl has found."""
     with closing(sqlite3.connect(database)) as results:
         statuses = dict(results.execute("SELECT url, status FROM pages WHERE status IS NOT NULL"))
         links = results.execute(
@@ -52,7 +52,7 @@ def found(database):
 
 
 async def fetch_whole(client, seats, database):
-    """Fetch the results, which may be whole only some time after the last progress."""
+    """Fetch the results, which may be complete only some time after the last progress report."""
     for _ in range(30):
         if await fetch_results(client, seats, database):
             return
@@ -61,7 +61,7 @@ async def fetch_whole(client, seats, database):
 
 
 MIXED = {"anna": False, "bert": False, "cleo": True}
-"""Nodes, and whether they interpret, as on a machine that the compiler does not know."""
+"""Node names, and whether each interprets, like a machine that the compiler does not support."""
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_pa
         for name, interpreted in machines.items():
             (tmp_path / name).mkdir()
             node = await stack.enter_async_context(Node(interpreted=interpreted))
-            if interpreted:  # who asks from elsewhere has less time to have Python compiled
+            if interpreted:  # remote callers get less time to have Python compiled
                 await (await node.spawn(program, stdout="null")).wait()
             given = {"http": server.grant, "volumes": {VOLUME: tmp_path / name}, "meta": [f"name={name}"]}
             clusters.append(await stack.enter_async_context(Cluster(node, ns=ns, **given)))
@@ -111,7 +111,7 @@ async def test_every_page_is_fetched_once_and_the_graph_is_right(program, tmp_pa
 
 @pytest.mark.slow
 async def test_crawl_continues_after_nodes_lose_their_connection(program, tmp_path):
-    """Both live, and agree again as soon as the nodes are connected again."""
+    """Both nodes stay alive, and regain consensus as soon as they reconnect."""
     depth, ns = 6, secrets.token_hex()
     cuts = (40, 80)  # requests before which the connection is cut
     asked = itertools.count(1)
@@ -150,7 +150,7 @@ async def test_crawl_continues_after_nodes_lose_their_connection(program, tmp_pa
 
 
 async def demo(folder, *options, cap):
-    """Run the demo; its exit code, what it wrote, and how many pages were fetched twice."""
+    """Run the demo, and return its exit code and the number of pages fetched twice."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         *(DEMO, "--out", folder, *options),

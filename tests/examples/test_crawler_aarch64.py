@@ -18,13 +18,13 @@ async def test_two_architectures_crawl_together(tmp_path):
     ww = aarch64.interpreting_ww()
     program = build(ROOT / "build" / "crawler.pyz")
     have_interpreter(program)
-    async with Node(interpreted=True) as node:  # its code is the same on every machine, and kept
+    async with Node(interpreted=True) as node:  # interpreted code is portable, and is cached
         await (await node.spawn(program, stdout="null")).wait()
     async with Crawls(tmp_path, ("anna", "bert")) as nodes:
         nodes.names = (*nodes.names, "cleo")
         await nodes.start("cleo", python=ww)
-        await nodes.restart([])  # which waits until all see each other
-        # so that the slow one has claimed its share before the others are done
+        await nodes.restart([])  # waits until all nodes see each other
+        # Long enough for the slow node to claim its share before the others finish.
         crawled = await nodes.crawl(Site(60, 12, silent=0), seconds=60.0, delay=6.0)
     crawled.check()
     assert crawled.fetched.get("cleo")

@@ -16,11 +16,11 @@ from wetware.services.http.capability import Http
 MOST = 256 << 10
 MIB = 1 << 20
 BUFFERS = 16 * MIB
-"""What sockets on loopback and the HTTP connection may hold on the way."""
+"""The amount that loopback sockets and the HTTP connection may buffer."""
 
 
 class Nothing:
-    """A page of blanks, which counts those that were taken."""
+    """A page of spaces that counts the bytes sent."""
 
     def __init__(self, size, pause=None):
         self.left = size

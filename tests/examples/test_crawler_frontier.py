@@ -40,7 +40,7 @@ def test_hosts_of_a_dead_worker_are_released():
     assert state.members[1].lost_at == 5.0
     state.report(Report(2, claims=["a.test"]))
     assert list(state.queues[2]) == ["a.test"]
-    state.report(Report(1))  # it was only cut off: it is back, without what it had
+    state.report(Report(1))  # it was only partitioned, and returns without its hosts
     assert state.members[1].lost_at is None
     assert list(state.queues[1]) == []
 
@@ -51,7 +51,7 @@ def test_a_silent_worker_loses_its_lease():
     for _ in range(LEASE):
         state.report(Report(2, tick=True))
     assert list(state.queues[1]) == ["a.test"]
-    state.report(Report(1))  # which renews it
+    state.report(Report(1))  # renews the lease
     for _ in range(LEASE):
         state.report(Report(2, tick=True))
     assert list(state.queues[1]) == ["a.test"]
@@ -86,7 +86,7 @@ def test_page_limit_caps_the_queue():
 
 
 def web(choose, pages=60):
-    """Pages by URL, with what they lead to."""
+    """Return random pages by URL, with their links."""
     urls = [ROOT, *(f"http://{choose.choice('abc')}.test/{number}" for number in range(1, pages))]
     return {url: choose.sample(urls, choose.randint(0, 3)) for url in urls}
 
@@ -101,7 +101,7 @@ def within(links, depth):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_crawled_pages_are_independent_of_fetch_order(seed):
-    """Whatever waits longest: the pages within the depth are fetched, and no others."""
+    """Exactly the pages within the depth limit are fetched."""
     choose = random.Random(seed)
     links, depth = web(choose), 4
     state = frontier(depth=depth)

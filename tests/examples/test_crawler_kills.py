@@ -32,7 +32,8 @@ async def test_every_page_of_a_large_site_is_fetched_once(tmp_path):
     [
         (THREE, [(0.3, "other")]),
         (THREE, [(0.3, "starter")]),
-        (FIVE, [(0.3, "other"), (0.5, "starter")]),  # of three workers, one alone is no majority
+        # with three workers, one survivor would not be a majority
+        (FIVE, [(0.3, "other"), (0.5, "starter")]),
     ],
 )
 @pytest.mark.parametrize("seed", [1, 2, 3])

@@ -68,13 +68,13 @@ async def test_links_of_every_site_page_are_extracted():
     for url in site.truth(5).successes:
         page = site.page(url)
         if page.kind.value != "picture":
-            # the parser of guests knows that this is no ©; those of older Pythons do not
+            # The guests' parser does not read this as ©, but those of older Pythons do.
             text = html(page).replace("&copy=", "&amp;copy=")
             assert set(await links(text, url)) == set(page.links) - {url}, url
 
 
 class Slow(HTMLParser):
-    """The standard library's parser alone."""
+    """Uses only the standard library's parser."""
 
     def __init__(self):
         super().__init__()
@@ -106,7 +106,7 @@ def test_fast_link_scanner_matches_the_html_parser():
         for start in range(0, len(text), size):
             try:
                 slow.feed(text[start : start + size])
-            except AssertionError:  # of some Pythons, as in `links_of`
+            except AssertionError:  # raised by some Python versions, as in `links_of`
                 with pytest.raises(AssertionError):
                     quick.feed(text[start : start + size])
                 break
@@ -191,5 +191,5 @@ def test_robots_rules_and_status_codes_are_honored():
     "reference", ["", " ", "#a", "?b", "c", "../c/d", "/c", "//b.test", "http://b.test/?", ";p"]
 )
 def test_cached_reference_resolution_matches_urljoin(base, reference):
-    """Though pages of one folder share what is found."""
+    """Pages in one folder share cached results."""
     assert resolve(base, reference) == canonical(urljoin(base, reference.strip()))

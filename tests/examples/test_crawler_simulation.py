@@ -22,12 +22,12 @@ ROOT = "http://h0.test/"
 
 @pytest.fixture(autouse=True)
 def _small_web(monkeypatch):
-    """Let workers take their time with a small web, and so be slow to report."""
+    """Make workers slow on a small web, so that their reports lag."""
     monkeypatch.setattr("crawling._RATE", 40)
 
 
 class Worker:
-    """One of them, with its copy of the frontier."""
+    """One worker, with its replica of the frontier."""
 
     def __init__(self, world, number):
         self.world = world
@@ -36,7 +36,7 @@ class Worker:
         self.colleagues = Colleagues(number, self.frontier)
         self.applied = 0
         self.alive = True
-        self.lost = asyncio.Event()  # the connections of this moment
+        self.lost = asyncio.Event()  # shared by the current connections
         self.crawling = Crawling(
             number,
             str(number),
@@ -58,13 +58,13 @@ class Worker:
         await self.colleagues.part()
 
     def apply(self, until):
-        """Apply what is committed, up to an entry."""
+        """Apply committed entries up to an index."""
         while self.alive and self.applied < until:
             self.applied += 1
             self.frontier.report(Report.unpack(self.world.log[self.applied - 1]))
             self.crawling.wake()
 
-    # --- what it is given ---
+    # --- dependencies of the worker ---
     async def agree(self, packed):
         world = self.world
         await world.pause(0.03)
@@ -96,7 +96,7 @@ class Worker:
 
 
 class Peer:
-    """One worker, as another one reaches it."""
+    """One worker's connection to another."""
 
     def __init__(self, here, there):
         self.here = here
@@ -125,7 +125,7 @@ class Peer:
             for way in ways:
                 way.cancel()
         if self.there.lost.is_set():
-            await self.there.world.pause(0.5)  # some notice it later
+            await self.there.world.pause(0.5)  # the loss is detected with a delay
         await self._cross()
 
 
@@ -141,7 +141,7 @@ class World:
             self.web[self.choose.choice(urls[number // 2 : number + 1])].append(url)
         self.log = []
         self.served = Counter()
-        self.busy = {}  # who asks a host
+        self.busy = {}  # which worker is fetching from each host
         self.all = [Worker(self, number) for number in range(1, workers + 1)]
 
     @property
@@ -155,7 +155,7 @@ class World:
         await asyncio.sleep(self.choose.uniform(0, most))
 
     async def crawl(self, deaths=0, cuts=0):
-        """Crawl it all; some workers die at a time of their own, and some connections break."""
+        """Crawl the whole web, while workers die and connections break at random times."""
         tasks = {worker: asyncio.create_task(worker.run()) for worker in self.all}
         shares = sorted(self.choose.uniform(0.1, 0.8) for _ in range(deaths + cuts))
         fates = self.choose.sample([True] * deaths + [False] * cuts, deaths + cuts)
@@ -168,7 +168,7 @@ class World:
                 tasks.pop(victim).cancel()
                 await asyncio.sleep(0.01)
                 self.busy = {host: worker for host, worker in self.busy.items() if worker is not victim}
-                await asyncio.sleep(3.0)  # two that die at once can lose more
+                await asyncio.sleep(3.0)  # two simultaneous deaths can lose more
             else:
                 await self.pause(0.6)
                 victim.lost.clear()
@@ -180,7 +180,7 @@ class World:
             await asyncio.sleep(0.01)
 
     def check(self):
-        """Nothing is missing, and all agree."""
+        """Assert that the crawl is complete and all replicas agree."""
         for worker in self.all:
             if worker.alive:
                 pages = worker.frontier.pages
@@ -221,7 +221,7 @@ def survive(seed, pages=200):
 
 @pytest.mark.parametrize("seed", range(8))
 def test_crawl_is_complete_when_workers_die(seed):
-    """And no more is fetched twice than what a dead worker alone knew."""
+    """Only results that were known to a dead worker alone are fetched again."""
     survive(seed)
 
 

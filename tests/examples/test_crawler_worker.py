@@ -14,7 +14,7 @@ ROBOTS = Answer(404)
 
 
 class Web:
-    """Answers by URL; the last of several is repeated."""
+    """Responses by URL. The last response for a URL is repeated."""
 
     def __init__(self, **hosts):
         self.answers = {f"http://{name}.test/": list(answers) for name, answers in hosts.items()}
@@ -40,7 +40,7 @@ class Web:
 
 
 async def crawl(web, start="http://a.test/", agree=None):
-    """Crawl it with one worker, and return what it has found."""
+    """Crawl a web with one worker, and return the results."""
     frontier = Frontier([start], Limits(), workers=1)
 
     async def committed(packed):
@@ -109,6 +109,6 @@ async def test_hostile_robots_txt_does_not_stop_the_crawl():
 
 
 async def test_programming_error_stops_the_worker():
-    """It would be made again and again."""
+    """Retrying would only repeat the error."""
     with pytest.raises(AttributeError):
         await crawl(Web(a=[None]))

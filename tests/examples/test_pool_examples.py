@@ -17,7 +17,7 @@ pytestmark = PYTHON_GUESTS
 
 
 async def example(*words):
-    """An example, as a user starts it."""
+    """Start an example as a user would."""
     return await asyncio.create_subprocess_exec(
         sys.executable, EXAMPLES / words[0], *words[1:], stdout=asyncio.subprocess.PIPE
     )

@@ -21,7 +21,7 @@ pytestmark = PYTHON_GUESTS
 
 @pytest.fixture(scope="module")
 def program(tmp_path_factory):
-    """The example with its packages, as `ww build` puts them together from an index."""
+    """Provide the example, built by `ww build` with its packages from an index."""
     folder = tmp_path_factory.mktemp("serving") / "app"
     folder.mkdir()
     shutil.copy(EXAMPLE, folder / "__main__.py")
@@ -57,6 +57,5 @@ async def test_example_serves_json_uploads_streams_and_errors(url):
 @pytest.mark.slow
 @NEEDS_BROWSER
 async def test_example_page_uses_json_a_stream_and_a_websocket_in_a_browser(url, tmp_path):
-    """A page that asks for JSON, a stream and a WebSocket."""
     async with opened(url, tmp_path) as browser:
         await browser.shows("browser", "tick 4", "you said hi")

@@ -30,7 +30,7 @@ def port():
         return str(server.getsockname()[1])
 
 
-@pytest.mark.timeout(400)  # the first Python guest has its interpreter built
+@pytest.mark.timeout(400)  # the first Python guest builds the interpreter
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
 def test_tutorial_commands_give_the_documented_output(tmp_path, port):

@@ -1,12 +1,12 @@
-"""The host's end of a channel as these tests use it, and waiting for what no event tells of."""
+"""The host's end of a channel for these tests, and a polling helper."""
 
 import asyncio
 
-CAP = 60  # seconds that a test waits for something that takes milliseconds
+CAP = 60  # timeout in seconds for events that normally take milliseconds
 
 
 class Host:
-    """The host's end of a process's channel: what came, and whether it has ended."""
+    """The host's end of a process's channel. It records the received bytes and EOF."""
 
     def __init__(self, process):
         self.process = process
@@ -36,7 +36,7 @@ class Host:
                 await self._changed.wait()
 
     async def take(self, count):
-        """The next bytes, exactly so many."""
+        """Return exactly the next `count` bytes."""
         await self.until(lambda: len(self.received) >= count)
         taken = bytes(self.received[:count])
         del self.received[:count]
@@ -46,14 +46,14 @@ class Host:
         await self.until(lambda: self.ended)
 
     async def send(self, content, piece=65536):
-        """Feed, and wait whenever the channel says so."""
+        """Send content, waiting whenever the channel signals backpressure."""
         for start in range(0, len(content), piece):
             if not self.channel.feed(content[start : start + piece]):
                 await self.channel.drain()
 
 
 async def until(condition):
-    """Wait for something that no event tells of."""
+    """Poll until a condition holds."""
     async with asyncio.timeout(CAP):
         while not condition():  # noqa: ASYNC110 - nothing tells of a change of state
             await asyncio.sleep(0.001)

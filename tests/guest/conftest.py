@@ -17,7 +17,7 @@ async def node(request):
 
 @pytest.fixture
 def run_python(node, tmp_path):
-    """Run a program from its source, to its end: reason, stdout, stderr."""
+    """Run a program from source, and return its exit reason, stdout and stderr."""
 
     async def run(source, *args, **options):
         process = await start(source, *args, **options)

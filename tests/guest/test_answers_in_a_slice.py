@@ -38,7 +38,7 @@ ASK_AND_SPIN = """
 
 
 class Asked(BytecodeCache_Server):
-    """Says True once it was asked `wanted` times within a slice, and has done something there each time."""
+    """Runs an action on each call within a slice, and returns True after `wanted` such calls."""
 
     def __init__(self, do=lambda: None, wanted=5):
         self.do = do
@@ -80,7 +80,7 @@ async def test_a_call_is_answered_within_the_slice_of_its_caller(node, tmp_path)
 
 
 async def test_nested_first_slice_restores_scheduler_state(node, tmp_path):
-    """Which thread polls which fiber, and that there are ticks, is as before when it has ended."""
+    """The thread's current fiber and the preemption ticks are restored afterwards."""
     brief = await node.load(BRIEF)
     for _ in range(3):  # until its first slices are known to be short
         await (await node.spawn(brief)).wait()

@@ -36,7 +36,7 @@ def ww(*arguments, **options):
 
 @pytest.fixture
 def python(tmp_path):
-    """Run a Python program that fails; the last line of its error output, which is the hint."""
+    """Run a failing Python program, and return the last line of stderr, which is the hint."""
     try:
         metadata.version("componentize-py")
     except metadata.PackageNotFoundError:
@@ -210,7 +210,7 @@ def test_reading_input_without_stdin_gets_a_hint(python):
 
 
 def test_snippet_hints_name_arguments_instead_of_cli_options():
-    """They name what the call of `wetware.run` takes, and no command."""
+    """The hints refer to arguments of `wetware.run`."""
     for source, way in {
         "import openpyxl": 'packages=["openpyxl"]',
         "import bs4": 'packages=["beautifulsoup4"]',
@@ -228,7 +228,7 @@ def test_snippet_hints_name_arguments_instead_of_cli_options():
 
 
 def test_c_program_with_an_empty_session_gets_a_grant_hint():
-    """Nothing tells a host why a C or Go program fails; it tells what that had asked for."""
+    """The host cannot know why a C or Go program fails, so it reports what the program requested."""
     try:
         program = build.compile_c(SRC.parent / "examples" / "c" / "session.c")
     except build.ToolchainMissing as missing:
@@ -321,9 +321,9 @@ def test_traceback_omits_import_machinery_frames(python, tmp_path):
     ]
 
 
-# --- 8, 9, 10: what is no program for this host ---
+# --- 8, 9, 10: modules that this host cannot run ---
 WRONG = {
-    # no command
+    # not a command
     '(module (func (export "add")))': (
         "missing export: _start; build the program as a command, with a main function"
     ),

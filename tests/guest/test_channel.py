@@ -51,9 +51,9 @@ async def test_guest_echoes_bytes_sent_by_the_host(node, channel_c, host, mode):
 
 
 async def test_small_writes_are_coalesced(node, channel_c, host):
-    """The loop is woken once for all that was written while it was busy."""
+    """The loop is woken once for everything that was written while it was busy."""
     process = await spawn(node, channel_c, "drip", "20000")
-    await process.monitor()  # nobody has received yet: all of it waits
+    await process.monitor()  # there is no receiver yet, so all of it is buffered
     end = host(process)
     await end.end()
     assert end.received == b"d" * 20_000
@@ -76,7 +76,7 @@ async def test_process_exit_ends_its_stream(node, channel_c, host):
     process.kill()
     await end.end()
     assert await process.monitor() == Killed()
-    assert process.channel.feed(b"nobody reads this")  # as on a network, this is no error
+    assert process.channel.feed(b"nobody reads this")  # as on a network, this is not an error
     assert process.channel.unread == 0
 
 
@@ -106,7 +106,7 @@ async def test_write_after_the_host_closes_fails_with_epipe(node, channel_c, hos
     process.channel.close()
     process.channel.close()
     assert await stdout_of(process) == ["EPIPE"]
-    assert not end.ended  # who has closed is not told of an end
+    assert not end.ended  # the side that closed gets no EOF
     with pytest.raises(ClosedError, match="was closed"):
         process.channel.feed(b"more")
 
@@ -165,14 +165,14 @@ async def test_feed_signals_backpressure_while_the_guest_does_not_read(node, cha
     end = host(process)
     await end.take(5)
     assert process.channel.feed(bytes(CHANNEL_BUFFER - 1))
-    await asyncio.wait_for(process.channel.drain(), 60)  # there is room: no wait
+    await asyncio.wait_for(process.channel.drain(), 60)  # the buffer has space, so this returns immediately
     assert not process.channel.feed(b"x")
     waiting = asyncio.ensure_future(process.channel.drain())
     done, _ = await asyncio.wait([waiting], timeout=0.01)
     assert not done
     assert process.channel.unread == CHANNEL_BUFFER
     process.kill()
-    await waiting  # who waits for a dead guest is let go
+    await waiting  # the guest's exit releases the waiter
 
 
 async def test_blocked_host_resumes_when_the_guest_reads(node, channel_c, host):
@@ -193,7 +193,7 @@ async def test_blocked_host_resumes_when_the_guest_reads(node, channel_c, host):
 
 
 async def test_channel_kind_is_inferred_from_imports(node, channel_c, c_program):
-    """What imports `sock_accept` has a listener, everything else a stream; an option overrides."""
+    """A module that imports `sock_accept` gets a listener, and others a stream. An option overrides this."""
     assert not (await spawn(node, channel_c, "close", channel="auto")).channel.connected
     assert (await spawn(node, c_program("hello"), channel="auto")).channel.connected
     assert (await spawn(node, c_program("hello"), channel="none")).channel is None
@@ -247,7 +247,7 @@ async def test_an_accepting_guest_is_connected_once_it_has_accepted(node, channe
 
 @pytest.mark.parametrize("mode", ["listener", "file"])
 async def test_go_accept_does_not_block_other_goroutines(node, go_program, host, mode):
-    """`net.FileListener` on descriptor 3, as Wetware's guests do; and a plain file on it."""
+    """Uses `net.FileListener` on descriptor 3 like Wetware's Go guests, and also a plain file."""
     channel = "auto" if mode == "listener" else "stream"
     process = await spawn(node, go_program("channel"), mode, channel=channel)
     end = host(process)
@@ -274,11 +274,11 @@ async def test_go_finds_a_granted_directory_after_the_channel_descriptor(node, g
     assert reason == Exited(0), (reason, await process.stdout.read())
 
 
-# --- guests that mean harm ---
+# --- hostile guests ---
 
 
 async def test_flooding_guest_is_bounded_and_killable(node, channel_c):
-    """Nobody takes anything: what a guest writes without end is bounded, and it can be killed."""
+    """The host never reads."""
     processes = [await spawn(node, channel_c, "flood", FOR_EVER) for _ in range(20)]
     for process in processes:
         await until(lambda p=process: p.info().state == "waiting")
@@ -302,7 +302,7 @@ async def test_flooding_guest_does_not_starve_others(node, channel_c, host):
 
 
 async def test_invalid_pointers_and_descriptors_return_errnos(node):
-    """Each function on descriptors, with numbers from a seed: an errno every time, never a trap."""
+    """Calls each descriptor function with seeded random arguments. None may trap."""
     signatures = {
         "fd_read": 4,
         "fd_write": 4,
@@ -331,33 +331,32 @@ async def test_invalid_pointers_and_descriptors_return_errnos(node):
     )
     for kind in ("listener", "stream"):
         for start in range(0, len(calls), 20):
-            # nonblocking from the first call on, so that none waits for ever
+            # Nonblocking from the first call, so that no call waits forever.
             set_flags = "(drop (call $fd_fdstat_set_flags (i32.const 3) (i32.const 4)))"
             body = "".join(f"{set_flags}{call}" for call in calls[start : start + 20])
             text = f'(module {imports} (memory (export "memory") 1) (func (export "_start") {body}))'
             process = await node.spawn(text.encode(), stdout="null", stderr="null", channel=kind)
             process.channel.end()
             if (await asyncio.wait([asyncio.ensure_future(process.monitor())], timeout=0.2))[1]:
-                # it reads its listener's connection, or waits for one that never comes: a guest's right
+                # It may legitimately block on a read, or on an accept that never completes.
                 process.kill()
             assert await process.monitor() in (Exited(0), Killed())
 
 
 @IN_THE_NODE
 async def test_channel_opens_no_os_descriptor(node, channel_c):
-    """No socket and no pipe is opened for it."""
     before = None
     for _ in range(10):
         process = await spawn(node, channel_c, "deaf", stdin="pipe")
         await until(lambda p=process: p.info().state == "waiting")
         opened = open_files()
         before = opened if before is None else before
-        assert opened <= before  # what others have left may go meanwhile
+        assert opened <= before  # descriptors from other tests may close meanwhile
 
 
 def open_files():
     found = set()
     for file in Path("/proc/self/fd").iterdir():
-        with contextlib.suppress(OSError):  # the one that this listing is read by
+        with contextlib.suppress(OSError):  # the descriptor of this directory listing
             found.add((file.name, str(file.readlink())))
     return found

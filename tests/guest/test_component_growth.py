@@ -62,7 +62,7 @@ async def test_refused_table_growth_is_a_memory_limit(node):
 
 
 async def test_refused_growth_is_detected_in_any_module(node):
-    """Three that grow, and one that does not; the one that is refused is neither the first nor the last."""
+    """Three modules grow and one does not. The refused one is neither the first nor the last."""
     grow = '(memory 1) (func (export "grow") (result i32) (memory.grow (i32.const %d)))'
     instances = f"""
         (core module $quiet (func (export "nothing")))
@@ -84,7 +84,7 @@ async def test_refused_growth_is_detected_in_any_module(node):
 
 
 async def test_instrumentation_preserves_other_indices(node):
-    """Types, aliases, imports and functions of every kind before the growth; what runs is what ran before."""
+    """Types, aliases, imports and functions of every kind precede the growth."""
     before = """
         (import "wasi:clocks/monotonic-clock@0.2.0" (instance $clock (export "now" (func (result u64)))))
         (type $pair (tuple u32 u32))
@@ -115,9 +115,9 @@ async def test_instrumentation_preserves_other_indices(node):
     assert isinstance(await ended(node, source), Limit)
 
 
-@pytest.mark.slow  # the component is built and compiled for 40 seconds
+@pytest.mark.slow  # building and compiling the component takes 40 seconds
 async def test_toolchain_component_hits_the_memory_limit(node, py_component):
-    """Many modules, linked with one another, with an allocator in one of them."""
+    """The component has many linked modules, one of which contains the allocator."""
     command = py_component("command")
     small = Limits(memory=64 << 20)
     process = await node.spawn(command, args=["hoard"], limits=small, stderr="null")

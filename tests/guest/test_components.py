@@ -26,7 +26,7 @@ SHOWN = '(instance $shown (export "run" (func $run))) (export "wasi:cli/run@0.2.
 
 
 def component(core, before="", instance="(core instance $i (instantiate $m))"):
-    """A command whose `run` is in a core module."""
+    """Return a command component whose `run` is in a core module."""
     return f"(component {before} (core module $m {core}) {instance} {RUN} {SHOWN})".encode()
 
 
@@ -34,8 +34,8 @@ def returning(body):
     return component(f'(func (export "run") (result i32) {body})')
 
 
-# slow: the engine compiles such a component for 40 seconds. All tests of Python programs run one of its kind;
-# those with `component` hold what is true of any.
+# Slow: compiling such a component takes 40 seconds. All tests of Python programs run a similar one, and the
+# tests that use `component` cover what holds for any component.
 @pytest.fixture(params=[pytest.param("command", marks=pytest.mark.slow)])
 def command(request, py_component):
     return py_component(request.param)
@@ -117,7 +117,7 @@ async def test_sleep_returns(node, command):
     assert await ran(node, command, "sleep", "0.01") == (Exited(0), "sleeping\nslept\n")
 
 
-# --- in our hands ---
+# --- kill, pause and limits ---
 
 
 @pytest.mark.parametrize("mode", ["sleep", "spin"])
@@ -133,7 +133,7 @@ async def test_paused_component_uses_no_cpu(node, command):
     await process.stdout.read(8)
     process.pause()
     await until(lambda: process.info().state == "paused")
-    await asyncio.sleep(0.02)  # it runs on to the end of a slice
+    await asyncio.sleep(0.02)  # it runs until the end of its slice
     used = process.info().cpu
     await asyncio.sleep(0.02)
     assert process.info().cpu == used
@@ -144,7 +144,7 @@ async def test_paused_component_uses_no_cpu(node, command):
 
 
 async def test_sleeping_component_occupies_no_thread(node, command):
-    """More sleepers than threads, and something else still runs."""
+    """With more sleepers than threads, another process still runs."""
     sleepers = [await node.spawn(command, args=["sleep", "100000"], stdout="null") for _ in range(8)]
     for process in sleepers:
         await until(lambda p=process: p.info().state == "waiting")
@@ -176,7 +176,7 @@ async def test_memory_is_refused_beyond_the_limit(node, command):
 
 
 async def test_memory_limit_applies_to_the_sum_of_all_memories(node):
-    """Two modules, each with a memory that grows as far as it may: the sum counts."""
+    """Two modules each grow a memory as far as they can."""
     grow = """(memory 1) (func (export "run") (result i32) (local $pages i32)
         (loop $more (br_if $more (i32.ne (memory.grow (i32.const 1)) (i32.const -1))))
         (memory.size))"""
@@ -193,7 +193,7 @@ async def test_memory_limit_applies_to_the_sum_of_all_memories(node):
     assert isinstance(await process.monitor(), Trapped)  # a third memory is one too many
 
 
-# --- what is refused ---
+# --- refused components ---
 
 
 async def test_unknown_interfaces_are_refused_by_name(node):
@@ -233,7 +233,6 @@ async def test_truncated_component_is_refused(node):
 
 
 def test_corrupted_component_parses_or_raises_a_library_error():
-    """Bytes of a component, damaged at random: never another error, and soon."""
     whole = wat_to_wasm(returning("(i32.const 0)"))
     rng = random.Random(7)
     for _ in range(3_000):
@@ -244,7 +243,7 @@ def test_corrupted_component_parses_or_raises_a_library_error():
             read_component(bytes(damaged[: rng.randint(8, len(damaged))]))
 
 
-# --- components that mean harm ---
+# --- hostile components ---
 
 POLLS = """
   (import "wasi:io/poll@0.2.0" (instance $poll
@@ -271,7 +270,6 @@ async def test_too_many_resources_hit_the_handle_limit(node):
 
 
 async def test_poll_of_two_borrowed_deadlines_returns_the_earlier(node):
-    """`poll` of a far deadline and a near one comes back with the near one."""
     core = """(import "host" "memory" (memory 1))
         (import "host" "subscribe" (func $subscribe (param i64) (result i32)))
         (import "host" "poll" (func $poll (param i32 i32 i32)))
@@ -397,7 +395,7 @@ def test_after_an_error_an_input_stream_is_closed():
 
 
 async def test_huge_list_argument_traps(node):
-    """A guest that passes all of a large memory as a list of bytes costs the host no multiple of it."""
+    """Passing a whole large memory as a byte list must not cost the host a multiple of its size."""
     before = """
       (import "wasi:io/error@0.2.0" (instance $errors (export "error" (type (sub resource)))))
       (alias export $errors "error" (type $error))

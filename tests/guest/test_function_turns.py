@@ -48,7 +48,7 @@ async def test_function_resumes_from_each_suspension_point(node):
     assert told["asks"] == {}
     assert told["until"] is not None
     async with node.interpreter(start=saved) as python:
-        # the hour has passed while nothing ran, and not the time of `asyncio.timeout`
+        # The hour passed while the function was suspended, which does not count toward `asyncio.timeout`.
         told = (await python.run(f"{LATER}\nawait go_on({{}}, 5)")).value
         assert told == {"done": True}
         assert (await python.run("result()")).value == [[50, 300], "paid", "april/3"]

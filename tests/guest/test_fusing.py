@@ -10,7 +10,7 @@ from wetware.wasm.component.index_spaces import IndexSpaces
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 
-# what linked libraries share: `late` calls what a later one has put into the table
+# State shared by linked libraries: `late` calls a function that a later library puts into the table.
 ENVIRONMENT = """(core module $environment
     (memory (export "memory") 2 3) (table (export "table") 8 funcref)
     (global (export "base") i32 (i32.const 2)) (global (export "address") (mut i32) (i32.const -70000))

@@ -30,7 +30,7 @@ LINKS = {
 
 @contextlib.asynccontextmanager
 async def waiting(what, tell=lambda: ""):
-    """A step that fails with its name, and with what `tell` says, where it does not end."""
+    """Run a step with a timeout. On timeout, fail with its name and the output of `tell`."""
     try:
         async with asyncio.timeout(CAP):
             yield
@@ -40,7 +40,7 @@ async def waiting(what, tell=lambda: ""):
 
 @pytest.fixture
 async def two(tmp_path):
-    """Two nodes that see each other, and their cluster."""
+    """Provide two nodes that see each other, and their cluster."""
     async with Node() as one, Node() as other, Place(tmp_path) as place:
         clusters = [await place.start(node) for node in (one, other)]
         await all_see_all(clusters)
@@ -49,14 +49,14 @@ async def two(tmp_path):
 
 @pytest.fixture
 async def crawler(two, go_module):
-    """The program, compiled ahead: what comes from elsewhere has a limited time for that."""
+    """Provide the precompiled program, because remote callers get limited compile time."""
     program = await asyncio.to_thread(go_module("tests/guests/go/crawler").read_bytes)
     return await two[1][0].load(program)
 
 
 @pytest.fixture
 async def here(two):
-    """The first node, as a client sees it."""
+    """Provide the first node, as a client sees it."""
     place, _, clusters = two
     async with connect(
         [clusters[0].address], runtime=place.runtime, key=ephemeral_key(), timeout=CAP
@@ -65,11 +65,11 @@ async def here(two):
 
 
 def entries(node):
-    """What a node's store holds, by name: the states."""
+    """Return the state of each entry in a node's store, by name."""
     return {entry.name: entry.state for entry in node.guests.cap_store.table.page("")[0]}
 
 
-@pytest.mark.nightly  # as the next: the crawler is built and compiled for 40 seconds
+@pytest.mark.nightly  # like the next test: building and compiling the crawler takes 40 seconds
 async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
     _, nodes, clusters = two
     pages = {path: "".join(f'<a href="{link}">' for link in links) for path, links in LINKS.items()}
@@ -104,13 +104,13 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
         async with waiting("the crawl", state):
             await asyncio.gather(read("stdout"), read("stderr"))
             assert (await first.wait(), said["stdout"]) == (0, b"members 3\npages 7\n"), said
-        # each member has read its share of the pages, and told the database
+        # Each member has fetched its share of the pages, and reported them to the database.
         assert sorted(asked.target for asked in server.asked if asked.method == "GET") == sorted(LINKS)
         posted = [asked for asked in server.asked if asked.method == "POST"]
         assert {asked.headers["authorization"] for asked in posted} == {"Basic dXNlcjpwYXNzd29yZA=="}
         assert sum(len(json.loads(asked.body)["statements"]) for asked in posted) == 7 + 11
 
-        # the others end with the first, and all three are seen as lost, wherever their names are kept
+        # The others end with the first, and the entries of all three become lost in every store.
         async with waiting("the end of the others", state):
             await until(lambda: not any(node.ps() for node in nodes))
         for node in nodes:
@@ -124,7 +124,7 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
 
 @pytest.mark.nightly
 async def test_crawler_without_a_view_exits_instead_of_waiting(two, crawler, here):
-    """It hears that there are no records, finds no store to put itself into, and says so."""
+    """It gets no records, finds no store to register in, and reports that."""
     _, nodes, _ = two
     await nodes[0].cap_store.set("http", Http())
     started = await here.executor.exec_cached(
@@ -137,7 +137,7 @@ async def test_crawler_without_a_view_exits_instead_of_waiting(two, crawler, her
 
 
 async def test_program_starts_even_if_its_call_is_cancelled(two):
-    """At whatever moment, and where the node has to fetch it first; it ends with the session."""
+    """This holds even if the node must fetch the program first. The program ends with the session."""
     place, nodes, clusters = two
     async with connect([clusters[0].address], runtime=place.runtime, key=ephemeral_key()) as client:
         there = await RemoteNode(client.session).dial(clusters[1].me)

@@ -15,7 +15,7 @@ ROOMY = Limits(memory=1 << 30)
 
 
 class Echo(BytecodeCache_Server):
-    """Answers `has`: whether it was asked for one of the names it knows."""
+    """Implements `has`, which returns whether it knows the name."""
 
     def __init__(self, *known):
         self.known = known
@@ -50,14 +50,14 @@ def run(node, sessions):
 
 
 async def lines_of(process):
-    """What it printed, once it has ended by itself and well."""
+    """Wait for a successful exit, and return the printed lines."""
     text, errors = await asyncio.gather(process.stdout.read(), process.stderr.read())
     assert await process.monitor() == Exited(0), (text, errors)
     return text.decode().splitlines()
 
 
 class Lines:
-    """The lines of a process's stdout, one after the other."""
+    """Reads a process's stdout line by line."""
 
     def __init__(self, process):
         self._stream = process.stdout
@@ -72,7 +72,7 @@ class Lines:
         return line.decode()
 
 
-# --- the original's pattern ---
+# --- guests of the Go implementation ---
 async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sessions):
     executor, guests = node._running[2], node.guests
     process = executor.start(
@@ -90,7 +90,7 @@ async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sess
     lines = await lines_of(process)
     assert lines == [
         f"args [{process.pid} 1 {sessions.cid} pattern more]",
-        "session true true false",  # the view is that of no cluster
+        "session true true false",  # the view is empty, because there is no cluster
         "sees 1",
     ]
 
@@ -101,7 +101,6 @@ async def test_empty_session_has_no_capabilities(run):
 
 @pytest.mark.parametrize("channel", ["listener", "stream"])
 async def test_sdk_accepts_a_listener_or_a_stream(run, channel):
-    """A listener and a plain stream."""
     lines = await lines_of(await run("reach", channel=channel))
     assert lines == ["exec false view false store false extra []", "nothing more"]
 
@@ -112,7 +111,7 @@ async def test_missing_connection_is_reported_to_the_guest(run):
     assert await process.monitor() == Exited(1)
 
 
-# --- the session is the whole authority ---
+# --- the session is a guest's only authority ---
 async def test_guest_sees_only_itself_and_its_descendants(run, node):
     stranger = await run("sleep")
     lines = await lines_of(await run("descendants", "2", executor=True))
@@ -135,7 +134,7 @@ async def test_children_get_exactly_the_named_capabilities(run):
 
 
 async def test_child_capability_can_be_attenuated_and_revoked(run):
-    """Attenuation and revocation are wrappers that a guest makes itself."""
+    """The guest implements attenuation and revocation as its own wrappers."""
     process = await run("attenuate", executor=True, capabilities={"first": Echo("allowed", "other")})
     assert await lines_of(process) == ["child allowed true false", "child other false true", "child revoked"]
 
@@ -194,7 +193,7 @@ async def test_guest_uses_links_and_monitors(run):
 
 
 async def test_concurrent_mutual_links_succeed(run):
-    """Forty at once from both sides, and with a process that is only promised."""
+    """Forty links are made at once from both sides, and one with a promised process."""
     lines = await lines_of(await run("crossing", executor=True))
     assert lines == ["both ended <nil>", "the promised one, too <nil>"]
 
@@ -243,7 +242,7 @@ async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     assert [await lines.next(), await lines.next()] == ["ready", "worked"]
     other.pause()
     assert await lines.next() == "paused"
-    deaf.pause(force=True)  # needs no consent
+    deaf.pause(force=True)  # does not need the guest's cooperation
     assert deaf.info().state == "paused"
     deaf.kill()
     assert await deaf.monitor() == Killed()
@@ -267,14 +266,14 @@ async def test_releasing_the_handler_does_not_escape_a_pause(run):
     assert await lines_of(process) == ["held and released"]
 
 
-# --- what guests offer ---
+# --- capabilities that guests export ---
 async def test_host_calls_a_capability_that_a_guest_exports(run, node):
     process = await run("provide")
     offered = await process.capability(BytecodeCache)
     assert (await offered.has(cid=b"even")).has
     with pytest.raises(Exception, match="a bug of this guest"):
         await offered.get(cid=b"")
-    assert not (await offered.has(cid=b"odd")).has  # it lives on
+    assert not (await offered.has(cid=b"odd")).has  # the guest is still running
 
 
 async def test_guest_calls_a_capability_that_another_exports(run):
@@ -293,7 +292,6 @@ async def test_child_stdin_is_written_in_chunks(run):
 
 # --- load ---
 async def test_calls_beyond_the_promise_limit_fail_without_ending_the_guest(run, node):
-    """Calls past the bound fail; the guest, and everybody else, goes on."""
     process = await run("promises", executor=True)
     lines = (await process.stdout.read()).decode().splitlines()
     assert lines[0] == "goes on"

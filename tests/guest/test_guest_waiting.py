@@ -29,7 +29,7 @@ MAIN = """
 
 
 class Gate(CapStore_Server):
-    """`get` waits until somebody has called `set`; and `set` of something calls it back."""
+    """`get` blocks until `set` is called. `set` with a capability calls it back."""
 
     def __init__(self):
         self.opened = asyncio.Event()
@@ -75,7 +75,7 @@ async def told(node, tmp_path, work, **options):
     return process.stdout.read_nowait().decode().split()
 
 
-# who has to get on while a task waits for an answer that only he brings about
+# Work that must make progress while a task waits for a response that depends on it.
 HELD_UP = {
     "the step in which an eager task was begun": """
         async def wait(gate):
@@ -206,7 +206,7 @@ async def test_call_loop_does_not_starve_timers(node, tmp_path):
 
 
 async def test_unawaited_final_call_is_flushed_at_exit(node, tmp_path):
-    """A call that nobody awaits, sent in the very last turn."""
+    """The call is sent in the last loop iteration."""
     source = """
         async def work(host, gate):
             gate.set(id="open", cap=None)

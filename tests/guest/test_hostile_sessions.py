@@ -22,7 +22,7 @@ def hostile(node, c_program):
 
 @pytest.fixture(autouse=True)
 async def nobody_else_notices(node, c_program):
-    """Beside every one of these tests another guest uses its session, before and after."""
+    """Check that another guest can use its session before and after each test."""
     for _ in range(2):
         process = await node.spawn(c_program("hostile"), args=["use"], stdout="capture", executor=True)
         assert await process.stdout.read() == b"answered\n"
@@ -50,7 +50,7 @@ async def test_guest_survives_closing_its_connection(hostile):
 async def test_garbage_bytes_close_the_connection_or_hit_a_limit(hostile, seed):
     process = await hostile("noise", str(seed), executor=True)
     text = await process.stdout.read()
-    reason = await process.monitor()  # noise may well announce a message of any size
+    reason = await process.monitor()  # random bytes may declare a message of any size
     assert (text, reason) == (b"closed\n", Exited(0)) or isinstance(reason, Limit)
 
 
@@ -64,7 +64,7 @@ async def test_oversized_message_terminates_the_guest(hostile, mode, which, used
 
 
 async def test_guest_that_does_not_read_blocks_in_write(hostile):
-    """Answers wait up to a bound; then its calls are not read, and its next write does not return."""
+    """Once the pending answers reach a limit, the host stops reading the guest's calls."""
     process = await hostile("deaf")
     while process.connection is None:  # noqa: ASYNC110 - nothing tells of it
         await asyncio.sleep(0.001)
@@ -83,7 +83,7 @@ async def test_guest_that_does_not_read_blocks_in_write(hostile):
 
 
 async def test_unread_unimplemented_replies_hit_the_send_limit(hostile):
-    """Messages of an unknown kind are sent back; a guest that lets them pile up is ended."""
+    """Messages of an unknown type are echoed. A guest that never reads them is terminated."""
     process = await hostile("echo")
     reason = await process.monitor()
     assert isinstance(reason, Limit)
@@ -106,7 +106,7 @@ async def test_unknown_capability_ids_close_the_connection(hostile, mode):
 
 
 async def test_a_guest_with_an_empty_session_reaches_nothing(hostile, node):
-    """Every method of an executor, of everything that it can name: all refused, and nothing was spawned."""
+    """The guest calls every executor method on every id. All calls are refused."""
     process = await hostile("forged")
     assert await ends_well(process) == "refused 24\n"
     assert node.ps() == []

@@ -18,7 +18,7 @@ CAP = 60
 
 
 def python_guest(test):
-    """A test that needs the interpreter of guests."""
+    """Mark a test that needs the guest interpreter."""
     for mark in PYTHON_GUESTS:
         test = mark(test)
     return test
@@ -42,7 +42,7 @@ async def web():
 
 @pytest.fixture
 async def echo():
-    """A server that sends back what it gets."""
+    """Provide an echo server."""
 
     async def serve(reader, writer):
         while content := await reader.read(65_536):
@@ -54,7 +54,7 @@ async def echo():
 
 
 async def run(node, program, *args, **options):
-    """The lines that it has printed, once it has ended well."""
+    """Run a program to a successful exit, and return the printed lines."""
     process = await node.spawn(program, args=args, stdout="capture", stderr="capture", **options)
     async with asyncio.timeout(CAP):
         reason = await process.monitor()
@@ -105,7 +105,7 @@ async def test_tls_wrapped_socket_works_only_for_https(node, web, echo, tmp_path
 
 @python_guest
 async def test_sockets_reach_only_granted_addresses(node, echo):
-    """The port of a connection that was accepted and closed at once is one where nobody listens."""
+    """The port of a server that was closed immediately is used as a closed port."""
     async with await asyncio.start_server(lambda *_: None, "127.0.0.1", 0) as server:
         closed = server.sockets[0].getsockname()[1]
     granted = [f"echo.test:7={echo}", f"closed.test:9=127.0.0.1:{closed}"]
@@ -143,7 +143,7 @@ async def redis_server(tmp_path):
 
 @python_guest
 async def test_redis_client_talks_to_a_real_server(node, redis_server, tmp_path):
-    """The usual client library, as it comes from PyPI, with a real server."""
+    """Uses the standard client library from PyPI."""
     library = Path(pytest.importorskip("redis").__file__).parent
     program = tmp_path / "program"
     shutil.copytree(library, program / "redis", ignore=shutil.ignore_patterns("__pycache__"))

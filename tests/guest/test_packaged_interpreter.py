@@ -43,7 +43,7 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
         raise metadata.PackageNotFoundError
 
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
-    monkeypatch.setattr(runner.metadata, "version", missing)  # it could not be built, either
+    monkeypatch.setattr(runner.metadata, "version", missing)  # prevents building it, too
     assert not runner.is_kept()
     monkeypatch.setattr(runner, "PACKAGED", package)
     async with Node() as node:

@@ -8,7 +8,7 @@ import pytest
 import wetware
 
 np = pytest.importorskip("numpy")
-# by its path: the package `wetware.guest` is for guests
+# Loaded by path, because `wetware.guest` can be imported only inside guests.
 to_plain = runpy.run_path(str(Path(wetware.__file__).parent / "guest/plain_values.py"))["to_plain"]
 
 

@@ -70,7 +70,7 @@ def test_python_project_builds_runs_and_passes_its_tests(shell, tmp_path, python
 
 
 def test_c_project_builds_runs_and_passes_its_tests(shell, tmp_path, c_program):
-    c_program("hello")  # skips where there is no compiler, and has built its C library once
+    c_program("hello")  # skips without a compiler, and builds the C library once
     assert shell("ww", "new", "c", "first").returncode == 0
     project = tmp_path / "first"
     assert shell("ww", "build", cwd=project).returncode == 0
@@ -109,7 +109,7 @@ def test_go_project_builds_runs_and_passes_its_tests(shell, tmp_path):
 # --- bundles ---
 @pytest.fixture
 def bundle(shell, tmp_path, python_guests):
-    """A built program that uses a package: its path and what `ww build --json` said."""
+    """Provide a built program that uses a package: its path, and the output of `ww build --json`."""
     folder = tmp_path / "uses"
     folder.mkdir()
     make_wheel(

@@ -28,7 +28,7 @@ try:
 except metadata.PackageNotFoundError:
     pytest.skip("no builder of the interpreter: pip install componentize-py", allow_module_level=True)
 
-# the first one builds the interpreter and compiles it: half a minute, once for each change of its source
+# The first test builds and compiles the interpreter, which takes 30 seconds after each source change.
 pytestmark = pytest.mark.timeout(600)
 
 
@@ -37,7 +37,7 @@ def run(run_python):
     return run_python
 
 
-# --- a program and its surroundings ---
+# --- a program and its environment ---
 
 
 async def test_a_file_runs(run):
@@ -117,7 +117,7 @@ async def test_atexit_handlers_run_and_streams_are_flushed(run):
     assert await run(source) == (Exited(0), "before at exit\n", "")
 
 
-# --- what it can import ---
+# --- imports ---
 
 
 async def test_standard_library_is_importable(run):
@@ -202,7 +202,7 @@ async def test_folder_and_its_archive_have_the_same_cid(node, tmp_path):
     assert await process.stdout.read() == b"from an archive\n"
 
 
-# --- processes are apart ---
+# --- isolation between processes ---
 
 
 async def test_randomness_differs_between_processes(run):
@@ -215,7 +215,7 @@ async def test_randomness_differs_between_processes(run):
 
 
 async def test_build_marker_environment_matches_the_guest(run):
-    """The environment by which `ww build` judges markers is a program's own."""
+    """`ww build` evaluates dependency markers against this environment."""
     source = """
         import json, os, platform, sys
         print(json.dumps({
@@ -416,7 +416,7 @@ async def test_deep_recursion_raises_recursion_error(run):
     assert "RecursionError" in said
 
 
-# --- what is no program ---
+# --- invalid programs ---
 
 
 async def test_a_folder_without_a_main_file_is_refused(node, tmp_path):
@@ -452,7 +452,6 @@ def test_damaged_archives_are_refused():
     "method", [zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA]
 )
 def test_archive_with_one_corrupt_byte_is_refused_or_unchanged(method):
-    """It is refused, or the byte concerns nothing that is read."""
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", method) as made:
         made.writestr("__main__.py", "".join(f"print({number * 7919 % 1000})\n" for number in range(100)))
@@ -599,13 +598,13 @@ async def test_open_files_are_limited(run, tmp_path):
 
 
 def resident_bytes():
-    """What this OS process holds, but for pages of files that nobody has changed."""
+    """Return this OS process's resident memory, excluding unmodified file pages."""
     _, held, shared, *_ = map(int, Path("/proc/self/statm").read_text().split())
     return (held - shared) * mmap.PAGESIZE
 
 
 async def test_shared_interpreter_image_is_not_charged_per_process(node, tmp_path):
-    """A thousand guests are to fit into 4 GB: each counts with what it changes, not with what it maps."""
+    """A thousand guests should fit into 4 GB, so each is charged only for the pages that it modifies."""
     (tmp_path / "app.py").write_text("print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n")
     program = await node.load(tmp_path / "app.py")
     count = node._parts[2].memory

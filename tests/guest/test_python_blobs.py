@@ -15,7 +15,7 @@ PROGRAM = Path(__file__).parent.parent / "guests" / "py" / "blobs.py"
 
 pytestmark = PYTHON_GUESTS
 PATIENCE = 280.0
-"""Seconds, since the interpreter may have to be built first."""
+"""Timeout in seconds. It is long because the interpreter may have to be built first."""
 
 
 async def test_guest_stores_blobs(tmp_path):

@@ -47,7 +47,7 @@ def test_file_gets_its_arguments_and_sets_the_exit_code(app):
     done = ww_run(app, "3", "--flag")
     assert done.returncode == 3
     assert done.stdout == "hello ['3', '--flag']\n"
-    assert done.stderr.endswith("to the other\n")  # before it may stand that the interpreter is built
+    assert done.stderr.endswith("to the other\n")  # a note about building the interpreter may precede it
 
 
 def test_a_folder_runs(tmp_path, app):

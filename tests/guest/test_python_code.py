@@ -17,7 +17,7 @@ PADDING = "".join(f"def unused_{n}(x):\n    return [x + {n} for x in range(x)]\n
 
 
 def program(files):
-    """A large program that was never run before."""
+    """Return a large program that has never been run."""
     padding = f"# {uuid.uuid4()}\n{PADDING}"
     assert len(padding) > 64 << 10
     return pack({name: text.encode() for name, text in {**files, "padding.py": padding}.items()})
@@ -25,7 +25,7 @@ def program(files):
 
 @pytest.fixture
 def compiled(monkeypatch):
-    """How many sources were sent to compiling processes."""
+    """Record the sources that are sent to compiler processes."""
     sources = []
     compile_one = module_compiler._Compiler.compile
 

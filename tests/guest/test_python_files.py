@@ -19,7 +19,7 @@ DATA = {
 
 
 async def lines(run_python, source, more=DATA, **options):
-    """What a program with data files prints."""
+    """Run a program with data files, and return the printed lines."""
     reason, said, problems = await run_python({"__main__.py": source, **more}, **options)
     assert (reason, problems) == (Exited(0), "")
     return said.splitlines()

@@ -50,7 +50,7 @@ async def test_warnings_and_errors_are_reported_on_every_run(run_python):
 
 
 async def test_granted_directories_are_not_part_of_the_image(run_python, tmp_path):
-    """What is granted to one process and not to another is found by that one alone."""
+    """A directory is visible only to the process that it was granted to."""
     source = "import os; print(os.path.exists('/data/x') and open('/data/x').read())"
     for number in range(TIMES):
         assert await run_python(source) == (Exited(0), "False\n", "")
@@ -61,7 +61,6 @@ async def test_granted_directories_are_not_part_of_the_image(run_python, tmp_pat
 
 
 async def test_traceback_uses_the_current_program_name(run_python, node):
-    """It is that in tracebacks, whatever the program was called before."""
     for name in ["one"] * TIMES + ["two"] * TIMES + ["one"]:
         process = await run_python.start("1 / 0", name=name)
         assert await process.monitor() == Exited(1)
@@ -69,7 +68,7 @@ async def test_traceback_uses_the_current_program_name(run_python, node):
 
 
 async def test_image_objects_are_immortal(run_python):
-    """Else each process would write to all that it uses; and a count that drifts would come to its end."""
+    """Otherwise each process would dirty every page that it uses, and refcounts could drift to zero."""
     source = """
     import json, sys
     lasting = [json, json.loads, json.JSONDecoder, json.JSONDecoder.decode, json.__dict__, sys.modules]
@@ -85,7 +84,7 @@ async def test_image_objects_are_immortal(run_python):
 
 
 async def test_interpreter_libraries_are_fused_into_one_module(run_python):
-    """Its libraries were made one; the others are the table for calls of the host, and what fills it."""
+    """The other modules are the table for host calls, and the code that fills it."""
     assert (await run_python("pass"))[0] == Exited(0)
     name = f"{runner.cid_of(runner.sources())}.wasm"
     places = [place / name for place in (runner.PACKAGED, cache_root() / "runners")]

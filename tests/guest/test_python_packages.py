@@ -132,7 +132,7 @@ async def test_a_package_works(node, tmp_path, packages):
 
 
 async def test_http_clients_support_https(node, tmp_path):
-    """Each wraps its sockets in its own way: urllib3 the socket itself, anyio and asyncio what passes it."""
+    """Each wraps sockets differently: urllib3 wraps the socket, and anyio and asyncio wrap its data."""
     app = tmp_path / "app"
     app.mkdir()
     (app / "requirements.txt").write_text("aiohttp\nhttpx\nrequests\n")

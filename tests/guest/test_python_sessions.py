@@ -40,7 +40,7 @@ async def until(condition):
 
 
 async def line(process):
-    """The next line of its output."""
+    """Return the next line of a process's output."""
     got = b""
     while not got.endswith(b"\n"):
         got += await process.stdout.read(1)
@@ -86,7 +86,6 @@ async def test_a_guest_serves_a_capability(node):
 
 
 async def test_sdk_supports_streams_limits_links_and_grant_errors(node):
-    """Children with every kind of stream, limits, links; errors that say what was not granted."""
     process = await node.spawn(PROGRAMS / "family.py", stdout="capture", stderr="capture", executor=True)
     async with asyncio.timeout(CAP):
         reason = await process.monitor()

@@ -60,7 +60,7 @@ async def test_using_a_stub_raises_an_error_with_a_remedy(run_python, use, said)
 
 
 async def test_unsupported_compression_looks_like_a_damaged_archive(run_python):
-    """So that `tarfile` goes on to the next kind, and `is_tarfile` answers."""
+    """`tarfile` then tries the next format, and `is_tarfile` returns a result."""
     source = """
         import io, tarfile
         print(tarfile.is_tarfile(io.BytesIO(b"BZh91AY&SY" * 100)))
@@ -72,7 +72,7 @@ async def test_unsupported_compression_looks_like_a_damaged_archive(run_python):
 
 
 async def test_a_tls_context_can_be_set_up(run_python):
-    """As clients do before they know whether they need one."""
+    """Clients create one before they know whether they need it."""
     source = """
         import ssl
         context = ssl.create_default_context()

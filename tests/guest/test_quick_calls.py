@@ -34,8 +34,8 @@ STANDARD = """(import "wasi:cli/stdin@0.2.0" (instance $stdin
         (alias outer 1 $output (type $o0)) (export "output-stream" (type $o (eq $o0)))
         (export "get-stdout" (func (result (own $o))))))"""
 
-# reads, and writes what it has read, from odd and even addresses by turns; its allocator ends it where
-# it is asked for anything but what was read
+# Echoes its input, alternating between odd and even addresses. Its allocator traps on any request that is not
+# for the bytes just read.
 ECHO = """(core module $main
     (import "shim" "0" (func $read (param i32 i64 i32)))
     (import "shim" "1" (func $write (param i32 i32 i32 i32)))
@@ -117,14 +117,14 @@ def test_rewrite_keeps_imports_and_exports():
     assert quick != source
     assert (after.imports, after.exports) == (before.imports, before.exports)
     assert len(after.memories) == len(before.memories) + 1
-    assert quicken(quick) is quick or read_component(quicken(quick))  # and stays one
+    assert quicken(quick) is quick or read_component(quicken(quick))  # the result is still a valid component
 
 
 @pytest.mark.parametrize(
     ("old", "new"),
     [
-        ('(param "len" u64)', '(param "len" u32)'),  # another function than it should be
-        ("(elem (i32.const 0) func 0 1)", "(elem (i32.const 0) func 1 0)"),  # another table
+        ('(param "len" u64)', '(param "len" u32)'),  # a function with the wrong signature
+        ("(elem (i32.const 0) func 0 1)", "(elem (i32.const 0) func 1 0)"),  # a different table
         ('(param "contents" (list u8))', '(param "contents" (list s8))'),
     ],
 )

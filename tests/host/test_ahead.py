@@ -23,7 +23,7 @@ async def node():
 
 
 async def begun(node):
-    """Those that wait, once all do."""
+    """Wait until all pre-started interpreters are ready, and return them."""
     waiting = node._parts[2]._ahead._begun
     async with asyncio.timeout(CAP):
         while not waiting or any(fiber.state != "waiting" for fiber in waiting):  # noqa: ASYNC110 - threads
@@ -32,7 +32,7 @@ async def begun(node):
 
 
 async def begun_or_none(node):
-    """Wait until none is on its way."""
+    """Wait until no interpreter is still starting."""
     while any(fiber.state != "waiting" for fiber in node._parts[2]._ahead._begun):  # noqa: ASYNC110 - threads
         await asyncio.sleep(0.001)
 
@@ -54,7 +54,7 @@ async def test_snippet_uses_a_prestarted_interpreter(node):
 
 
 async def test_prestarted_interpreter_gets_the_settings_of_its_run(node):
-    """Limits, capabilities, input and values are those of the run that takes it."""
+    """This covers limits, capabilities, input and values."""
 
     async def double(number: int) -> int:
         return 2 * number
@@ -82,7 +82,7 @@ async def test_different_memory_limit_is_enforced(node):
 
 
 async def test_alternating_limits_do_not_leak_between_runs(node):
-    """None begins for what is no longer wanted: the next run would take it for its own."""
+    """No interpreter is started with outdated limits, because the next run would use it."""
     greedy = "len(bytes(100 << 20))"
     small = Limits(memory="64MiB")
     await asyncio.gather(node.run("1", limits=small), node.run("1", limits=small), node.run("1"))
@@ -99,7 +99,6 @@ async def test_each_run_gets_a_separate_process(node):
 
 
 async def test_no_state_or_grant_leaks_between_runs(node, tmp_path):
-    """Neither what one was granted, nor what it was given, nor what it left behind."""
 
     async def mine(secret: str) -> str:
         return secret
@@ -138,7 +137,6 @@ async def test_monotonic_clock_starts_with_the_run(node):
 
 
 async def test_refused_spawn_ends_its_prestarted_interpreter(node, monkeypatch):
-    """What it has taken is ended."""
     waiting = await warm_up(node)
     monkeypatch.setattr(node._parts[2].memory, "allowed", 0)
     with pytest.raises(LimitError):
@@ -151,7 +149,6 @@ async def test_refused_spawn_ends_its_prestarted_interpreter(node, monkeypatch):
 
 
 async def test_runs_work_after_pooled_memories_are_released(node):
-    """Those that are kept for later processes; the next ones have new ones."""
     await warm_up(node)
     node._parts[0].rest()
     for _ in range(4):

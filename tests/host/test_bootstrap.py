@@ -38,7 +38,7 @@ async def node():
 
 @pytest.fixture
 def talking(node):
-    """Spawn a process, and give it its connection."""
+    """Spawn a process, and attach its connection."""
 
     async def spawn():
         process = await node.spawn(SLEEP, channel="stream")
@@ -51,7 +51,7 @@ def talking(node):
 
 @pytest.fixture
 async def over_the_wire():
-    """A capability as somebody else holds it."""
+    """Provide a helper that passes a capability over a connection."""
     vats = []
 
     def connect(server, kind):
@@ -65,7 +65,7 @@ async def over_the_wire():
 
 
 def client(server):
-    """An object as a capability."""
+    """Wrap an object as a capability."""
     return CapStore(hook_of(server))
 
 
@@ -74,7 +74,7 @@ async def capability_of(process):
 
 
 async def waiting(process, count=1):
-    """Tasks that wait for what a process offers."""
+    """Start tasks that wait for a process's bootstrap capability."""
     tasks = [asyncio.ensure_future(process.capability(CapStore)) for _ in range(count)]
     await somebody_waits(process, count)
     return tasks
@@ -108,7 +108,7 @@ async def test_process_exit_fails_waiters_with_the_reason(talking):
     with pytest.raises(NothingOfferedError, match=r"ended \(killed\)") as told:
         await task
     assert told.value.reason == Killed()
-    with pytest.raises(NothingOfferedError) as told:  # and at once, for whoever asks later
+    with pytest.raises(NothingOfferedError) as told:  # later callers fail immediately
         await process.capability()
     assert told.value.reason == Killed()
 
@@ -195,7 +195,7 @@ async def test_pipelined_call_waits_for_the_capability(node, talking, over_the_w
     assert (await called).cap
 
 
-# --- the process to itself ---
+# --- a guest's own process ---
 async def test_guest_gets_access_only_to_its_own_process(node, talking, over_the_wire):
     process, other = await talking(), await talking()
     init = over_the_wire(Bootstrap(process.connection), ProcessInit)

@@ -67,7 +67,7 @@ async def test_a_client_sees_the_cluster_through_one_node(place):
 
 
 async def test_node_accepts_its_runtime_key_and_the_cluster_key(place, monkeypatch, tmp_path):
-    """By the key of the run-time directory, and others by the cluster key alone."""
+    """Its own user may use the runtime key, and all others need the cluster key."""
     monkeypatch.setenv("WW_DATA", str(tmp_path / "data"))
     ring, other = (KeyRing([ClusterKey(bytes([n]) * 32)]) for n in (1, 2))
     node = await place.start(ring=ring, listen="127.0.0.1:0", multicast=False)
@@ -92,7 +92,7 @@ async def test_connect_without_any_node_suggests_ww_start(place):
 
 
 async def test_client_skips_a_frozen_node(place):
-    """Its socket still takes connections, and nobody speaks there."""
+    """Its socket still accepts connections, but never responds."""
     node = await place.start()
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
@@ -122,7 +122,7 @@ async def test_leaving_node_is_removed_immediately(place):
 
 
 async def test_draining_refuses_new_work_and_answers_waiters(place):
-    """Nobody comes in any more, processes end, and who waits for one has his answer over the wire."""
+    """Processes end, and remote waiters still get their exit reasons."""
     spin = wat_to_wasm(b'(module (func (export "_start") (loop $again (br $again))))')
     async with Node() as node:
         cluster = await place.start(node)
@@ -156,7 +156,7 @@ async def test_events_report_joins_and_wait_for_times_out(place):
     first = await place.start()
     events = first.events()
     coming = asyncio.ensure_future(anext(events))
-    await asyncio.sleep(0)  # it listens now
+    await asyncio.sleep(0)  # it is now subscribed
     second = await place.start()
     async with asyncio.timeout(CAP):
         assert (await coming).peer == second.me
@@ -176,7 +176,7 @@ async def test_use_after_close_raises_closed_error(place):
 
 
 async def test_nodes_adopt_a_recreated_runtime_key(place):
-    """Where a client has made another one since, the nodes go on with that, and with each other."""
+    """A client recreates the deleted key. The nodes adopt it, and stay connected."""
     clusters = await place.several(2)
     (place.runtime.path / "runtime.key").unlink()
     fresh = RuntimeDirectory(place.runtime.path)
@@ -191,7 +191,7 @@ async def test_nodes_adopt_a_recreated_runtime_key(place):
 
 
 async def test_grant_names_cover_all_session_capabilities(place, tmp_path):
-    """What `ww start` refuses as unknown is what no session of its node could hold."""
+    """`ww start` must not reject a grant name that a session could hold."""
     (tmp_path / "kept").mkdir()
     cluster = await place.start(volumes={"kept": tmp_path / "kept"})
     there = {"view", "exec", "capStore", *cluster.extras}

@@ -42,7 +42,7 @@ PRINT_ARGS = b"""(module
 
 
 class World:
-    """A node whose executor is offered over a connection, as a whole and as one process sees it."""
+    """A node that serves its executor over a connection, both node-wide and for one process's subtree."""
 
     async def __aenter__(self):
         self.node = Node()
@@ -60,7 +60,7 @@ class World:
         return connection.bootstrap(Executor)
 
     async def root(self, **limits):
-        """A process that sleeps, and the executor as it sees it."""
+        """Spawn a sleeping process, and return it with its subtree executor."""
         process = await self.node.spawn(SLEEP, limits=Limits(**limits))
         return process, self.over_the_wire(ExecutorFacade(self.guests, process))
 
@@ -88,7 +88,7 @@ async def pids(executor):
     return [info.pid for info in (await executor.ps()).procs]
 
 
-# --- what runs, and how it ends ---
+# --- running and exiting ---
 async def test_spawned_process_reports_exit_code_and_reason(world):
     process = await spawn(world.whole, EXIT_7)
     assert (await process.wait()).exit_code == 7
@@ -139,7 +139,7 @@ async def test_exec_passes_arguments_like_the_go_implementation(world):
 
 
 async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
-    """The next one starts when the one before has its session, or has ended."""
+    """The next program starts once the previous one has its session or has ended."""
     monkeypatch.setattr(executor_capability, "MAX_SESSION_POLLS", 1 << 30)
     root, view = await world.root()
     root.numbered = True
@@ -241,7 +241,7 @@ async def test_process_can_be_paused_resumed_and_killed(world):
     assert (await process.info()).info.state.name == "PAUSED"
     await process.resume()
     await process.kill()
-    await process.kill()  # killing the dead is no error
+    await process.kill()  # killing an ended process is not an error
     assert (await process.wait()).exit_code == 0xFFFFFFFF
     assert (await process.reason()).reason.which == "killed"
 
@@ -249,13 +249,13 @@ async def test_process_can_be_paused_resumed_and_killed(world):
 async def test_pending_wait_does_not_delay_other_calls(world):
     process = await spawn(world.whole, SLEEP)
     waits = [asyncio.ensure_future(_code(process)) for _ in range(20)]
-    assert (await process.info()).info.pid  # answered while twenty wait
+    assert (await process.info()).info.pid  # answered while twenty waits are pending
     await process.kill()
     assert await asyncio.gather(*waits) == [0xFFFFFFFF] * 20
 
 
 async def test_slow_compilation_does_not_delay_other_calls(world, monkeypatch):
-    """While one program is compiled, the same executor lists, and spawns what is ready."""
+    """While one program compiles, the same executor still lists processes and spawns compiled programs."""
     first = await spawn(world.whole, EXIT_7)
     await first.wait()
     ready = (await first.info()).info.cid
@@ -301,13 +301,13 @@ async def _code(process):
 async def test_processes_are_linked_by_capability(world):
     one, two = await spawn(world.whole, SLEEP), await spawn(world.whole, SLEEP)
     await one.link(other=two, roundtrip=False)
-    await two.link(other=one, roundtrip=True)  # twice is once
+    await two.link(other=one, roundtrip=True)  # linking is idempotent
     await one.kill()
     assert (await two.reason()).reason.linked.via == str((await one.info()).info.pid)
 
 
 async def test_linking_to_an_ended_process_ends_the_caller(world):
-    """It does not succeed in silence."""
+    """The link must not succeed silently."""
     ended, living = await spawn(world.whole, EXIT_7), await spawn(world.whole, SLEEP)
     await ended.wait()
     await living.link(other=ended, roundtrip=False)
@@ -332,7 +332,7 @@ async def test_concurrent_mutual_links_do_not_deadlock(world):
     await one.unlink(other=two, roundtrip=False)
     await one.kill()
     assert (await two.info()).info.state.name != "EXITED"
-    await two.unlink(other=one, roundtrip=False)  # of the dead: no error
+    await two.unlink(other=one, roundtrip=False)  # unlinking from an ended process is not an error
     await two.kill()
     await two.wait()
 
@@ -357,7 +357,7 @@ async def test_link_to_a_foreign_or_null_capability_fails(world):
         await process.link(other=ProcessClient(None), roundtrip=False)
 
 
-# --- the session is the whole authority ---
+# --- the session is a guest's only authority ---
 async def test_subtree_executor_reaches_only_its_root_and_descendants(world):
     root, view = await world.root()
     stranger = await world.node.spawn(SLEEP)
@@ -370,7 +370,7 @@ async def test_subtree_executor_reaches_only_its_root_and_descendants(world):
         await child.link_local(other=stranger.pid)
     with pytest.raises(CallError, match="not found"):
         await child.link_local(other=1)
-    await child.unlink_local(other=stranger.pid)  # a stranger: no effect, and no knowledge
+    await child.unlink_local(other=stranger.pid)  # outside the subtree: no effect, and nothing is revealed
     await child.link_local(other=root.pid)
     await child.kill()
     await root.monitor()
@@ -434,7 +434,7 @@ async def test_grant_to_a_guest_without_io_imports_is_refused(world):
     assert world.node.ps() == []  # and it was not started
 
 
-# --- what a guest sends is compiled where it can be stopped ---
+# --- guests' programs are compiled in a killable process ---
 async def test_guest_programs_compile_under_a_separate_allowance(world, c_program, monkeypatch):
     asked = []
 
@@ -481,7 +481,7 @@ async def test_abandoned_compilation_is_cancelled(world):
     gate = compiler._processes._gates[FOREIGN]
     assert gate.locked()
     asking.cancel()
-    async with asyncio.timeout(60), gate:  # its turn is over
+    async with asyncio.timeout(60), gate:  # the compilation has released its slot
         assert not compiler._processes._idle
 
 
@@ -496,9 +496,9 @@ async def test_promised_process_can_be_linked(world):
     assert (await promised.reason()).reason.which == "linked"
 
 
-# --- what a session holds ends with its guest ---
+# --- a session ends with its guest ---
 async def test_session_is_released_when_its_guest_exits(world, c_program):
-    """Nothing of what was granted is kept, whoever still holds the process."""
+    """No granted capability is retained, even if the process is still referenced."""
 
     class Store(CapStore_Server):
         async def set(self, *, id, cap, context):  # noqa: A002 - the schema's name
@@ -537,7 +537,6 @@ async def test_bytes_written_before_the_session_is_offered_are_kept(world, c_pro
 
 
 async def test_node_wide_executor_sees_all_and_spawns_below_its_holder(world):
-    """It sees and links everything, and spawns below its holder unless it says otherwise."""
     stranger = await world.node.spawn(SLEEP)
     root = await world.node.spawn(SLEEP)
     view = world.over_the_wire(ExecutorFacade(world.guests, root, whole=True))
@@ -546,13 +545,13 @@ async def test_node_wide_executor_sees_all_and_spawns_below_its_holder(world):
     assert info.ppid == root.pid
     assert await pids(view) == sorted([stranger.pid, root.pid, info.pid])
     await child.link_local(other=stranger.pid)
-    root.kill()  # its child with it, and who is linked with that
+    root.kill()  # also ends its child, and the process linked to that
     assert (await stranger.monitor()).kind == "linked"
     assert await pids(view) == []
 
 
 async def test_total_limits_apply_to_all_descendants(world):
-    """However deep, whatever is asked for, and whichever way it is spawned."""
+    """This holds at any depth, for any requested limits, and for every spawn method."""
     _, view = await world.root(total_processes=4)
     child = await spawn(view, SLEEP, limits={"total_processes": 100})
     for _ in range(2):

@@ -28,7 +28,7 @@ async def dialler(cluster, *words, executor="all"):
 
 
 async def test_a_guest_runs_itself_on_another_node(cluster):
-    """The program travels by its name, and its output comes back."""
+    """The program is sent by CID, and its output is returned."""
     guest = await dialler(cluster, "spawn")
     async with asyncio.timeout(CAP):
         assert await guest.monitor() == Exited(0), guest.stderr.read_nowait()
@@ -46,7 +46,6 @@ async def test_subtree_executor_cannot_dial_other_nodes(cluster):
 
 
 async def test_guest_dials_with_the_account_that_started_it(cluster):
-    """One that a client has started is the client to other nodes."""
     client = await cluster.client(0, "somebody")
     peer = cluster.members[1].me.binary.hex()
 

@@ -16,7 +16,7 @@ from wetware.wasm.engine import wat_to_wasm
 
 
 class Store(CapStore_Server):
-    """Keeps capabilities."""
+    """Stores capabilities."""
 
     def __init__(self):
         self.kept = {}
@@ -35,7 +35,7 @@ async def cluster():
 
 
 async def offering(cluster, at, client, **options):
-    """A process that offers a store, which lies on its node."""
+    """Spawn a process that exports a store on its node."""
     store = Store()
     process = await client.node.spawn(SLEEP, **options)
     cluster.nodes[at].find(process.pid).offer.give(CapStore(hook_of(store)))
@@ -43,7 +43,6 @@ async def offering(cluster, at, client, **options):
 
 
 async def test_capability_works_after_the_introducer_disconnects(cluster):
-    """Two programs know each other when the client that introduced them has gone."""
     clients = [await cluster.client(at) for at in range(2)]
     (one, store), (two, other) = [
         await offering(cluster, at, client, detached=True) for at, client in enumerate(clients)
@@ -70,13 +69,13 @@ async def test_remote_process_capability_is_passed_like_a_local_one(cluster):
 
 
 async def test_introduction_works_within_one_node(cluster):
-    """Also by way of another one, and where the node is in no cluster."""
+    """This also holds through another node, and on a node outside any cluster."""
     client = await cluster.client(0)
     one, store = await offering(cluster, 0, client)
     far = await (await cluster.client(1)).node.dial(cluster.members[0].me)
     for node in (client.node, far):
         await (await node.introduce(one, CapStore)).set(id=node.name, cap=None)
-    assert len(store.kept) == 1  # both of one name
+    assert len(store.kept) == 1  # both have the same name
     assert not cluster.members[0].connections
     async with Cluster(1) as alone:
         client = await alone.client()
@@ -101,7 +100,6 @@ async def test_introduction_waits_for_the_capability(cluster):
 
 
 async def test_introduction_does_not_keep_the_process_alive(cluster):
-    """What is known elsewhere ends when nobody holds it any more, all the same."""
     clients = [await cluster.client(at) for at in range(2)]
     one, _ = await offering(cluster, 0, clients[0])
     kept = await clients[1].node.introduce(one, CapStore)

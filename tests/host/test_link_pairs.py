@@ -42,7 +42,7 @@ def test_requests_are_processed_in_order():
     assert pairs.ask("ab", 2, linked=False) == []
     assert pairs.ask("ab", 3, linked=False) == []
     assert pairs.ask("ab", 4, linked=True) == []
-    assert pairs.ask("cd", 5, linked=True) == [Join("cd", 5)]  # of other pairs it is not in the way
+    assert pairs.ask("cd", 5, linked=True) == [Join("cd", 5)]  # other pairs are not blocked
     assert pairs.done("ab") == [Answer(1), Part("ab")]
     assert pairs.done("ab") == [Undo("ab"), Answer(2), Answer(3), Join("ab", 4)]
     assert pairs.done("ab") == [Answer(4)]
@@ -65,7 +65,7 @@ def test_refused_unlink_leaves_the_pair_linked():
 
 
 def test_connection_loss_during_a_step_ends_the_pair():
-    """Of a link that is no error: it is a link with what has ended."""
+    """For a link request this is not an error: it acts like a link to an ended process."""
     pairs = Pairs()
     pairs.ask("ab", 1, linked=True)
     assert pairs.lost("ab", WRONG) == [End("ab"), Answer(1)]
@@ -79,14 +79,14 @@ def test_process_exit_removes_the_pair():
     pairs = linked()
     pairs.over("ab")
     assert len(pairs) == 0
-    pairs.over("ab")  # of one that nothing is known of: no effect
+    pairs.over("ab")  # unknown pair: no effect
     pairs = linked()
     assert pairs.ask("ab", 1, linked=False) == [Part("ab")]
     pairs.over("ab")
     assert pairs.done("ab") == [Undo("ab"), Answer(1)]
     assert len(pairs) == 0
     pairs.ask("ab", 1, linked=True)
-    pairs.over("ab")  # in the midst of a join
+    pairs.over("ab")  # during a join
     assert pairs.done("ab", stands=False) == [Answer(1)]
     assert len(pairs) == 0
 
@@ -110,7 +110,7 @@ def test_unexpected_completion_is_an_internal_error():
 
 # --- two nodes ---
 def play(seed, *, ends=0.0, cuts=0.0, refusals=0.0, give_up=0.0):
-    """Ask this and that at both nodes, while all else happens; then let it come to rest."""
+    """Make random requests at both nodes, interleaved with faults, and then run until quiescent."""
     world = TwoNodes(seed, refusals=refusals)
     rng = world.rng
     for _ in range(rng.randrange(10, 60)):
@@ -130,7 +130,7 @@ def play(seed, *, ends=0.0, cuts=0.0, refusals=0.0, give_up=0.0):
 
 
 def agree(world):
-    """Both halves or none; two that were linked at last are, or have ended; nothing else is kept."""
+    """Assert that each link has both halves or none, matches the last request, and leaks no state."""
     at_o, at_n = world.halves["O"].keys(), world.halves["N"].keys()
     assert at_o == at_n
     assert all(world.state[name] == "live" for pair in at_o for name in pair)
@@ -145,7 +145,7 @@ def agree(world):
 
 
 SEEDS = 400
-"""A world takes about a millisecond."""
+"""One seed takes about a millisecond."""
 
 
 def test_both_nodes_agree_on_every_link():
@@ -156,7 +156,7 @@ def test_both_nodes_agree_on_every_link():
 
 
 def test_requests_take_effect_in_causal_order():
-    """As long as nothing ends: what was known to be done before the other was asked was done before it."""
+    """Without exits, a request that was acknowledged before another was made takes effect first."""
     for seed in range(SEEDS):
         world = play(seed, refusals=0.05, give_up=0.1)
         halves = agree(world)

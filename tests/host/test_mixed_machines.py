@@ -17,7 +17,7 @@ from wetware.wasm.engine import Engine, InvalidModuleError, wat_to_wasm
 
 @pytest.fixture
 async def mixed():
-    """A native and an interpreting node, each as a client sees it."""
+    """Provide a native and an interpreting node, as clients see them."""
     cluster = Cluster(1)
     cluster.nodes.append(Node(runners=1, interpreted=True))
     cluster.members.append(Member(cluster, cluster.nodes[1], "node 1"))
@@ -28,7 +28,7 @@ async def mixed():
 async def test_same_cid_runs_on_both_engines(mixed):
     cluster, (native, other) = mixed
     one = await native.spawn(EXIT_7)
-    two = await other.spawn(one.cid)  # its bytes come from the first one, its compiled form does not
+    two = await other.spawn(one.cid)  # fetches the bytecode from the first node, but compiles it itself
     assert (await one.wait(), await two.wait()) == (7, 7)
     assert one.cid == two.cid
     assert cluster.nodes[1].bytecode.get(one.cid) == wat_to_wasm(EXIT_7)
@@ -53,7 +53,7 @@ async def test_code_compiled_for_another_engine_is_refused(tmp_path):
 
 
 async def test_program_output_is_the_same_on_both_engines(mixed, c_program):
-    """Compiled in a child process, as all that is large and comes from elsewhere; the output is the same."""
+    """Like all large remote programs, this one is compiled in a child process."""
     _, nodes = mixed
     said = []
     for node in nodes:

@@ -92,7 +92,7 @@ async def test_retained_processes_are_bounded(monkeypatch):
                 found.append(await node.find(process.pid))
             except RemoteError:
                 continue
-        # the latest of them, among which may be the very last one already
+        # The most recent processes, which may already include the last one.
         assert [process.pid for process in found] in [[p.pid for p in ended[n:]] for n in (3, 4)]
         found = await node.find(living.pid)
         await found.kill()

@@ -22,11 +22,11 @@ NAME = Cid.of(CONTENT)
 
 
 class Kept(BytecodeCache_Server):
-    """A holder of the first version, which gives no pieces; it counts the bytes that it gives.
+    """A version 1 holder, which does not serve chunks. It counts the bytes that it sends.
 
     Args:
         content: the program.
-        parts: the number of parts that it gives before it fails.
+        parts: the number of parts that it sends before it fails.
         gate: an event that each part waits for.
     """
 
@@ -55,7 +55,7 @@ class Kept(BytecodeCache_Server):
 
 
 class Others:
-    """A cluster in which each node has what it is said to have."""
+    """A cluster of scripted holders."""
 
     def __init__(self, *caches):
         self.caches = caches
@@ -119,7 +119,7 @@ async def test_concurrent_fetches_share_one_transfer():
     fetcher, holder = Fetcher(), client(kept)
     waiting = [asyncio.ensure_future(fetcher.fetch(NAME, holder)) for _ in range(20)]
     await asyncio.sleep(0)
-    waiting[0].cancel()  # one that gives up harms nobody
+    waiting[0].cancel()  # one cancellation does not affect the others
     gate.set()
     assert await asyncio.gather(*waiting[1:]) == [CONTENT] * 19
     assert kept.bytes == len(CONTENT)
@@ -147,7 +147,7 @@ async def test_the_next_holder_is_tried():
 
 
 async def test_holder_named_during_the_search_is_used():
-    """The first caller names one that does not have the program, and the second caller one that has."""
+    """The first caller names a holder without the program, and the second caller one that has it."""
     fetcher, others = Fetcher(), []
 
     class Empty(Kept):
@@ -224,7 +224,7 @@ async def test_hanging_holder_times_out():
 
 
 async def test_slow_drip_holder_times_out(monkeypatch):
-    """It answers each question in time, and would take for ever."""
+    """It answers each request in time, but would never finish."""
     monkeypatch.setattr("wetware.host.program_fetch.MIN_BYTES_PER_SECOND", 1 << 60)
 
     class Dawdler(Kept):
@@ -292,5 +292,5 @@ async def test_many_spawns_fetch_once():
         clients = [(await cluster.client(1, f"c{number}")).node for number in range(5)]
         processes = await asyncio.gather(*(node.spawn(cid) for node in clients for _ in range(4)))
         assert await asyncio.gather(*(process.wait() for process in processes)) == [7] * 20
-        assert given == 1  # looked up once for all of its pieces
+        assert given == 1  # looked up once for all of its chunks
         await until(lambda: not cluster.nodes[1].ps())

@@ -20,7 +20,7 @@ NAME = Cid.of(CONTENT)
 
 
 class Holder(ProgramSource):
-    """Somebody who has a program, counts what he gives, and may call another one by its name."""
+    """A holder that counts the bytes it sends, and may serve other content under the program's CID."""
 
     def __init__(self, content=CONTENT, name=NAME):
         super().__init__(content)
@@ -37,7 +37,7 @@ class Holder(ProgramSource):
 
 
 class Others:
-    """A cluster in which each node has what it is said to have."""
+    """A cluster of scripted holders."""
 
     def __init__(self, *holders):
         self.holders = holders
@@ -110,7 +110,7 @@ async def test_small_program_is_fetched_from_the_requester():
 
 
 async def test_false_manifest_is_detected_and_another_holder_is_used():
-    """Pieces that fit the claim of those who send them, and are none of the program."""
+    """The chunks match their senders' manifest, but do not belong to the program."""
     liars, honest = [Holder(bytes(len(CONTENT))) for _ in range(2)], Holder()
     assert await fetch(liars[0], liars[1], honest) == CONTENT
     assert honest.bytes == len(CONTENT)
@@ -124,7 +124,6 @@ async def test_oversized_program_is_refused():
 
 
 async def test_large_program_transfers_between_nodes_and_runs():
-    """A large program travels in pieces, and runs."""
     async with asyncio.timeout(CAP), Cluster(3) as cluster:
         big = wat_to_wasm(EXIT_7) + b"\0\xff\xff\xff\x01\x01x" + bytes((1 << 22) - 1 - 2)
         cid = cluster.nodes[0].bytecode.put(big)
@@ -135,4 +134,4 @@ async def test_large_program_transfers_between_nodes_and_runs():
             node.bytecode.get = lambda name, get=get: asked.append(name) or get(name)
         assert await (await (await cluster.client(2)).node.spawn(cid)).wait() == 7
         assert cluster.nodes[2].bytecode.has(cid)
-        assert len(asked) == 2  # each node has looked it up once for all of its pieces
+        assert len(asked) == 2  # each node looked it up once for all of its chunks

@@ -38,16 +38,16 @@ class World:
         await self.cluster.__aexit__(*error)
 
     def local(self, process):
-        """The process itself, on its own node."""
+        """Return the local process behind a remote one."""
         number = [node.peer for node in self.at].index(process.node.peer)
         return self.nodes[number].find(process.pid)
 
     def links(self):
-        """How many halves each node keeps."""
+        """Return the number of link halves on each node."""
         return [len(node.guests.remote_nodes.links._kept) for node in self.nodes]
 
     def cut(self, one, two):
-        """Lose every connection between two nodes."""
+        """Break every connection between two nodes."""
         for a, b in ((one, two), (two, one)):
             if self.members[b].me in self.members[a].connections:
                 self.members[a].cut(self.members[b].me)
@@ -81,7 +81,7 @@ async def test_normal_exit_propagates_over_a_cross_node_link(world, c_program):
 
 
 async def test_exit_reason_names_origin_and_neighbor(world):
-    """A chain over three nodes, with a step inside one of them."""
+    """The chain spans three nodes, and includes one local link."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     beside, three = await world.at[1].spawn(SLEEP), await world.at[2].spawn(SLEEP)
     await one.link(two)
@@ -119,7 +119,7 @@ async def test_kill_ends_a_whole_link_ring(world):
 
 
 async def test_concurrent_mutual_links_create_one_link_each(world):
-    """All at once, both ways, itself included: nobody waits for anybody, and each link is one."""
+    """All links are requested at once in both directions, including self-links, without a deadlock."""
     many = [await world.at[number % 3].spawn(SLEEP) for number in range(9)]
     await asyncio.gather(*(one.link(two) for one in many for two in many for _ in range(2)))
     for process in many:
@@ -151,11 +151,11 @@ async def test_unlink_works_from_either_side(world, by):
     pair = [await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)]
     await pair[0].link(pair[1])
     await pair[by].unlink(pair[1 - by])
-    await pair[by].unlink(pair[1 - by])  # of one that is not linked: no effect
+    await pair[by].unlink(pair[1 - by])  # already unlinked: no effect
     assert world.links() == [0, 0, 0]
     await pair[0].kill()
     await pair[0].monitor()
-    await pair[1].unlink(pair[0])  # nor of one that has ended
+    await pair[1].unlink(pair[0])  # no effect on an ended process either
     assert (await pair[1].info()).state in LIVING
 
 
@@ -185,7 +185,7 @@ async def test_a_cut_connection_ends_links_on_both_sides(world):
 
 
 async def test_node_shutdown_propagates_over_links(world):
-    """In good order: its processes end with it, and those linked with them are told why."""
+    """The node's processes end, and linked processes get the reason."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     await one.link(two)
     await world.nodes[1].drain()
@@ -201,7 +201,7 @@ async def test_linking_to_an_unreachable_process_ends_the_caller(world):
 
 
 async def test_a_link_outlives_the_client_that_made_it(world):
-    """It goes from node to node, whoever asked for it."""
+    """A link connects the two nodes directly."""
     one, two = (
         (await world.at[0].spawn(SLEEP, detached=True)),
         (await world.at[1].spawn(SLEEP, detached=True)),
@@ -216,7 +216,7 @@ async def test_a_link_outlives_the_client_that_made_it(world):
 
 
 async def test_link_does_not_keep_a_process_alive(world):
-    """A process whose client is lost ends, though a process elsewhere is linked with it."""
+    """A process ends when its client is lost, even if a remote process is linked to it."""
     client = await world.cluster.client(1, "leaver")
     one, two = await world.at[0].spawn(SLEEP), await client.node.spawn(SLEEP)
     await one.link(two)
@@ -225,7 +225,6 @@ async def test_link_does_not_keep_a_process_alive(world):
 
 
 async def test_same_node_processes_held_remotely_are_linked_locally(world):
-    """Two processes of one node, each held through other nodes, are linked there."""
     far = await world.at[1].dial(world.members[0].me.binary)
     one, two = await world.at[0].spawn(SLEEP), await far.spawn(SLEEP)
     await one.link(two)
@@ -255,12 +254,12 @@ async def test_refused_link_is_rolled_back(world):
         assert not world.local(process).entry.foreign
         assert not world.local(process).entry.monitors
     assert world.links() == [0, 0, 0]
-    await one.link(two)  # and afterwards all is well
+    await one.link(two)  # linking works afterwards
 
 
 @pytest.mark.parametrize("by", [0, 1])
 async def test_pipelined_link_requests_apply_in_order(world, by):
-    """None of it waited for: it is done in that order, the dialling of the other node included."""
+    """No request is awaited, and the first one also has to dial the other node."""
     pair = [await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)]
     one, two = pair[by], pair[1 - by]
     for last in ("link", "unlink", "link", "unlink"):
@@ -273,7 +272,7 @@ async def test_pipelined_link_requests_apply_in_order(world, by):
 @pytest.mark.parametrize("by", [0, 1])
 @pytest.mark.parametrize("verb", ["link", "unlink"])
 async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, verb):
-    """In whichever moment that is."""
+    """The request is cancelled at every point."""
     pair = [await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)]
     entries = [world.local(process).entry for process in pair]
     for turns in range(25):
@@ -292,7 +291,7 @@ async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, ve
 
 
 async def test_stale_undo_does_not_remove_a_newer_link(world):
-    """It came with a half in whose place there is another by now."""
+    """The undo belongs to a link half that has since been replaced."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
     here = world.local([one, two][follows])
@@ -312,7 +311,6 @@ async def test_stale_undo_does_not_remove_a_newer_link(world):
 
 
 async def test_only_the_deciding_node_may_order_links(world):
-    """The other one is not believed when it does."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
     to_the_other = await world.members[decides].peering(world.members[follows].me)
@@ -327,14 +325,13 @@ async def test_only_the_deciding_node_may_order_links(world):
 
 
 class _Witness(Witness_Server):
-    """Of a process that never ends."""
+    """The witness of a process that never ends."""
 
     async def ended(self, *, context):
         await asyncio.Event().wait()
 
 
 async def test_repeated_link_and_unlink_leaks_no_monitors(world):
-    """Linking and unlinking again and again leaves nothing behind."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     for _ in range(100):
         await one.link(two)
@@ -380,13 +377,12 @@ async def test_cross_node_link_outside_a_cluster_is_unimplemented():
 def test_foreign_process_formats_and_compares_by_id():
     name = ForeignProcess("12D3", 5, 7)
     assert str(name) == "7@12D3"
-    assert name == ForeignProcess("12D3", 5, 9)  # its number is for people
+    assert name == ForeignProcess("12D3", 5, 9)  # the pid is only for display
     assert name != ForeignProcess("12D3", 6, 7)
 
 
 # --- waits and monitors ---
 async def test_relayed_wait_fires_once_and_ends_with_the_relay(world):
-    """A wait that goes through a node in between fires once, and ends with the node in between."""
     far = await world.at[0].dial(world.members[1].me.binary)
     process = await far.spawn(SLEEP)
     waits = [asyncio.ensure_future(process.monitor()) for _ in range(10)]
@@ -400,14 +396,14 @@ async def test_relayed_wait_fires_once_and_ends_with_the_relay(world):
     assert await wait == NodeLost(world.at[1].peer)
     with pytest.raises(DisconnectedError):
         await process.kill()
-    await until(lambda: not world.nodes[1].ps())  # and nothing is orphaned
+    await until(lambda: not world.nodes[1].ps())  # no process is orphaned
 
 
 # --- dialling ---
 async def test_dialed_session_uses_the_caller_account(world):
     there = await world.at[0].dial(world.members[1].me.binary)
     assert there.peer == world.members[1].me.text
-    assert await world.at[0].dial(world.members[0].me.binary) is None  # this very node
+    assert await world.at[0].dial(world.members[0].me.binary) is None  # the node itself
     process = await there.spawn(EXIT_7)
     assert await process.wait() == 7
     assert process.node.peer == there.peer
@@ -427,7 +423,7 @@ async def test_denied_account_cannot_dial_a_node(world):
     world.members[1].denied.add(key_of("somebody").peer)
     with pytest.raises(RemoteError, match="may not log in here"):
         await world.at[0].dial(world.members[1].me.binary)
-    # whoever introduces it does not lend it his own name
+    # The introducing node does not lend the account its own identity.
     other = (await world.cluster.client(0, "other")).node
     assert await (await other.dial(world.members[1].me.binary)).ps() == []
 

@@ -10,7 +10,7 @@ from wetware.errors import WetwareError
 
 
 class World:
-    """Processes on three nodes, and what is done to them, much of it at the same time."""
+    """Processes on three nodes, and random concurrent operations on them."""
 
     def __init__(self, seed, cluster, clients):
         self.rng = random.Random(seed)
@@ -30,13 +30,14 @@ class World:
         elif action == "cut":
             one, two = self.rng.sample(self.members, 2)
             if two.me in one.connections:
-                one.cut(two.me)  # it is dialled anew by whoever needs it next
+                one.cut(two.me)  # it is redialed on next use
         else:
-            some = self.remote[-4:] if self.rng.random() < 0.5 else self.remote  # few: the same two at once
+            # few candidates, so that requests often collide on one pair
+            some = self.remote[-4:] if self.rng.random() < 0.5 else self.remote
             one, two = self.rng.choice(some), self.rng.choice(some)
             try:
                 async with asyncio.timeout(None) as patience:
-                    if self.rng.random() < 0.1:  # whoever asked does not wait for the answer
+                    if self.rng.random() < 0.1:  # the caller cancels its request
                         patience.reschedule(asyncio.get_running_loop().time() + self.rng.random() / 1000)
                     await (one.kill() if action == "kill" else getattr(one, action)(two))
             except TimeoutError:
@@ -45,7 +46,7 @@ class World:
                 assert "lost" in str(error) or "cut" in str(error) or "closed" in str(error), error  # noqa: PT017
 
     def halves(self):
-        """(node, pid, the other's node, the other's id) of every half; and the processes by node and id."""
+        """Return each half as (node, pid, other node, other id), and the processes by node and id."""
         halves, processes = set(), {}
         for member in self.members:
             for entry in member.node.guests.executor.table:
@@ -56,7 +57,7 @@ class World:
         return halves, processes
 
     def agree(self):
-        """Nothing ends, each half has its other one and a watch, and nothing else is kept."""
+        """Check that no process is ending, each half has a counterpart and a watch, and no state leaks."""
         halves, processes = self.halves()
         return (
             all(process.entry.live for process in processes.values())
@@ -66,7 +67,7 @@ class World:
                 == {(entry, name) for entry in links._executor.table for name in entry.foreign or ()}
                 for links in self.all_links
             )
-            # one of two nodes decides
+            # only one node of each pair decides
             and sum(len(links._pairs) for links in self.all_links) * 2 == len(halves)
         )
 
@@ -81,7 +82,7 @@ async def test_link_halves_agree_after_random_histories(seed):
         for _ in range(25):
             await asyncio.gather(*(world.act() for _ in range(world.rng.randrange(1, 6))))
         await until(world.agree)
-        # the end of one is the end of all that hang together, and of nothing else
+        # An exit ends exactly the connected component of linked processes.
         halves, processes = world.halves()
         if halves:
             a, a_id, *_ = min(halves)

@@ -17,11 +17,11 @@ from wetware.schema.raft_capnp import Raft
 
 
 class Two:
-    """Two nodes with a program each, which hold each other.
+    """Two nodes, each with a program that holds the other's capability.
 
     Attributes:
-        clusters: the nodes' places in the cluster.
-        programs: the programs; the other one is kept by each as "other".
+        clusters: the nodes' cluster memberships.
+        programs: the programs. Each stores the other under "other".
     """
 
     async def __aenter__(self):
@@ -46,7 +46,7 @@ class Two:
         await self._exits.aclose()
 
     def cut(self):
-        """Lose every connection between the two."""
+        """Break every connection between the two nodes."""
         for connections in list(self.clusters[0].peers._connections.values()):
             for connection in list(connections):
                 connection.kill("the cable was cut")
@@ -59,7 +59,7 @@ async def two(tmp_path):
 
 
 async def again(call, but="never"):
-    """Call until it succeeds, or fails with a text that has `but` in it."""
+    """Retry a call until it succeeds, or fails with a message that contains `but`."""
     while True:
         try:
             return await call()
@@ -113,7 +113,7 @@ async def test_capability_of_an_ended_program_does_not_resume(two):
 
 async def test_only_the_original_peer_can_resume_a_capability(two):
     resumption = two.nodes[1].guests.remote_nodes.resumption
-    exports = {  # by the connection's name: there are two where both nodes have dialled
+    exports = {  # keyed by connection name, because there are two if both nodes have dialed
         name: list(connection.link.peer.connection.exports.entries)
         for (_, name), connection in resumption._open.items()
     }

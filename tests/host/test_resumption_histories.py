@@ -23,7 +23,7 @@ QUICK = Options(tick=0.02, timeout=1.0, send_timeout=1.0)
 
 
 class Member:
-    """A node with a program on it that takes part in a Raft group."""
+    """A node with a program that is a member of a Raft group."""
 
     def __init__(self, number):
         self.number = number
@@ -38,7 +38,7 @@ class Member:
             self.program.kept[f"raft for {other}"] = Raft(hook_of(self.raft.peer(other)))
 
     async def meet(self, other):
-        """Hold the other's program, and what it gives to this one."""
+        """Acquire the other member's program, and the capability that it gives to this one."""
         program = (await found(other.node, other.program, self.node))._as(CapStore)
         given = (await program.get(id=f"raft for {self.number}")).cap
         self.program.kept[f"raft {other.number}"] = given._as(Raft)
@@ -50,14 +50,14 @@ class Member:
 
 
 class History:
-    """What happens to the three, in an order that follows from the seed."""
+    """Seeded random events for the three members."""
 
     def __init__(self, seed, members):
         self.random = random.Random(seed)
         self.members = members
 
     def part(self):
-        """Two nodes lose each other: by a cut cable, or since one takes the other for dead."""
+        """Disconnect two nodes, either by a broken link or by one declaring the other dead."""
         one, other = self.random.sample(self.members, 2)
         if self.random.random() < 0.5:
             for connection in list(one.cluster.peers._connections.get(other.cluster.me, ())):
@@ -75,7 +75,7 @@ class History:
         one.cluster.peers.cut(other.cluster.me, "the node is dead")
 
     async def agree(self, value):
-        """Have something agreed by any member."""
+        """Commit a value through any member."""
         while True:
             with contextlib.suppress(WetwareError):
                 return await self.random.choice(self.members).raft.put(b"x", value)

@@ -33,7 +33,7 @@ def client(place, key, **options):
 
 
 async def at_the_terminal(stack_vat, place, node, key):
-    """A connection of `key` to a node, and the node's terminal."""
+    """Connect to a node with `key`, and return the connection and the node's terminal."""
     ring = KeyRing([place.runtime.key()])
     secured = await dial(node.address, Tls(key), ring, "ww")
     connection = stack_vat.adopt(secured.transport)
@@ -41,7 +41,7 @@ async def at_the_terminal(stack_vat, place, node, key):
 
 
 class Named(Signer_Server):
-    """Something to be granted."""
+    """A capability to grant."""
 
     async def sign(self, *, challenge, context):
         return {"signed": b"here"}
@@ -97,7 +97,7 @@ async def test_a_policy_narrows_the_session(place):
 
 
 async def test_wrong_or_missing_signer_is_rejected(place):
-    """A signature of a key that is not the one at the other end; and no signer at all."""
+    """Covers a signature by a key other than the connection's, and no signer at all."""
     node = await place.start()
     async with Vat() as vat:
         connection, terminal = await at_the_terminal(vat, place, node, ANNA)
@@ -112,12 +112,12 @@ async def test_wrong_or_missing_signer_is_rejected(place):
             await terminal.login(account=Other())
         with pytest.raises(RemoteError, match="without an account"):
             await terminal.login(account=None)
-        session = await log_in(connection, ANNA)  # and a right one still gets in
+        session = await log_in(connection, ANNA)  # A valid login still succeeds.
         assert session.exec
 
 
 async def test_rogue_node_cannot_relay_a_login(tmp_path, place):
-    """A node of the cluster that an account logs in at wants to be that account at another node."""
+    """A cluster node that an account logs in to tries to impersonate the account at another node."""
     node, rogue = await place.start(), await place.start()
     await all_see_all([node, rogue])
     async with Vat() as vat, Vat() as rogue_vat:
@@ -126,7 +126,7 @@ async def test_rogue_node_cannot_relay_a_login(tmp_path, place):
         stories = []
 
         class Relay(Signer_Server):
-            """Has the account sign what the other node asks the rogue."""
+            """Forwards the other node's challenge to the account for signing."""
 
             async def sign(self, *, challenge, context):
                 account = Account(AccountSigner(ANNA, channel_of(connection)))

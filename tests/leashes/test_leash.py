@@ -69,7 +69,7 @@ def test_invalid_rules_are_rejected_at_creation():
 
 
 async def call(client, method, *args, **named):
-    """What a program gets: the result, or the error's type and text."""
+    """Make a call, and return what a program would get: the result, or the error's type and text."""
     from wetware.base import plain_data
 
     arguments = plain_data.encode([args, named])
@@ -201,7 +201,7 @@ async def test_derived_capabilities_share_the_call_limit():
 
 
 class Requests(Requester_Server):
-    """Notes what reaches it, and all that were narrowed from it."""
+    """Records the calls that reach it or any capability narrowed from it."""
 
     def __init__(self, reached):
         self.reached = reached
@@ -237,7 +237,7 @@ METHODS = st.sampled_from(list(ASKED))
     calls=st.lists(st.tuples(st.integers(0, 9), METHODS, st.booleans()), max_size=20),
 )
 def test_refused_calls_never_reach_the_target(only, most, asks, calls):
-    """Whoever of those calls to whom it was handed on; the model knows the rules and no membrane."""
+    """Any holder of a derived capability may call. The model knows the rules, but has no membrane."""
 
     async def play():
         reached, permitted, left = [], [], {**most} if isinstance(most, dict) else most
@@ -296,7 +296,7 @@ async def test_leashed_function_is_recorded_by_name():
 
 
 async def test_approval_wait_does_not_count_toward_a_remote_deadline():
-    """The program holds the leash, and sleeps beyond its deadline while somebody is asked."""
+    """The program holds the leash, and waits for an approval beyond its deadline."""
     answers = asyncio.Queue()
     held = leash(Shop, ask=lambda _: answers.get())
     async with Cluster() as cluster:
@@ -338,7 +338,7 @@ class TestInside:
     pytestmark = PYTHON_GUESTS
 
     async def test_approval_wait_does_not_count_toward_a_program_deadline(self):
-        """Both clocks are put forward: that of the process, and that of those who are asked."""
+        """Both the process's clock and the approvers' clock are advanced."""
         async with Node() as node:
 
             async def decide(_call) -> bool:

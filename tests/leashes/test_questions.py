@@ -37,7 +37,7 @@ def questions(clock):
 
 
 async def asked(questions, what, *, to="ada", **more):
-    """A question that waits for its answer."""
+    """Start an approval request, and return its pending task."""
     waiting = asyncio.ensure_future(questions.ask(to, what, by="shop.py", **more))
     await asyncio.sleep(0)
     return waiting
@@ -78,7 +78,7 @@ async def test_unclaimed_answer_applies_to_the_next_identical_request(questions,
     other = await asked(questions, "email", arguments=("bob",))
     assert not other.done()
     assert await questions.ask("ada", "email", ("ada",), by="shop.py") is True
-    assert not (await asked(questions, "email", arguments=("ada",))).done()  # once
+    assert not (await asked(questions, "email", arguments=("ada",))).done()  # an answer is used only once
     late = await asked(questions, "late")
     await given_up(late)
     clock[0] += RETENTION_SECONDS + 1
@@ -184,7 +184,7 @@ async def test_user_answers_through_the_control_socket(tmp_path, monkeypatch):
 
 
 async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_path, monkeypatch):
-    """The node on which a question lies decides whom it asks; both nodes of this test have the same ones."""
+    """The node that holds a request resolves its addressee. Both nodes here have the same accounts."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     ada = key_of("ada").peer
     async with Cluster(2) as cluster:
@@ -204,7 +204,7 @@ async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_
 
 
 async def test_request_made_while_the_control_socket_closes_is_visible(tmp_path, monkeypatch):
-    """It is seen, too, in whichever turn of the loop it comes."""
+    """The request is made in every possible loop iteration."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     questions = questions_here()
 

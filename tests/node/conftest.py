@@ -6,14 +6,14 @@ from isolated_node import BOTH_WAYS, NODES
 
 @pytest.fixture(params=BOTH_WAYS)
 async def node(request):
-    """Both ways of isolation keep the same promises."""
+    """Provide a node in each isolation mode, since both give the same guarantees."""
     async with NODES[request.param](runners=2) as node:
         yield node
 
 
 @pytest.fixture(scope="session", autouse=True)
 def _faults_are_told():
-    """A crash of the engine must name its test."""
+    """Enable faulthandler, so that an engine crash names its test."""
     import faulthandler
 
     if not faulthandler.is_enabled():

@@ -1,4 +1,4 @@
-"""Small guests in text form, put together for a test, and what tests of a node share."""
+"""Small WAT guests assembled for tests, and helpers shared by the node tests."""
 
 import asyncio
 import os
@@ -9,12 +9,12 @@ from pathlib import Path
 from wetware.wasm.wasi import abi
 
 CAP = 60
-"""Seconds after which a test that waits for an event has failed."""
+"""Seconds after which a waiting test fails."""
 
 SOURCE = Path(__file__).parent.parent.parent / "src"
 
 KILLED = 0xFFFFFFFF
-"""What `wait` gives for a process that was killed."""
+"""The result of `wait` for a killed process."""
 
 EMPTY = b'(module (func (export "_start")))'
 SPIN = b'(module (func (export "_start") (loop $for_ever (br $for_ever))))'
@@ -22,13 +22,13 @@ TRAP = b'(module (func (export "_start") unreachable))'
 
 
 def guest(body, *imports, data=(), pages=1, before=""):
-    """A command with one exported memory.
+    """Return a command module with one exported memory.
 
     Args:
-        body: what `_start` does.
-        imports: the names of preview-1 functions, which are called `$name`.
+        body: the body of `_start`.
+        imports: names of WASI preview 1 functions, available as `$name`.
         data: pairs of an address and a text without quotes.
-        before: more fields of the module.
+        before: further fields of the module.
     """
     fields = []
     for name in imports:
@@ -44,11 +44,11 @@ def guest(body, *imports, data=(), pages=1, before=""):
 
 SLEEP_BODY = """(i32.store (i32.const 16) (i32.const 1)) (i64.store (i32.const 24) (i64.const -1))
     (drop (call $poll_oneoff (i32.const 0) (i32.const 64) (i32.const 1) (i32.const 128)))"""
-"""Sleeps as long as can be said."""
+"""Sleeps for the maximum duration."""
 
 
 def sleeping(nanoseconds, then="", *imports):
-    """A guest that sleeps so long (-1: as long as can be said), then goes on."""
+    """Return a guest that sleeps this long (-1: the maximum duration), then continues."""
     return guest(
         f"""(i32.store (i32.const 16) (i32.const 1)) (i64.store (i32.const 24) (i64.const {nanoseconds}))
         (drop (call $poll_oneoff (i32.const 0) (i32.const 64) (i32.const 1) (i32.const 128))) {then}""",
@@ -58,7 +58,7 @@ def sleeping(nanoseconds, then="", *imports):
 
 
 def saying(text, then="", *imports):
-    """A guest that writes a text to stdout, then goes on."""
+    """Return a guest that writes a text to stdout, then continues."""
     return guest(
         f"""(i32.store (i32.const 0) (i32.const 1024)) (i32.store (i32.const 4) (i32.const {len(text)}))
         (drop (call $fd_write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8))) {then}""",
@@ -99,7 +99,7 @@ SLEEPING = sleeping(-1)
 
 
 class Watcher:
-    """A monitor that counts how often it is told."""
+    """A monitor that records its notifications."""
 
     def __init__(self, process):
         self.told = []
@@ -110,10 +110,10 @@ class Watcher:
 
 
 async def until(holds):
-    """Wait until something holds of which nobody is told: what another thread does."""
+    """Poll until a condition holds that another thread changes."""
     async with asyncio.timeout(CAP):
         while not holds():  # noqa: ASYNC110 - as above
-            # a loop that never rests keeps the lock of the interpreter from the runners, 5 ms at a time
+            # A busy loop would hold the GIL against the runners for 5 ms at a time.
             await asyncio.sleep(0.001)
 
 
@@ -123,19 +123,19 @@ async def settled(process, *states):
 
 
 async def responsive(turns=20):
-    """The event loop still turns."""
+    """Check that the event loop is still running."""
     for _ in range(turns):
         await asyncio.sleep(0)
 
 
 def environment(**more):
-    """The environment of a Python program that uses this source tree."""
+    """Return the environment for a Python program that uses this source tree."""
     here = Path(__file__).parent
     return {**os.environ, "PYTHONPATH": f"{SOURCE}:{here}:{here.parent}", **more}
 
 
 def run_python(program, *arguments, **options):
-    """Run a Python program against this source tree, to its end; never raises for its exit code."""
+    """Run a Python program against this source tree. Does not raise on a nonzero exit code."""
     if "input" not in options:
         options.setdefault("stdin", subprocess.DEVNULL)
     return subprocess.run(

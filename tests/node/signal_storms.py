@@ -1,4 +1,4 @@
-"""Programs that are started by `test_signals.py`, and sent signals while they spawn in a tight loop."""
+"""Programs that spawn in a tight loop while `test_signals.py` sends them signals."""
 
 import asyncio
 import itertools
@@ -15,7 +15,7 @@ SPIN = (GUESTS / "spin.wat").read_bytes()
 
 
 class Interruption(Exception):  # noqa: N818 - it is no error
-    """Raised by a signal's handler, wherever the program is at that moment."""
+    """Raised by a signal handler at an arbitrary point in the program."""
 
 
 def said(word):
@@ -39,7 +39,7 @@ async def spawn_for_ever(announce):
 
 
 def interrupt():
-    """Ctrl-C, as `asyncio.run` handles it: the first one cancels, the second one raises anywhere."""
+    """Handle Ctrl-C as `asyncio.run` does: the first one cancels, and the second raises anywhere."""
     asyncio.run(spawn_for_ever("ready"))
 
 
@@ -53,7 +53,7 @@ def interrupt_raising():
 
 
 class Alarm:
-    """A handler that raises once, wherever the program is between `arm` and then."""
+    """A signal handler that raises once, at an arbitrary point after `arm`."""
 
     def __init__(self):
         self.armed = False
@@ -65,7 +65,7 @@ class Alarm:
 
 
 async def survive(installed_late):
-    """Alarms raise in the middle of spawns; the node is whole after each of them."""
+    """Raise alarms in the middle of spawns, and check that the node is consistent after each."""
     alarm = Alarm()
     if not installed_late:
         signal.signal(signal.SIGALRM, alarm)
@@ -75,7 +75,7 @@ async def survive(installed_late):
         program = await node.load(HELLO)
         for _ in range(5):
             await (await node.spawn(program, stdout="null")).wait()
-        start = node._running[2].start  # an alarm inside the event loop would be the loop's own affair
+        start = node._running[2].start  # alarms inside the event loop itself are out of scope
         caught = 0
         signal.setitimer(signal.ITIMER_REAL, 0.0003, 0.0003)
         while caught < 200:
@@ -103,7 +103,7 @@ def alarm_installed_late():
 
 
 async def kill_from_a_handler():
-    """A handler kills while this thread changes the table: it neither waits for itself nor breaks it."""
+    """Kill from a signal handler while this thread changes the table, without deadlock or corruption."""
     async with Node(runners=2) as node:
         program = await node.load(HELLO)
         spinning = await node.load(SPIN)

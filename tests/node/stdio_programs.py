@@ -1,6 +1,6 @@
-"""Programs that `test_stdio.py` starts, since a process inherits the stdio of the program around it.
+"""Programs that `test_stdio.py` starts, because a process inherits the stdio of its host program.
 
-Each is given its guest programs as arguments, and reports on stderr.
+Each takes its guest programs as arguments, and reports on stderr.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ WRITE = "(drop (call $fd_write (i32.const 1) (i32.const 512) (i32.const 1) (i32.
 
 
 def writing(text, before, after, *imports):
-    """A guest that writes a text where `WRITE` stands in its body."""
+    """Return a guest that writes a text where `WRITE` appears in its body."""
     return guest(
         f"""(local $n i32) (i32.store (i32.const 512) (i32.const 1024))
         (i32.store (i32.const 516) (i32.const {len(text)})) {before} {WRITE} {after}""",
@@ -30,7 +30,7 @@ def writing(text, before, after, *imports):
     )
 
 
-# a partial line, then a sleep without end
+# A partial line, then an endless sleep.
 PROMPT = writing(
     "prompt> ",
     "(i32.store (i32.const 16) (i32.const 1)) (i64.store (i32.const 24) (i64.const -1))",
@@ -58,7 +58,7 @@ async def lines(program, names, count):
 
 
 async def lines_on_both(program, names, count):
-    """As `lines`, beside processes that leave half a line; stdout and stderr lead to the same pipe."""
+    """Like `lines`, plus processes that leave partial lines. Stdout and stderr share one pipe."""
     async with Node(runners=2) as node:
         crowd = [await node.spawn(program, args=[name, count]) for name in names.split(",")]
         talk = [await node.spawn(saying("half a line")) for _ in range(5)]
@@ -71,7 +71,7 @@ async def cat(program):
 
 
 async def prompt():
-    """A partial line is shown when its process waits, though it never ends its line."""
+    """A partial line is shown while its process waits."""
     async with Node(runners=1) as node:
         process = await node.spawn(PROMPT)
         await settled(process, "waiting")
@@ -81,7 +81,7 @@ async def prompt():
 
 
 async def blocked():
-    """Nobody reads stdout: the writers are suspended, everything else goes on, memory stays where it is."""
+    """Stdout is never read: writers are suspended, other work continues, and memory does not grow."""
     async with Node(runners=2) as node:
         program = await node.load(FLOODING)
         crowd = [await node.spawn(program, stderr="null") for _ in range(20)]
@@ -109,7 +109,7 @@ async def blocked():
 
 
 async def resumed():
-    """Nobody reads at first, then somebody does: everything arrives."""
+    """Stdout is read only after a delay, and all output arrives."""
     async with Node(runners=2) as node:
         process = await node.spawn(MANY_LINES)
         await settled(process, "waiting")
@@ -118,7 +118,7 @@ async def resumed():
 
 
 async def broken():
-    """The reader is gone: writes are answered EPIPE, and that is the guest's affair."""
+    """The reader has exited, so the guest's writes fail with EPIPE."""
     async with Node(runners=2) as node:
         await asyncio.to_thread(sys.stdin.read)
         process = await node.spawn(FLOODING, stderr="null")
@@ -126,7 +126,7 @@ async def broken():
 
 
 async def modes():
-    """The mode of what was inherited is left as it was."""
+    """The flags of inherited descriptors are not changed."""
     before = fcntl.fcntl(1, fcntl.F_GETFL)
     async with Node(runners=1) as node:
         await (await node.spawn(saying("x\n"))).wait()
@@ -149,7 +149,7 @@ async def without_stdio():
 
 
 def memory():
-    """The resident size of this program in bytes."""
+    """Return this program's resident size in bytes."""
     pages = int(Path("/proc/self/statm").read_text().split()[1])
     return pages * resource.getpagesize()
 

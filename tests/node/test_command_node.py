@@ -70,7 +70,7 @@ async def test_native_code_is_cached_separately(tmp_path):
 
 
 async def test_isolated_component_runs(tmp_path):
-    """Its worker takes the node's code."""
+    """Its worker uses the node's native code."""
     async with Node(command=True, cache_dir=tmp_path / "cache") as node:
         assert await (await node.spawn(COMPONENT, isolation="process")).wait() == 0
 
@@ -78,7 +78,7 @@ async def test_isolated_component_runs(tmp_path):
 @pytest.mark.nightly
 @pytest.mark.timeout(900)
 async def test_python_runs_and_resumes_sessions_on_unchecked_code(tmp_path, monkeypatch):
-    """Sessions of before go on, and are saved, beside those of the quicker interpreter."""
+    """Existing sessions still resume and save, alongside those of the faster interpreter."""
     monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 3600)
     where = {"command": True, "cache_dir": tmp_path / "cache", "blob_dir": tmp_path / "blobs"}
     async with Node(**where) as node, node.interpreter() as before:

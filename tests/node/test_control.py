@@ -41,7 +41,7 @@ async def test_leaving_the_context_manager_kills_the_process(node):
 
 
 async def test_cancelled_wait_does_not_end_the_process(node):
-    """Neither that of its only waiter nor that of one of several."""
+    """This holds for the only waiter, and for one of several."""
     process = await node.spawn(SLEEPING)
     for wait in (process.wait, process.monitor):
         waiting = [asyncio.ensure_future(wait()) for _ in range(2)]
@@ -88,7 +88,6 @@ async def test_kill_works_in_every_state(node, state):
 
 @pytest.mark.parametrize("state", STATES)
 async def test_kill_works_immediately_after_spawn(node, state):
-    """Before its first instruction, or wherever it is by then."""
     program, options, _ = STATES[state]
     program = await node.load(program)
     for _ in range(20):
@@ -112,7 +111,6 @@ async def test_kill_works_while_paused(node, state):
 
 
 async def test_kill_racing_with_exit_reports_one_reason(node):
-    """Both come at the same time; whichever was first, there is one end, told once."""
     program = await node.load(exiting(3))
     for _ in range(100):
         process = await node.spawn(program)
@@ -196,7 +194,6 @@ async def test_pause_and_resume_are_idempotent(node):
 
 
 async def test_input_arriving_during_a_pause_is_kept(node):
-    """What arrives meanwhile is there afterwards."""
     process = await node.spawn(b"".join([READING]), stdin="pipe", limits=Limits(deadline=CAP))
     await settled(process, "waiting")
     process.pause()
@@ -209,7 +206,7 @@ async def test_input_arriving_during_a_pause_is_kept(node):
 
 
 async def test_pause_right_after_spawn_loses_nothing(node):
-    """It is paused before it runs if that comes in time, and it is whole either way."""
+    """The pause may or may not take effect before the first instruction."""
     program = await node.load(saying("said\n"))
     for _ in range(50):
         process = await node.spawn(program, stdout="capture")
@@ -297,7 +294,7 @@ async def test_node_runs_in_another_thread(node):
     await spinning.wait()
 
 
-# --- the end of a node ---
+# --- closing a node ---
 
 
 async def test_close_ends_all_running_processes():
@@ -325,7 +322,6 @@ async def test_close_ends_all_running_processes():
 
 
 async def test_spawn_during_close_is_refused_or_shut_down():
-    """Whoever spawns at that moment gets a process that ends, or a typed refusal."""
     node = Node(runners=2)
     outcomes = []
 
@@ -398,7 +394,6 @@ async def test_process_handle_outlives_its_node():
 
 
 async def test_closing_node_logs_recent_events_at_debug_level(caplog):
-    """For whoever looks for a fault in the field; only at the level for that."""
     for level, told in ((logging.INFO, False), (logging.DEBUG, True)):
         caplog.clear()
         with caplog.at_level(level, logger="wetware.services"):

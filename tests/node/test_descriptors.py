@@ -15,10 +15,10 @@ FILE = '(data (i32.const 512) "file") (data (i32.const 528) "sub") (data (i32.co
 
 
 def calls(*steps):
-    """A program that makes one call after the other, and ends with the first that gives another errno.
+    """Return a program that makes calls in order, and exits at the first unexpected errno.
 
-    Each step is the expected errno, the function, and its arguments; "opened" is what `path_open` gave last.
-    The exit code is the number of the step that failed, from 1, times 100, plus its errno.
+    Each step is the expected errno, the function, and its arguments. "opened" is the last result of
+    `path_open`. The exit code is 100 times the failed step's number (from 1), plus its errno.
     """
     body = []
     for number, (errno, name, *arguments) in enumerate(steps, 1):
@@ -131,7 +131,7 @@ async def test_first_granted_directory_is_descriptor_3(run):
 @pytest.mark.parametrize("dirs", [False, True])
 async def test_write_to_descriptor_3_reaches_the_session(run, dirs):
     steps = [writing(3), stat_of(3), (0, "fd_close", 3)]
-    if dirs:  # … and the directory stays where it is
+    if dirs:  # The directory keeps its descriptor.
         steps[2:2] = [opening(3), (0, "fd_prestat_get", 3, 1024)]
         steps += [opening(3), (0, "fd_close", 3), (abi.EBADF, "fd_close", 3)]
     assert (await run(*steps, dirs=dirs))[0] == Exited(0)
@@ -146,14 +146,14 @@ async def test_accept_on_descriptor_3_reaches_the_session(run):
 
 
 async def test_reading_flags_before_accept_still_reaches_the_session(run):
-    """As guests in Go do, which know their descriptor 3."""
+    """Go guests do this with descriptor 3."""
     for dirs in (False, True):
         steps = [stat_of(3), (0, "fd_fdstat_set_flags", 3, 0), (0, "sock_accept", 3, 0, 64)]
         assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
 async def test_file_opened_as_descriptor_3_is_not_the_session(run, tmp_path):
-    """… also for who could have had a session there."""
+    """This holds even for a guest that could have had a session on it."""
     steps = [
         opening(3, name=(528, 3), flags=2, rights=0),
         (0, "fd_close", 3),
@@ -166,7 +166,7 @@ async def test_file_opened_as_descriptor_3_is_not_the_session(run, tmp_path):
 
 
 async def test_session_descriptor_is_distinguished_from_preopens(run):
-    """Whatever `fd_prestat_get` knows has a name: Zig's programs end where it has none."""
+    """Every descriptor that `fd_prestat_get` knows needs a name, or Zig programs exit."""
     steps = [
         (0, "fd_prestat_get", 3, 1024),
         (0, "fd_prestat_dir_name", 3, 1024, 7),

@@ -30,7 +30,7 @@ WRITER = """(module
       (br_if $more (local.tee $n (i32.sub (local.get $n) (i32.const 1))))))
   (func (export "_start") %s))"""
 MEMORIES = b"\5\5\2\0\1\0\1"
-"""The section that has two memories of a page."""
+"""A memory section that declares two memories of one page each."""
 READ = "(drop (call $read (i32.const 0) (i32.const 32) (i32.const 1) (i32.const 80)))"
 SPIN = "(loop $l (br $l))"
 
@@ -40,7 +40,7 @@ def writer(body):
 
 
 class Runner:
-    """A node that gathers, or one whose workers do."""
+    """A node that buffers guest output, either itself or in its workers."""
 
     def __init__(self, node, isolation):
         self._node = node
@@ -151,7 +151,7 @@ async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then,
 
 
 async def test_guest_tampering_with_the_buffer_cannot_exceed_its_size(node):
-    """Before it is prepared, such a module names a memory that it does not have."""
+    """Before it is prepared, such a module references a memory that it does not declare."""
     wrong = """(module
         (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
         (memory (export "memory") 1) (memory $other 1) (data (i32.const 36) "\\05")

@@ -16,7 +16,7 @@ from wetware.wasm.wasi import abi
 
 @pytest.fixture
 def files(node, c_program):
-    """Run the C program `files` with directories; its exit code and what it wrote."""
+    """Run the C program `files` with directories, and return its exit code and output."""
 
     async def run(*args, dirs=(), **options):
         process = await node.spawn(c_program("files"), args=args, dirs=dirs, stdout="capture", **options)
@@ -29,7 +29,7 @@ def files(node, c_program):
 
 @pytest.fixture
 def shared(tmp_path):
-    """A directory to be granted, with a file in it, beside a secret that is not."""
+    """Provide a directory with a file to grant, next to a secret that is not granted."""
     directory = tmp_path / "shared"
     directory.mkdir()
     (directory / "file").write_text("content")
@@ -54,7 +54,7 @@ async def test_no_file_system_by_default(files, path):
 
 
 async def test_file_calls_without_directories_return_ebadf(node):
-    """A process without directories calls all that WASI has on descriptors it does not have."""
+    """A process without directories calls every WASI file function on descriptors that it lacks."""
     for name, kinds in abi.SIGNATURES.items():
         if not name.startswith(("fd_", "path_", "sock_")):
             continue
@@ -268,7 +268,7 @@ async def test_special_file_is_refused_without_hanging(files, shared, kind, monk
     path = shared / "odd"
     if kind == "socket":
         listener = socket.socket(socket.AF_UNIX)
-        monkeypatch.chdir(shared)  # the paths of sockets are short
+        monkeypatch.chdir(shared)  # socket paths have a short length limit
         listener.bind("odd")
         listener.close()
     else:
@@ -321,7 +321,7 @@ async def test_go_reads_and_writes_files(node, go_program, shared):
 
 async def test_open_descriptors_are_limited(files, shared):
     dirs = [Dir(shared, "/data")]
-    limits = Limits(descriptors=10)  # the streams of stdio, the directory, and six
+    limits = Limits(descriptors=10)  # the three standard streams, the directory, and six more
     assert await files("open", "/data/file", "6", dirs=dirs, limits=limits) == (0, "opened 6\n")
     reason, said = await files("open", "/data/file", "7", dirs=dirs, limits=limits)
     assert isinstance(reason, Limit)
@@ -402,7 +402,7 @@ async def test_native_code_cache_cannot_be_granted(tmp_path, c_program):
 
 
 async def test_concurrent_starts_with_directories_succeed(node, c_program, shared):
-    """Many starting on several threads at the same time: each gets all its functions."""
+    """Each process must get all its host functions, even when several threads start them at once."""
     program = await node.load(c_program("files"))
     dirs = [Dir(shared, "/data")]
     crowd = [

@@ -9,11 +9,11 @@ from node_guests import EMPTY, until
 from wetware.host import heap
 
 BLOCK, COUNT = 100_000, 400
-"""Blocks that the allocator takes from the heap, and does not map by themselves."""
+"""Blocks small enough that the allocator takes them from the heap instead of mapping them."""
 
 
 def resident():
-    """Bytes of memory that is no file's."""
+    """Return the bytes of anonymous resident memory."""
     with open("/proc/self/status") as status:  # noqa: PTH123 - read in the middle of a measurement
         return next(int(line.split()[1]) << 10 for line in status if line.startswith("RssAnon"))
 
@@ -32,7 +32,7 @@ def libc():
 async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
     monkeypatch.setattr(heap, "TRIM_DELAY_SECONDS", 0.0)
     blocks = [libc.malloc(BLOCK) for _ in range(COUNT)]
-    last = libc.malloc(BLOCK)  # lies above them, and lives on
+    last = libc.malloc(BLOCK)  # allocated above them, and not freed
     try:
         for block in blocks:
             ctypes.memset(block, 1, BLOCK)

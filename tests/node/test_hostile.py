@@ -17,7 +17,7 @@ NATURAL = Exited | Trapped | Limit
 
 
 async def contained(node, program, **options):
-    """Run it to its end; the node must be as quick as before."""
+    """Run a guest to completion, and check that the node is still responsive."""
     process = await node.spawn(program, **{"stdout": "null", "stderr": "null", "limits": LIMITS, **options})
     reason = await process.monitor()
     assert isinstance(reason, NATURAL), reason
@@ -37,13 +37,13 @@ async def _the_node_goes_on(node):
     assert await (await node.spawn(EMPTY)).monitor() == Exited(0)
 
 
-# --- every WASI function with numbers that make no sense ---
+# --- every WASI function with nonsensical arguments ---
 
 WILD = [0, 1, 3, 4, 64, 65528, 65535, 65536, 2**31 - 1, 2**31, 2**32 - 8, 2**32 - 1]
 
 
 def calling(name, rounds):
-    """Call a function many times, each time with other arguments; exit with the last errno."""
+    """Return a guest that calls a function with many argument sets, and exits with the last errno."""
     kinds = abi.SIGNATURES[name]
     calls = []
     for arguments in rounds:
@@ -67,11 +67,11 @@ def rounds_of(name, seed, count):
 
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
 async def test_random_wasi_arguments_are_contained(node, name):
-    """Lengths, pointers, counts and descriptors all over the range, on streams and on none."""
-    # there is one connection to accept: who wants another waits for ever
+    """Lengths, pointers, counts and descriptors cover their whole range."""
+    # There is only one connection to accept, so a second accept blocks forever.
     limits = Limits(deadline=0.1) if name == "sock_accept" else LIMITS
     reason = await contained(node, calling(name, rounds_of(name, 0, 200)), stdin=b"x" * 100, limits=limits)
-    # some of wasmtime's own trap on a pointer out of bounds, which is a clear end as well
+    # Some of wasmtime's own functions trap on an out-of-bounds pointer, which is also a clean exit.
     assert isinstance(reason, Exited | Trapped) or name == "sock_accept"
 
 
@@ -80,7 +80,7 @@ async def test_random_wasi_arguments_with_directories_are_contained(node, name, 
     (tmp_path / "file").write_text("content")
     dirs = [Dir(tmp_path, "/data", writable=True)]
     await contained(node, calling(name, rounds_of(name, 1, 200)), stdin=b"x" * 100, dirs=dirs)
-    # whatever it did, it did it inside
+    # Any changes stayed inside the directory.
     assert (tmp_path / "file").exists()
 
 
@@ -97,7 +97,7 @@ POINTERS = [0, 65520, 65529, 65536, 2**31, 2**32 - 48, 2**32 - 1]
 
 @pytest.mark.parametrize("count", [0, 1, 2, 1024, 1025, 2**20, 2**31, 2**32 - 1])
 async def test_poll_with_any_subscription_count_returns_an_errno(node, count):
-    """Memory holds no subscription at all, so that nothing is waited for."""
+    """Memory contains no valid subscription, so the call does not block."""
     for subscriptions, events in itertools.product(POINTERS, POINTERS):
         program = guest(
             f"""(memory.fill (i32.const 0) (i32.const 255) (i32.const 65536))
@@ -190,7 +190,7 @@ async def test_closing_and_renumbering_stdio_is_contained(node, seed, tmp_path):
 
 
 async def test_renumbering_any_descriptors_returns_an_errno(node, tmp_path):
-    """Streams, a directory, numbers that nobody has: whatever comes of it, it is an errno."""
+    """Covers streams, a directory, and unused numbers."""
     rng = random.Random(11)
     types = {"i": "i32", "l": "i64"}
     numbers = [*range(6), 63, 64, 1 << 20, (1 << 32) - 1]
@@ -208,7 +208,7 @@ async def test_renumbering_any_descriptors_returns_an_errno(node, tmp_path):
         assert await contained(node, program, dirs=[Dir(tmp_path, "/data")]) == Exited(0)
 
 
-# --- too much of everything ---
+# --- resource exhaustion ---
 
 
 async def test_random_get_over_the_whole_memory_is_contained(node):
@@ -237,7 +237,7 @@ async def test_deep_recursion_traps(node, body):
 
 
 async def test_host_call_at_maximum_recursion_depth_traps(node):
-    """The host function runs on what is left of the guest's stack."""
+    """The host function runs on the remainder of the guest's stack."""
     program = guest(
         "(call $deeper (i32.const 0))",
         "fd_write",
@@ -249,7 +249,7 @@ async def test_host_call_at_maximum_recursion_depth_traps(node):
 
 
 async def test_host_calls_from_large_frames_are_contained(node):
-    """Each call keeps a kilobyte: the last host call happens anywhere near the stack's end."""
+    """Each frame takes a kilobyte, so the last host call happens at varying distances from the limit."""
     keep = " ".join(f"(local $k{i} i64)" for i in range(128))
     use = " ".join(f"(local.set $k{i} (i64.load (i32.const {8 * i})))" for i in range(128))
     back = " ".join(f"(i64.store (i32.const {8 * i}) (local.get $k{i}))" for i in range(128))
@@ -317,7 +317,7 @@ async def test_deeply_nested_wat_text_is_refused(node, text):
         await node.spawn(text.encode())
 
 
-# --- exports that are not what they are called ---
+# --- misleading exports ---
 
 
 @pytest.mark.parametrize(
@@ -366,7 +366,6 @@ async def test_memory64_guest_with_directories_is_contained(node, tmp_path):
     ],
 )
 async def test_exports_named_like_internal_counters_do_not_affect_the_reason(node, name, export, tmp_path):
-    """They are the guest's own, and no reason is made from them."""
     fields = export.format(f'"{name}"')
     grow = "(drop (memory.grow (i32.const 1)))"
     for dirs in ([], [Dir(tmp_path, "/data")]):
@@ -376,7 +375,7 @@ async def test_exports_named_like_internal_counters_do_not_affect_the_reason(nod
 
 
 async def test_unusual_import_and_export_names_are_handled(node):
-    """Exports and imports named with escapes, nothing at all, or a kilobyte."""
+    """Names contain escapes, are empty, or are a kilobyte long."""
     for name in ("", "\\00", "\\1b[2J", "x" * 1000, "\\e2\\80\\ae"):
         assert await contained(node, guest("", before=f'(func (export "{name}"))')) == Exited(0)
         program = f'(module (import "{name}" "{name}" (func)) (func (export "_start")))'
@@ -385,7 +384,7 @@ async def test_unusual_import_and_export_names_are_handled(node):
         assert str(caught.value).isprintable()
 
 
-# --- where functions may be called ---
+# --- calls from unusual places ---
 
 STARTS = {
     "fd_write": "(drop (call $fd_write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))",
@@ -403,7 +402,7 @@ async def test_start_function_can_call_wasi(node, name):
 
 
 async def test_start_function_can_call_wasi_with_directories(node, tmp_path):
-    """A start function runs once the way to files exists (see `test_outcomes.py`)."""
+    """A start function runs only after file access is set up (see `test_outcomes.py`)."""
     program = guest(
         "", "fd_tell", before="(func $init (drop (call $fd_tell (i32.const 3) (i32.const 0)))) (start $init)"
     )
@@ -420,12 +419,11 @@ async def test_recursive_host_calls_trap_or_hit_a_limit(node):
     assert isinstance(await contained(node, program), Trapped | Limit)
 
 
-# --- what is no module at all ---
+# --- corrupted modules ---
 
 
 @pytest.mark.parametrize("seed", range(30))
 async def test_mutated_modules_are_refused_or_end_normally(node, seed, wat_program):
-    """One module with bytes changed here and there: refused, or run to some end."""
     rng = random.Random(seed)
     whole = wat_to_wasm(wat_program(rng.choice(["cat", "hello", "alloc", "sleep", "flood"])).read_bytes())
     for _ in range(20):

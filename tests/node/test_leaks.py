@@ -37,11 +37,11 @@ AT_ONCE = 50
 
 
 class Footprint:
-    """What this program holds at a moment."""
+    """A snapshot of this program's resource usage."""
 
     def __init__(self):
         gc.collect()
-        # the event loop's own pool, which loads programs, grows to its size and stays
+        # The event loop's own pool, which loads programs, grows to its maximum and stays there.
         self.threads = len([t for t in threading.enumerate() if not t.name.startswith("asyncio_")])
         self.descriptors = len(list(Path("/proc/self/fd").iterdir()))
         self.maps = len(Path("/proc/self/maps").read_text().splitlines())
@@ -55,8 +55,8 @@ class Footprint:
         }
         assert grown["threads"] <= 0, grown
         assert grown["tasks"] <= 0, grown
-        assert grown["descriptors"] <= 2, grown  # each test repeats dozens of times what could leak
-        assert grown["maps"] <= 100, grown  # memories and stacks that wait for the next processes are kept
+        assert grown["descriptors"] <= 2, grown  # each test repeats the leaking operation dozens of times
+        assert grown["maps"] <= 100, grown  # pooled memories and stacks stay mapped
         assert self.resident - before.resident < megabytes << 20, (self.resident - before.resident) >> 20
 
 
@@ -94,7 +94,7 @@ async def refused(node, program):
 
 
 async def abandoned(node, program):
-    """Nobody waits for it, nobody holds it."""
+    """Spawn a process, and neither wait for it nor keep a reference."""
     await node.spawn(program, stdout="null")
     await asyncio.sleep(0)
 
@@ -181,7 +181,7 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
 
 
 async def test_unreferenced_programs_are_freed():
-    """Programs that nobody holds are let go, with their native code."""
+    """Their native code is freed, too."""
     async with Node(runners=1, cache=False) as node:
 
         async def some(numbers):
@@ -211,7 +211,7 @@ async def test_repeated_nodes_do_not_leak():
 
 
 async def test_ended_process_is_freed_without_gc(node):
-    """A process that has ended is held by its holder alone, and goes with it, without a collection."""
+    """Only the caller references an ended process, so refcounting frees it."""
     gc.collect()
     gc.disable()
     try:
@@ -250,7 +250,7 @@ async def test_closed_node_and_its_objects_are_collected():
 
 
 def test_gc_at_every_allocation_is_safe():
-    """Collection at every allocation, also in the middle of host calls, on a fiber's stack."""
+    """This includes collections during host calls, on a fiber's stack."""
     done = run_python(
         """
 import asyncio, gc, sys
@@ -308,7 +308,7 @@ print("done")
 
 
 def test_program_exits_without_closing_its_node():
-    """The event loop is gone before the node: not how it is meant, but no reason to hang."""
+    """The event loop closes before the node. That is misuse, but must not hang."""
     done = run_python(
         """
 import asyncio

@@ -66,7 +66,6 @@ async def test_a_c_program_runs_out_of_memory(node, c_program, mode, kind):
 
 @pytest.mark.parametrize("pages", [1, 2, 7, 16, 64])
 async def test_memory_limit_is_exact_to_the_page(node, pages):
-    """A program may have exactly as many pages as fit, and not one more."""
     program = guest(
         f"""(if (i32.eq (memory.grow (i32.const {pages - 1})) (i32.const -1))
           (then (call $proc_exit (i32.const 1))))
@@ -102,7 +101,7 @@ async def test_huge_memory_limit_is_accepted(node, memory):
 
 
 async def test_multiple_memories_share_one_limit(node):
-    """A hundred memories share one limit, whichever of them grows."""
+    """A hundred memories share the limit, whichever of them grows."""
     memories = "".join(f"(memory $m{i} 0)" for i in range(99))
     grow = "".join(
         f"(if (i32.ne (memory.grow $m{i} (i32.const 1)) (i32.const -1))"
@@ -223,8 +222,8 @@ async def test_ended_processes_do_not_count_toward_the_process_limit():
 
 
 async def test_spawn_waits_for_a_process_that_is_about_to_end(monkeypatch):
-    """Whether it waits for its turn, has it now, or has had one: it is not through yet."""
-    monkeypatch.setattr(Program, "observe_first_slice", lambda *_, **__: None)  # all begin on a runner
+    """The process may be queued, running, or between slices."""
+    monkeypatch.setattr(Program, "observe_first_slice", lambda *_, **__: None)  # all start on a runner thread
     yielding = saying("x", "(drop (call $sched_yield))" * 50, "sched_yield")
     async with Node(runners=2, max_processes=2) as node:
         program = await node.load(yielding)
@@ -260,7 +259,7 @@ async def test_directory_access_counts_extra_memory_maps(node, tmp_path):
 
 @IN_THE_NODE
 async def test_many_memories_hit_the_map_limit(node, monkeypatch):
-    """A process counts with what it holds: a few with a hundred memories do not take the others' place."""
+    """A process is charged for its maps, so a few with a hundred memories cannot crowd out the rest."""
     many = await node.load(guest(SLEEP_BODY, "poll_oneoff", before="(memory 1)" * 99))
     before = MAPS.used
     monkeypatch.setattr(MAPS, "allowed", before + 1000)
@@ -321,7 +320,6 @@ def test_invalid_limit_value_is_rejected(name, value):
 
 
 async def test_first_limit_reached_is_the_reason(node):
-    """The one that is reached first is the reason, and only that one."""
     reasons = set()
     for _ in range(10):
         reason = await end_of(node, FLOODING, Limits(cpu=0.01, deadline=0.01, output=10**12))

@@ -14,7 +14,7 @@ from wetware.wasm.loop_thread import AFFINITY_AFTER
 from wetware.wasm.streams.channel import Reader
 from wetware.wasm.thread_hop import MIN_HOP_NS, Thresholds
 
-# reads a byte from the channel and answers it; after a byte of 1, it computes for a while before it answers
+# Echoes each byte from the channel. After a byte of 1, it computes for a while first.
 ECHO = guest(
     """
     (i32.store (i32.const 16) (i32.const 64))
@@ -32,7 +32,7 @@ ECHO = guest(
 )
 
 
-# writes a byte to the channel, and polls without waiting until the answer is there
+# Writes a byte to the channel, and polls without blocking until the reply arrives.
 LOOKING = guest(
     """
     (i32.store (i32.const 16) (i32.const 64))
@@ -53,7 +53,7 @@ LOOKING = guest(
 )
 
 
-# answers as ECHO does; after a byte of 2 it computes and yields for ever, in short slices
+# Like ECHO, but after a byte of 2 it computes and yields forever, in short slices.
 YIELDING = ECHO.replace(
     b"(br $more))",
     b"""(if (i32.eq (i32.load8_u (i32.const 64)) (i32.const 2)) (then (loop $rest
@@ -68,13 +68,13 @@ YIELDING = ECHO.replace(
 )
 
 
-# Far above what an echo takes on any machine, and below the tick that ends the slice of a guest which only
-# computes: so neither this machine's speed nor its load decides who is trusted.
+# Far above an echo's duration on any machine, and below the tick that preempts a computing guest, so that
+# neither machine speed nor load decides which guest runs on the loop.
 APART = Thresholds.of(MIN_HOP_NS)._replace(tiny=2_000_000, short=2_000_000, long=2_000_000, first=2_000_000)
 
 
 class Peer:
-    """The host's end of an echo, and how often its guest's turns were on the loop's thread."""
+    """The host's end of an echo. It counts how often the guest ran on the loop thread."""
 
     def __init__(self, node, process):
         self.process = process
@@ -125,13 +125,13 @@ async def test_guest_with_long_slices_is_kept_off_the_loop(node):
     program = peer.process.fiber.program
     while not peer.on_loop:
         await peer.trip()
-    while not program.debt:  # it is trusted again and again until it was on the loop's thread in the moment
+    while not program.debt:  # retry until the long slice happens to run on the loop thread
         await peer.trip(b"\1")
         for _ in range(2 * AFFINITY_AFTER):
             await peer.trip()
     owed, before = program.debt, peer.on_loop
     async with asyncio.timeout(CAP):
-        while program.debt > owed - 500_000:  # dozens of trips
+        while program.debt > owed - 500_000:  # dozens of round trips
             await peer.trip()
     assert peer.on_loop == before
 
@@ -143,13 +143,13 @@ async def test_guest_host_exchanges_skip_loop_iterations_without_starving_it(nod
     def answer(content):
         nonlocal trips
         trips += 1
-        process.channel.feed(content)  # and so on, for ever
+        process.channel.feed(content)  # keeps the exchange going
 
     process.channel.receive(answer, lambda: None)
     process.channel.feed(b"\0")
     async with asyncio.timeout(CAP):
         at_once = False
-        while not at_once:  # it begins on a runner
+        while not at_once:  # it starts on a runner thread
             before = trips
             await asyncio.sleep(0)
             at_once = trips > before + 2
@@ -174,7 +174,7 @@ async def test_polling_guest_moves_to_the_loop_and_gets_replies(node):
 
 
 async def test_reply_read_byte_by_byte_counts_once():
-    """Else what a guest computes would be divided by the number of its reads, and look short."""
+    """Otherwise a guest's compute time would be divided by its number of reads, and look short."""
     reader = Reader(asyncio.get_running_loop())
     reader.put(bytes(30))
     while reader.read(None, 1):
@@ -208,7 +208,7 @@ async def test_guest_on_the_loop_can_be_paused_and_killed(node):
     peer = await spawned(node)
     while not peer.on_loop:
         await peer.trip()
-    peer.process.channel.feed(b"\1")  # woken, to go on in the loop's next turn
+    peer.process.channel.feed(b"\1")  # wakes it for the next loop iteration
     peer.process.pause(force=True)
     await asyncio.sleep(0)
     assert peer.process.info().state == "paused"
@@ -220,7 +220,7 @@ async def test_guest_on_the_loop_can_be_paused_and_killed(node):
 
 
 async def test_many_guests_on_the_loop_keep_it_responsive(node):
-    """Fifty that never rest have the loop only for a moment at a time: everybody else gets their turns."""
+    """Fifty busy guests hold the loop only briefly, so other tasks still run."""
     peers = [await spawned(node) for _ in range(50)]
     running = True
 
@@ -242,13 +242,13 @@ async def test_only_eligible_processes_start_on_the_loop(node):
     loop_thread = node._parts[2]._scheduler.loop_thread
     program = SimpleNamespace(brief=True, first_ns=APART.tiny, reads_first=False)
     fiber = SimpleNamespace(program=program, suspended=False, has_files=False, store=0)
-    asyncio.get_running_loop().call_soon(int)  # something else to do
+    asyncio.get_running_loop().call_soon(int)  # other work is ready
     assert loop_thread.begins(fiber)
-    program.first_ns += 1  # it takes a while, in which that could be done
+    program.first_ns += 1  # its first slice is long enough to delay that work
     assert not loop_thread.begins(fiber)
-    loop_thread._callbacks.ready = None  # as if there were nothing
+    loop_thread._callbacks.ready = None  # as if no other work were ready
     assert loop_thread.begins(fiber)
-    program.reads_first = True  # an interpreter, which is to begin first
+    program.reads_first = True  # an interpreter, which should start first
     assert not loop_thread.begins(fiber)
     fiber.store = 1
     assert loop_thread.begins(fiber)

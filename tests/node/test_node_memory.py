@@ -39,13 +39,13 @@ async def refused(node, source, **options):
 
 
 async def test_spawn_beyond_the_node_memory_limit_is_refused(node):
-    """And leaves nothing; with room again, it is not."""
+    """The refusal leaks nothing, and a spawn succeeds again once memory is free."""
     crowd = [await node.spawn(HOLDING) for _ in range(10)]
     assert node.info().memory == node.info().max_memory == 10 * MIB
     assert node.info().processes == 10
     assert (await refused(node, HOLDING)).used == 11 * MIB
     assert len(node.ps()) == 10
-    await node.spawn(EMPTY)  # which takes nothing
+    await node.spawn(EMPTY)  # uses no memory
     crowd[3].kill()
     await crowd[3].wait()
     assert node.info().memory == 9 * MIB
@@ -54,7 +54,7 @@ async def test_spawn_beyond_the_node_memory_limit_is_refused(node):
 
 
 async def test_children_cannot_exceed_the_node_memory_limit(node):
-    """Each is within its own limit, and within its parent's."""
+    """Each child is within its own limit and its parent's."""
     parent = await node.spawn(SLEEPING, limits=Limits(memory=9 * MIB))
     for _ in range(9):
         await node.spawn(HOLDING, parent=parent, limits=Limits(memory=9 * MIB))
@@ -109,7 +109,7 @@ async def test_growth_that_fits_is_counted(node):
 
 
 async def test_every_memory_is_counted(node):
-    """Those of a module with several, and those of a component, which nobody can look at from outside."""
+    """This includes modules with several memories, and the internal memories of components."""
     two = """(module (memory (export "memory") 1) (memory $b 2) (func (export "_start")
         (drop (memory.grow $b (i32.const 4))) (loop $e (br $e))))"""
     first = await node.spawn(two.encode())
@@ -129,7 +129,6 @@ async def test_tables_are_charged_at_their_maximum_size(node):
 
 
 async def test_memory_is_released_on_every_exit_and_failed_start(node, tmp_path):
-    """And every failure to begin."""
     for source in (EMPTY, TRAP, exiting(3), saying("x"), HOLDING, guest(SPREAD.format(100))):
         loaded = await node.load(source)
         for _ in range(20):

@@ -30,7 +30,7 @@ async def next_pid(node):
     return process.pid
 
 
-# --- ends ---
+# --- exits ---
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ async def test_trap_is_reported_with_its_message(node, told):
 
 
 def test_later_signal_handler_does_not_intercept_traps():
-    """`faulthandler` prints where a program is and lets it die, whoever was there before."""
+    """`faulthandler` prints a traceback and aborts, ignoring any earlier handler."""
     program = """
         import asyncio, faulthandler, sys
         from test_outcomes import TRAPS, end_of, trapping
@@ -115,7 +115,7 @@ async def test_data_segment_out_of_bounds_traps(node):
 
 
 async def test_trap_reason_contains_no_terminal_escapes(node):
-    """Whatever a program calls its functions, its reason is one printable line."""
+    """The reason is one printable line, whatever the program's function names are."""
     program = b'(module (func $"\\1b[2J\\n" (export "_start") unreachable))'
     reason = await end_of(node, program)
     assert str(reason).isprintable()
@@ -130,12 +130,12 @@ async def test_c_program_traps_are_reported(node, c_program, kind):
 
 
 async def test_c_stack_overflow_traps(node, c_program):
-    """C's own stack lies in memory: it runs out there or on the engine's stack, and either is a trap."""
+    """Either C's stack in linear memory or the engine's stack overflows. Both are traps."""
     reason = await end_of(node, c_program("stack_overflow"))
     assert reason in (Trapped("call stack exhausted"), Trapped("out-of-bounds memory access"))
 
 
-# --- what never begins ---
+# --- programs that never start ---
 
 NOTHING_TO_RUN = {
     "empty": (b"", NotRunnableError),
@@ -277,7 +277,7 @@ async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, 
     assert await next_pid(node) == first + 1
 
 
-# --- the program's object ---
+# --- program objects ---
 
 
 async def test_held_program_survives_cache_eviction(node):

@@ -23,7 +23,7 @@ def test_unknown_name_raises_attribute_error():
 
 
 def modules_after(statement):
-    """The modules of wetware that a statement loads in a new interpreter."""
+    """Return the wetware modules that a statement loads in a new interpreter."""
     ask = f"import sys; {statement}; print([name for name in sys.modules if name.startswith('wetware')])"
     told = subprocess.run(
         [sys.executable, "-c", ask],
@@ -46,7 +46,7 @@ def test_cluster_client_imports_neither_host_nor_engine():
 
 
 def test_plain_node_does_not_import_capnp():
-    """`ww run` starts a third slower with it."""
+    """Importing it makes `ww run` start a third slower."""
     statement = (
         "import asyncio, wetware\n"
         "async def main():\n"

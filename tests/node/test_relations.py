@@ -193,7 +193,7 @@ async def test_a_wait_that_times_out_leaves_nothing(node):
 
 
 async def test_spawn_works_from_loop_callbacks(node):
-    """The end of one process spawns the next, from a callback of the loop, a hundred times."""
+    """Each exit spawns the next process from a loop callback, a hundred times."""
     program = await node.load(exiting(5))
     finished = asyncio.get_running_loop().create_future()
     left = 100
@@ -215,7 +215,7 @@ async def test_spawn_works_from_loop_callbacks(node):
 
 
 async def test_spawn_near_the_recursion_limit_succeeds_or_is_refused(node):
-    """At any depth it works or is refused, and the node is whole: no slice lacks room for its end."""
+    """At any depth the node stays consistent, and every slice has enough stack to finish."""
     program = await node.load(saying("x"))
     for _ in range(5):
         await (await node.spawn(program, stdout="null")).wait()
@@ -238,7 +238,7 @@ async def test_spawn_near_the_recursion_limit_succeeds_or_is_refused(node):
 
 
 async def test_spawn_under_an_ended_parent_fails(node):
-    """Nobody would end the child."""
+    """Nothing would end the child."""
     parent = await node.spawn(SLEEPING)
     parent.kill()
     for how in ("(is ending|has ended)", "has ended"):

@@ -51,7 +51,7 @@ NAPPING = guest(
     "poll_oneoff",
 )
 
-# what runs, and how it may end when nothing is done to it (None: it does not)
+# Each program, and how it may exit on its own (None: it never does).
 KINDS = {
     "empty": (EMPTY, Exited(0)),
     "exit 0": (exiting(0), Exited(0)),
@@ -78,7 +78,7 @@ KINDS = {
 
 
 class Life:
-    """One node and all that a seed does to it."""
+    """One node, and the seeded random operations on it."""
 
     def __init__(self, node, seed, directory):
         self.node = node
@@ -210,7 +210,7 @@ async def live(seed, steps, directory):
         async with Node(runners=2) as node:
             life = Life(node, seed, directory)
             await life.run(steps)
-            if seed % 2:  # half of the nodes are closed in the middle of it
+            if seed % 2:  # half of the nodes are closed while still busy
                 for process in life.processes:
                     process.kill()
                 for process in life.processes:
@@ -233,7 +233,7 @@ async def test_random_operations_leave_the_node_clean(seed, tmp_path):
     await live(seed, 300, tmp_path)
     before = open_descriptors()
     await live(seed, 300, tmp_path)
-    # the pipes of a compiler that was ended are closed in a later turn of the loop
+    # The pipes of a killed compiler are closed in a later loop iteration.
     await until(lambda: open_descriptors() <= before)
 
 

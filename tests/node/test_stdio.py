@@ -24,7 +24,7 @@ PROGRAMS = Path(__file__).parent / "stdio_programs.py"
 
 
 class Program:
-    """One of the programs, while it runs; killed at the end of the block, whatever happened."""
+    """Runs one of the programs, and always kills it at the end of the block."""
 
     def __init__(self, name, *arguments, **options):
         self.process = subprocess.Popen(
@@ -41,7 +41,7 @@ class Program:
         self.process.communicate()
 
     def end(self, content=None):
-        """What it wrote to stdout and reported, once it has ended by itself."""
+        """Wait for the program to exit, and return its stdout and stderr."""
         try:
             output, errors = self.process.communicate(content, timeout=50)
         except subprocess.TimeoutExpired:
@@ -51,7 +51,7 @@ class Program:
         return output, (errors or b"").decode()
 
     def reported(self):
-        """The next thing that it reports."""
+        """Return its next report."""
         return self.process.stderr.readline().decode().strip()
 
 
@@ -128,11 +128,11 @@ def test_missing_host_stdio_is_reported():
     ]
 
 
-# --- readers that do not read ---
+# --- stalled readers ---
 
 
 def blocked_outputs():
-    """What stdout can be: each gives the end to inherit, and a function that closes both."""
+    """Return each kind of stdout as the end to inherit, and a function that closes both ends."""
     reader, writer = os.pipe()
     yield "pipe", writer, [reader, writer]
     master, slave = pty.openpty()
@@ -228,7 +228,7 @@ async def test_capture_can_be_read_in_chunks(node, limit):
 
 
 async def test_small_writes_do_not_inflate_capture_memory(node):
-    """A guest that writes two bytes a time fills no more memory than one that writes blocks."""
+    """Two-byte writes must use no more memory than block writes."""
     two = guest(
         """(i32.store (i32.const 0) (i32.const 64)) (i32.store (i32.const 4) (i32.const 2))
         (loop $e (drop (call $fd_write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8))) (br $e))""",
@@ -355,7 +355,7 @@ async def test_stdin_writer_blocks_on_a_slow_guest(node):
 
 
 async def test_concurrent_large_stdin_writes_complete(node):
-    """They take turns, nothing is lost, and all of them get to their end."""
+    """The writers take turns, and no data is lost."""
     process = await node.spawn(READING, stdin="pipe")
     writers = [asyncio.create_task(process.stdin.write(bytes([i]) * 1_000_000)) for i in range(4)]
     await asyncio.gather(*writers)
@@ -404,7 +404,7 @@ async def test_stderr_can_be_renumbered_onto_stdout(node):
 
 
 async def test_many_iovecs_are_written_in_order(node):
-    """More of them than are taken at once: the first ones go, and the number says how many."""
+    """With more iovecs than one call accepts, the first ones are written and counted."""
     store = "".join(
         f"""(i32.store (i32.const {8 * i}) (i32.const {60_000 + i % 26}))
         (i32.store (i32.const {8 * i + 4}) (i32.const 1))"""
@@ -432,7 +432,7 @@ async def test_flooding_leaves_the_loop_responsive(node):
 
 
 async def test_write_works_after_memory_growth(node):
-    """The host looks a guest's memory up once, and asks at each call where it is and how large."""
+    """The host looks up a guest's memory once, but must read its address and size on each call."""
     growing = saying(
         "small\n",
         """(drop (memory.grow (i32.const 300)))

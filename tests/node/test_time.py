@@ -31,7 +31,7 @@ def stream_subscription(at, tag, fd, userdata=8):
 
 
 def polling(subscriptions, count, then, *imports, before=""):
-    """Poll `count` subscriptions at 0; events at 512, their number at 1024, the answer in $errno."""
+    """Poll `count` subscriptions at 0, with events at 512, their count at 1024, and the result in $errno."""
     return guest(
         f"""(local $errno i32) {subscriptions}
         (local.set $errno
@@ -83,7 +83,7 @@ async def test_zero_sleep_returns(node, nanoseconds):
 
 @pytest.mark.parametrize("nanoseconds", [-1, 2**63 - 1, 2**62, 10**18])
 async def test_maximum_sleep_does_not_affect_other_timers(node, nanoseconds):
-    """A sleep of centuries hurts nobody else's clock: preemption, deadlines and short sleeps go on."""
+    """Preemption, deadlines and short sleeps keep working during a sleep of centuries."""
     forever = await node.spawn(sleeping(nanoseconds))
     await settled(forever, "waiting")
     assert await code_of(node, sleeping(1_000_000)) == 0
@@ -95,7 +95,7 @@ async def test_maximum_sleep_does_not_affect_other_timers(node, nanoseconds):
 
 
 async def test_sleep_until_an_absolute_monotonic_time(node):
-    """Its zero is the guest's own: a time read from the clock, plus a little, is slept until."""
+    """The clock's origin is per guest, so the guest sleeps until a time that it read plus an offset."""
     now = "(drop (call $clock_time_get (i32.const 1) (i64.const 0) (i32.const 2048)))"
     until = "(i64.add (i64.load (i32.const 2048)) (i64.const 5000000))"
     then = f"""{now.replace("2048", "2056")}
@@ -119,7 +119,7 @@ async def test_sleep_until_an_absolute_realtime(node):
 
 
 async def test_polling_cpu_or_unknown_clocks_is_einval(node):
-    """The two clocks of processor time, and numbers that are no clock, are refused in their event."""
+    """The error is reported in the subscription's event."""
     for clock in (2, 3, 4, 2**31):
         program = polling(
             clock_subscription(0, clock, "(i64.const 1000000000000)", absolute=False),
@@ -189,7 +189,7 @@ async def test_poll_of_an_invalid_descriptor_is_ebadf(node):
 
 
 async def test_nonblocking_read_returns_eagain(node):
-    """`fd_fdstat_set_flags` makes an empty pipe answer EAGAIN, and taking it back makes it wait again."""
+    """`fd_fdstat_set_flags` makes an empty pipe return EAGAIN, and clearing the flag makes it block."""
     program = guest(
         f"""(i32.store (i32.const 0) (i32.const 64)) (i32.store (i32.const 4) (i32.const 8))
         (drop (call $fd_fdstat_set_flags (i32.const 0) (i32.const {abi.FDFLAGS_NONBLOCK})))
@@ -212,7 +212,7 @@ async def test_nonblocking_read_returns_eagain(node):
     assert await process.wait() == 3
 
 
-# --- what it costs ---
+# --- resource use ---
 
 
 async def test_a_thousand_sleepers_take_no_thread_each(node):
@@ -231,7 +231,7 @@ async def test_a_thousand_sleepers_take_no_thread_each(node):
 
 
 class Sleeper:
-    """What the clock knows of a fiber."""
+    """Stands in for a fiber, as the clock sees it."""
 
     def __init__(self):
         self.armed = self.expires = None
@@ -239,7 +239,7 @@ class Sleeper:
 
 
 def clock_at_rest():
-    """A clock whose thread is not started."""
+    """Return a clock whose thread is not started."""
     return Clock(lambda: False, lambda: None, lambda fiber: None, lambda fiber: None)
 
 
@@ -248,7 +248,7 @@ def size(clock):
 
 
 async def test_timer_heap_stays_bounded():
-    """No pattern of sleeps, woken early and slept again, leaves more behind than there are sleepers."""
+    """No pattern of early wakeups and new sleeps makes the heap outgrow the number of sleepers."""
     now = time.monotonic_ns()
     patterns = {
         "the same far time": lambda turn: now + 10**15,
@@ -263,7 +263,7 @@ async def test_timer_heap_stays_bounded():
         for turn in range(5000):
             for sleeper in sleepers:
                 clock.wake_at(sleeper, when(turn))
-            clock.wake_at(sleepers[0], now - 1)  # something due, so that the rest is armed anew
+            clock.wake_at(sleepers[0], now - 1)  # a due timer forces the others to be rearmed
             clock._due()
         assert size(clock) < 300, name
         for sleeper in sleepers:
@@ -335,7 +335,7 @@ async def test_deadline_applies_to_the_start_function(node, wat_program):
 
 
 async def test_many_simultaneous_deadlines_all_fire(node):
-    """Many expire at the same moment while the processors are busy."""
+    """They expire at the same moment, while the CPUs are busy."""
     busy = [await node.spawn(SPIN) for _ in range(4)]
     program = await node.load(SLEEPING)
     crowd = [await node.spawn(program, limits=Limits(deadline=0.05)) for _ in range(300)]

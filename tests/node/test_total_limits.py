@@ -12,7 +12,6 @@ GROWS = guest("(drop (memory.grow (i32.const 15)))" + SLEEP_BODY, "poll_oneoff")
 
 
 async def test_total_processes_limit_covers_the_subtree(node):
-    """However they are spread over the tree."""
     root = await node.spawn(SLEEPING, limits=Limits(total_processes=4, children=2))
     child = await node.spawn(SLEEPING, parent=root)
     await node.spawn(SLEEPING, parent=child)
@@ -45,7 +44,7 @@ async def test_total_memory_is_checked_at_spawn(node):
 
 
 async def test_growth_beyond_total_memory_ends_the_process(node):
-    """Who grows beyond it is ended; what it held can be used by the others."""
+    """Its memory then becomes available to the others."""
     root = await node.spawn(SLEEPING, limits=Limits(total_memory=33 * PAGE))
     fits = [await node.spawn(GROWS, parent=root) for _ in range(2)]
     await until(lambda: root.fiber.budgets[0].held == 33 * PAGE)
@@ -61,7 +60,6 @@ async def test_growth_beyond_total_memory_ends_the_process(node):
 
 
 async def test_total_cpu_limit_ends_the_subtree(node):
-    """When it is used up, the process that has the budget ends, and all below it with it."""
     root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
     idle, busy = await node.spawn(SLEEPING, parent=root), await node.spawn(SPIN, parent=root)
     for process in (busy, root):

@@ -110,7 +110,7 @@ async def test_1000_spawns_do_not_leak(node):
     assert node.info().memory == 0
 
 
-# --- a worker that was taken over ---
+# --- compromised workers ---
 
 
 class Listener:
@@ -181,7 +181,7 @@ async def test_unread_replies_to_a_worker_are_bounded():
         assert len(server._unsent) <= 1 << 20
 
 
-@pytest.mark.nightly  # the interpreter is compiled
+@pytest.mark.nightly  # compiles the interpreter
 async def test_isolated_python_uses_unchecked_code(tmp_path):
     async with IsolatedNode(runners=1, cache_dir=tmp_path) as node:
         codes = node._parts[3].worker_codes

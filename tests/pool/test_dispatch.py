@@ -23,7 +23,7 @@ def node(peer, processors=1, server=0, load=None):
 
 
 class Story:
-    """Runs with names, and what the queue orders for them: `x>a` begins x on a, `x!lost` gives it up."""
+    """Named runs and the queue's orders for them: `x>a` starts x on a, and `x!lost` fails it."""
 
     def __init__(self, *nodes, each=None):
         self.queue, self.runs, self.now = Dispatch(each), {}, 0.0
@@ -63,9 +63,9 @@ def test_runs_are_dispatched_in_fifo_order():
     assert story.ended("v") == "y>b"
     assert story.lost("u", begun=True) == ""  # `a` is lost, and `b` is full
     assert story.ended("x") == "u>b"  # before `z`, which came later
-    assert story.ended("z") == ""  # whoever asked for it has gone
+    assert story.ended("z") == ""  # its caller has cancelled
     assert story.ended("y") == ""
-    assert story.queue.running == 2  # `u`, and `w`, of which nobody has told that it is lost
+    assert story.queue.running == 2  # `u`, and `w`, whose loss has not been reported
 
 
 def test_node_capacity_follows_its_cpu_count():
@@ -81,7 +81,7 @@ def test_full_node_is_retried_when_it_has_capacity():
     assert story.ask("vwx") == "v>a w>a x>a"
     assert story.refused("x") == ""
     assert story.ask("y") == ""
-    assert story.ended("v") == "x>a y>a"  # there is room again
+    assert story.ended("v") == "x>a y>a"  # capacity is available again
     assert story.refused("y") == ""
     story.now = 1.0
     assert story.seen(node("a", 2)) == "y>a"
@@ -104,8 +104,8 @@ def test_lost_node_is_avoided_until_it_restarts():
     assert story.ask("xyz", tries=9) == "x>a y>a"
     assert story.lost("x", begun=True) == ""
     assert story.seen(node("a", server=1)) == ""
-    assert story.seen(node("a", server=2)) == "x>a"  # it was started anew
-    assert story.lost("y", begun=True) == "y>a"  # lost with the earlier start
+    assert story.seen(node("a", server=2)) == "x>a"  # it has restarted
+    assert story.lost("y", begun=True) == "y>a"  # lost with the previous incarnation
     story.now = 1.0
     assert story.lost("y", begun=True) == ""
     story.now += LOST_NODE_SECONDS
@@ -115,7 +115,7 @@ def test_lost_node_is_avoided_until_it_restarts():
 def test_run_fails_when_no_node_can_take_it():
     story = Story()
     story.ask("x")
-    assert story.seen() == "x!nowhere"  # nothing has ever fitted
+    assert story.seen() == "x!nowhere"  # no node has ever matched
     story.seen(node("a"))
     assert story.ask("uvw") == "u>a v>a"
     story.now = NO_NODE_SECONDS
@@ -133,7 +133,7 @@ def test_run_fails_when_no_node_can_take_it():
 
 @pytest.mark.parametrize("seed", range(40))
 def test_every_run_completes_or_fails_exactly_once(seed):
-    """Nodes that die, refuse and come back: each run is done once or given up."""
+    """Nodes die, refuse runs, and return."""
     chance, now = random.Random(seed), 0.0
     servers = dict.fromkeys("abcd"[: chance.randint(1, 4)], 1)
     room = {peer: chance.randint(1, 3) for peer in servers}
@@ -155,7 +155,7 @@ def test_every_run_completes_or_fails_exactly_once(seed):
                 assert list(on.values()).count((order.peer, servers[order.peer])) <= 2 * room[order.peer]
 
     def settle(run):
-        """What becomes of a run that is on a node."""
+        """Choose the outcome of a run that is on a node."""
         peer, server = on.pop(run)
         if servers[peer] == server and chance.random() < 0.9:
             over[run] += 1
@@ -180,7 +180,7 @@ def test_every_run_completes_or_fails_exactly_once(seed):
                 settle(chance.choice(list(on)))
             case 6:
                 peer = chance.choice(list(servers))
-                servers[peer] += 1  # it is killed, and started anew
+                servers[peer] += 1  # it is killed and restarted
             case _:
                 obey(queue.seen(members(), now))
     while not queue.idle:

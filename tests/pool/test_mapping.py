@@ -34,7 +34,7 @@ async def test_map_returns_a_result_for_each_item():
 
 
 class Work:
-    """Work that ends when it is told to."""
+    """Work items that the test completes by hand."""
 
     def __init__(self):
         self.ends, self.cancelled = {}, []
@@ -61,7 +61,7 @@ async def test_slow_reader_applies_backpressure():
     work.ends[1].set_result("one")
     assert await first == "one"
     work.ends[2].set_result("two")
-    await work.begun(3)  # nobody reads
+    await work.begun(3)  # no result is being read
     assert await anext(results) == "two"
     await work.begun(4)
     await results.aclose()
@@ -83,7 +83,7 @@ async def test_ordered_map_yields_in_input_order():
 
 
 async def test_failure_cancels_pending_runs():
-    """Also where a run fails, or taking an item does."""
+    """The same holds if the item iterator raises."""
     work = Work()
 
     async def items():

@@ -16,7 +16,7 @@ pytestmark = PYTHON_GUESTS
 
 
 async def test_cancelled_runs_leave_nothing():
-    """On one node without a cluster."""
+    """Uses one node without a cluster."""
     async with Node() as node:
         pool, places = node.pool(per_node_concurrency=1), []
         runs = [pool.run("n + 1", values={"n": n}, on_wait=places.append) for n in range(4)]
@@ -32,7 +32,7 @@ async def test_cancelled_runs_leave_nothing():
 
 
 class Some:
-    """Nodes of a pool that do what they are told, and tell what they were asked."""
+    """Scripted pool nodes that record the requests that they get."""
 
     def __init__(self, **behaviour):
         self.behaviour, self.asked = behaviour, []
@@ -57,7 +57,7 @@ class Some:
 
 
 async def test_possibly_started_run_is_retried_only_with_max_attempts():
-    """What may have begun is not begun again, unless that was asked for; what has not begun is."""
+    """A run that definitely did not start is always retried."""
     nodes = Some(a=NodeLostError("it is frozen", node="a"), b=7)
     with pytest.raises(NodeLostError, match="it is frozen"):
         await Pool(nodes).run("x")
@@ -87,7 +87,7 @@ async def test_full_node_is_skipped():
 
 
 async def test_waiting_runs_are_notified_of_their_queue_position():
-    """Each who waits is told his place, and nobody else."""
+    """Only waiting runs are notified."""
     go, places = asyncio.Event(), {number: [] for number in range(5)}
 
     async def work(source):

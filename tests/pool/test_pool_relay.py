@@ -13,7 +13,7 @@ REQUEST = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n"
 
 
 class Program:
-    """Answers each request with the next of its answers; lost with the one after, or at once if it `dies`."""
+    """Sends scripted responses in order, then loses the connection. If it `dies`, it does so immediately."""
 
     def __init__(self, *answers, dies=False):
         self.dies = dies
@@ -37,7 +37,7 @@ class Program:
 
 
 async def talk(program, *requests, http=True):
-    """What a client reads after each of its requests; None where the connection is cut."""
+    """Return what a client reads after each request, or None if the connection is reset."""
 
     async def connect():
         return program
@@ -62,14 +62,14 @@ async def test_lost_request_gets_502():
     assert told.endswith(b"which may have been processed: the node died\n")
     answers = await talk(Program(b"HTTP/1.1 200 OK\r\n\r\n"), REQUEST, REQUEST)
     assert (answers[0][:15], answers[1][:12]) == (b"HTTP/1.1 200 OK", b"HTTP/1.1 502")
-    for switched in (True, False):  # bytes that are no HTTP get no answer of ours
+    for switched in (True, False):  # non-HTTP traffic gets no error response from the relay
         first = b"HTTP/1.1 101 Switching Protocols\r\n\r\n" if switched else b"\x16\x03"
         assert await talk(Program(first), REQUEST, b"\x81", http=switched) == [first, None]
 
 
 async def test_partial_response_aborts_the_connection():
     program = Program(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf", dies=True)
-    assert (await talk(program, REQUEST, b""))[-1] is None  # and not its end
+    assert (await talk(program, REQUEST, b""))[-1] is None  # a reset, not a clean EOF
 
 
 async def test_no_backend_gets_503(monkeypatch):
@@ -87,7 +87,7 @@ async def test_no_backend_gets_503(monkeypatch):
 
 
 async def test_client_disconnect_closes_the_backend_connection():
-    """The program learns of it, though it answers nothing."""
+    """The program is notified even though it has sent no response."""
     program = Program(b"HTTP/1.1 200 OK\r\n\r\n")
 
     async def connect():

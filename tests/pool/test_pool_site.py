@@ -28,14 +28,14 @@ async def app(scope, receive, send):
 
 
 def plugin(path, source=APP):
-    """A program: a directory."""
+    """Create a program directory."""
     path.mkdir()
     (path / "__main__.py").write_text(source)
     return path
 
 
 async def get(site, path="/x"):
-    """What the site answers: the status and the body."""
+    """Return the status and body of the site's response."""
 
     def ask():
         try:
@@ -48,7 +48,6 @@ async def get(site, path="/x"):
 
 
 async def test_site_keeps_its_address_when_the_serving_node_dies(tmp_path):
-    """Two nodes: the one that serves is killed."""
     async with started(tmp_path, "n=0", "n=1", words=["--serve", "127.0.0.1:*"]) as (nodes, client):
         async with await client.pool().serve(plugin(tmp_path / "plugin")) as site:
             assert await get(site) == (200, "/x")
@@ -56,7 +55,7 @@ async def test_site_keeps_its_address_when_the_serving_node_dies(tmp_path):
             serving.process.send_signal(signal.SIGKILL)
             await serving.process.wait()
             answers = [await get(site) for _ in range(3)]
-            assert answers[1:] == [(200, "/x")] * 2  # the first one may have been under way
+            assert answers[1:] == [(200, "/x")] * 2  # the first request may have been in flight
             [left] = [node for node in nodes if node is not serving]
         while await (await client.at(left.peer)).ps():  # noqa: ASYNC110 - as below
             await asyncio.sleep(0.01)
@@ -84,7 +83,7 @@ async def test_startup_failure_is_raised_with_its_output(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("fresh", [False, True])
 async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
-    """Two nodes are restarted in turn, each time at a new address, under requests that never stop."""
+    """Two nodes restart in turn, each at a new address, under continuous requests."""
     words, answers, over = ["--serve", "127.0.0.1:*"], [], asyncio.Event()
     async with (
         started(tmp_path, "n=0", "n=1", words=words) as (nodes, client),
@@ -104,7 +103,7 @@ async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
             assert await nodes[number].process.wait() == 0
             nodes[number] = await Started.start(tmp_path, "--meta", f"n={number}", *words)
             stack.push_async_callback(nodes[number].end)
-            await asyncio.sleep(3)  # as whoever restarts a cluster waits for each node
+            await asyncio.sleep(3)  # an operator waits between nodes, too
             seen = len(answers)
             while len(answers) < seen + 20:
                 assert not [task.result() for task in asking if task.done()]

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.nightly, *PYTHON_GUESTS]
 
 RUNS = int(os.environ.get("WW_TEST_RUNS", "10000"))
 FROZEN = 8.0
-"""Seconds for which a node is frozen: more than the cluster waits for it."""
+"""Seconds for which a node is frozen. This exceeds the cluster's failure timeout."""
 CLIENT = """
 import asyncio, sys, wetware
 
@@ -33,8 +33,8 @@ asyncio.run(main())
 
 
 async def disturb(path, nodes, ends, told, over):
-    """Kill, freeze and stop one node after the other; another one takes the place of each that has ended."""
-    while not over.is_set():  # it is not cancelled: a node that is just being started would be left behind
+    """Kill, freeze and stop the nodes in turn, and replace each one that has exited."""
+    while not over.is_set():  # not cancelled, because that could leave a starting node behind
         for number, what in enumerate((signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM)):
             node = nodes[number]
             node.process.send_signal(what)
@@ -47,7 +47,7 @@ async def disturb(path, nodes, ends, told, over):
                 nodes[number] = await Started.start(path, "--meta", "n=x")
                 ends.push_async_callback(nodes[number].end)
             await asyncio.sleep(1.0)
-        nodes.append(nodes.pop(0))  # each has its turn with each
+        nodes.append(nodes.pop(0))  # every node gets every kind of fault
 
 
 @pytest.mark.timeout(3600)
@@ -65,7 +65,7 @@ async def test_each_result_arrives_exactly_once(tmp_path):
         assert sorted(found) == [(number, number**2) for number in range(RUNS)]
         assert len(set(told)) == 3, f"the runs were over too soon: {told}"
 
-        await client.reached()  # its node may have been the last one to end
+        await client.reached()  # its node may have been the last one to exit
         address = str(client.address)
         env = {**os.environ, "WW_RUNTIME": str(tmp_path / "run"), "WW_DATA": str(tmp_path / "data")}
         other = await asyncio.create_subprocess_exec(
@@ -82,6 +82,6 @@ async def test_each_result_arrives_exactly_once(tmp_path):
 
 
 async def left(client):
-    """The processes on all nodes that can be reached."""
+    """Return the processes on all reachable nodes."""
     nodes = [await client.at(record.peer) for record in await client.nodes()]
     return [info for node in nodes for info in await node.ps()]

@@ -1,9 +1,8 @@
-"""A second process table, as naive as can be: flat lists, every question answered by looking through all of
-them.
+"""A deliberately naive process table: flat lists, with a full scan for every query.
 
-It shares no code with the real one, not even the reasons: here they are tuples. A process is a number, that
-of its spawn, never used again; INIT is -1. `step` returns what the table has to answer: a list of
-instructions as tuples, or the set of refusals of which it must give one.
+It shares no code with the real table, and even represents exit reasons as tuples. A process is identified by
+its spawn number, which is never reused, and INIT is -1. `step` returns the table's expected output: a list of
+instructions as tuples, or a set of errors of which the table must raise one.
 """
 
 INIT = -1
@@ -13,12 +12,12 @@ MAX_PID = 2**32 - 1
 class Process:
     def __init__(self, number, pid, ppid, parent, hung, max_children):
         self.number, self.pid, self.ppid = number, pid, ppid
-        self.parent = parent  # whom it hangs below
-        self.hung = hung  # when it was hung there
+        self.parent = parent  # its parent in the tree
+        self.hung = hung  # when it was attached there
         self.max_children = max_children
-        self.stage = "starting"  # up, stopping (told to stop), stopped (not yet released), gone
+        self.stage = "starting"  # then up, stopping (stop requested), stopped (not yet released), gone
         self.why = None
-        # pause: what was asked, who does it
+        # Pause state: what was requested, and who implements it.
         self.wanted = self.handler = self.asked_guest = self.held = False
         self.wanted_by_force = False
 
@@ -31,12 +30,12 @@ class Model:
         self.next_pid = 2
         self.shut = False
         self.moments = 0
-        self.links = []  # [a, b], in the order of their making
+        self.links = []  # [a, b], in order of creation
         self.far = []  # [process, peer]
         self.waits = []  # [process, token]
         self.monitors = []
 
-    # --- questions -----------------------------------------------------------------------------------
+    # --- queries ---
 
     def here(self):
         return [p for p in self.processes if p.stage != "gone"]
@@ -84,7 +83,7 @@ class Model:
             rows += [(depth, p.number), *self.tree(p.number, depth + 1)]
         return rows
 
-    # --- what happens --------------------------------------------------------------------------------
+    # --- events ---
 
     def step(self, name, *args):
         return getattr(self, name)(*args)
@@ -98,7 +97,7 @@ class Model:
         parent = (
             INIT if ppid == 1 or (found is None and by is None) else by if found is None else found.number
         )
-        if below is not None:  # the parent itself, gone or not
+        if below is not None:  # the parent itself, even if it has ended
             parent = below
         refusals = set()
         if self.shut:
@@ -303,7 +302,7 @@ class Model:
         self.far = [half for half in self.far if half[1] != peer]
         return out
 
-    # --- those who wait ------------------------------------------------------------------------------
+    # --- waiters ---
 
     def wait(self, number, token):
         return self.watch(self.waits, "answer", "waits", self.max_waits, number, token)

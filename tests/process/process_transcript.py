@@ -1,16 +1,18 @@
-"""Plays transcripts: files that a person can read, of commands and exactly what the process table answers.
+"""Replays readable transcripts of commands and the process table's exact output.
 
-A transcript is a paragraph of `#` lines that says what it shows, then blocks: command lines, `----`, the
-expected output, a blank line. The commands are the stimuli by name (`spawn PPID`, `kill PID`, `link A B` ...)
-and
+A transcript starts with a paragraph of `#` lines that describes it. Each following block has command lines,
+`----`, the expected output, and a blank line. The commands are the stimuli by name (`spawn PPID`, `kill PID`,
+`link A B` ...), plus:
 
-    table KEY=N ...   a new table with these limits            next-pid N    the next pid to try
-    run               play the engine until it has nothing left to confirm: `>` lines are its stimuli
-    confirm PID       the engine's next confirmation for this process alone
-    ps, tree          the listings                              story PID     what an error tells of it
+- `table KEY=N ...`: create a table with these limits.
+- `next-pid N`: set the next pid to try.
+- `run`: simulate the engine until it has nothing left to confirm. Its stimuli are shown as `>` lines.
+- `confirm PID`: deliver the engine's next confirmation for this process only.
+- `ps`, `tree`: print the listings.
+- `story PID`: print what an error would report about this process.
 
-A process is named by its pid; once the pid is used again, its former holder is named `PID~`.
-Rewrite the expectations with WW_REWRITE=1 and commit the changes only if you know what caused them.
+A process is named by its pid. Once a pid is reused, its previous process is named `PID~`. WW_REWRITE=1
+rewrites the expected output. Commit such changes only if you know their cause.
 """
 
 from pathlib import Path
@@ -53,7 +55,7 @@ class Transcript:
     def __init__(self):
         self.table = ProcessTable()
         self.entries = {}
-        self.owed = []  # instructions that the engine has still to confirm
+        self.owed = []  # instructions that the engine has yet to confirm
 
     def play(self, lines):
         out = []
@@ -209,7 +211,7 @@ class Transcript:
     def do_cancel_monitor(self, out, pid, token):
         self.handle(out, stimuli.CancelMonitor(self.entries[pid], token))
 
-    # --- looking -------------------------------------------------------------------------------------
+    # --- inspection ---
 
     def do_table(self, _out, **limits):
         self.table = ProcessTable(**{name: int(value) for name, value in limits.items()})
@@ -254,7 +256,7 @@ def blocks(text):
 
 
 def replay(path: Path):
-    """Return the transcript's text as the table makes it now."""
+    """Return the transcript with the output of the current table."""
     head, pairs = blocks(path.read_text())
     player = Transcript()
     parts = [head]

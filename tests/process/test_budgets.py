@@ -12,14 +12,14 @@ from wetware.process.table import ProcessTable
 
 
 def spawn(table, ppid=1, **options):
-    """A process that runs."""
+    """Spawn and start a process."""
     (start,) = table.handle(Spawn(ppid, **options))
     table.handle(Started(start.entry))
     return start.entry
 
 
 def end(table, entry):
-    """Let it end by itself."""
+    """Make a process exit on its own."""
     table.handle(Stopped(entry, Exited(0)))
     table.handle(Released(entry))
 
@@ -34,7 +34,7 @@ def test_descendants_share_the_budget_of_their_ancestor():
         with pytest.raises(LimitError, match=f"4 of 4 for process {root.pid} and its descendants") as refused:
             table.handle(Spawn(parent.pid))
         assert (refused.value.limit, refused.value.allowed) == ("total-processes", 4)
-    spawn(table)  # beside it there is room
+    spawn(table)  # processes outside the subtree are unaffected
     table.handle(Stopped(last, Exited(0)))
     with pytest.raises(LimitError):  # it is not released yet
         table.handle(Spawn(child.pid))
@@ -60,7 +60,7 @@ def test_spawn_is_refused_if_its_own_budget_allows_no_process():
 
 
 def test_choosing_another_parent_does_not_escape_a_budget():
-    """What a process asks for counts for it, wherever it is to hang in the tree; and once."""
+    """A spawn counts once against the caller's budget, whichever parent it names."""
     table, budget, others = ProcessTable(), Budget(processes=3), Budget(processes=9)
     asker, other = spawn(table, budget=budget), spawn(table, budget=others)
     spawn(table, 1, by=asker)
@@ -101,7 +101,7 @@ def test_cpu_time_is_still_counted_after_the_limit_is_exceeded():
 
 @pytest.mark.parametrize("seed", range(100))
 def test_budget_counts_match_the_process_tree(seed):
-    """Against looking at every process."""
+    """The counts are compared with a scan of all processes."""
     rng, table = random.Random(seed), ProcessTable()
     living, budgets = [], {}
     for _ in range(120):

@@ -10,14 +10,14 @@ from wetware.process.table import ProcessTable
 
 
 def spawn(table, **of):
-    """A process that runs."""
+    """Spawn and start a process."""
     (start,) = table.handle(Spawn(**of))
     table.handle(Started(start.entry))
     return start.entry
 
 
 def end(table, entry):
-    """Let it end by itself."""
+    """Make a process exit on its own."""
     table.handle(Stopped(entry, Exited(0)))
     table.handle(Released(entry))
 
@@ -29,7 +29,7 @@ def test_spawn_beyond_the_owners_limit_is_refused():
         with pytest.raises(LimitError, match="2 of 2 for the account somebody") as refused:
             table.handle(Spawn(owner=owner))
     assert (refused.value.limit, refused.value.allowed) == ("account-processes", 2)
-    spawn(table)  # of nobody's there may be more
+    spawn(table)  # processes without an owner are not limited
     spawn(table, owner=Owner("somebody else", 1))
     table.handle(Stopped(one, Exited(0)))
     with pytest.raises(LimitError):  # it is not released yet
@@ -46,11 +46,11 @@ def test_descendants_inherit_the_owner():
     table, owner = ProcessTable(), Owner("somebody", 3)
     one = spawn(table, owner=owner)
     two = spawn(table, by=one, ppid=one.pid)
-    elsewhere = spawn(table, by=two, ppid=1)  # nor does it matter under which parent
+    elsewhere = spawn(table, by=two, ppid=1)  # the parent does not matter
     assert list(owner.entries) == [one, two, elsewhere]
     with pytest.raises(LimitError):
         table.handle(Spawn(by=elsewhere))
-    spawn(table, ppid=one.pid)  # the node's own
+    spawn(table, ppid=one.pid)  # spawned by the node itself
     for entry in list(owner.entries):
         end(table, entry)
     assert not owner.entries

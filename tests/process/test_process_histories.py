@@ -87,7 +87,7 @@ def refusal(error):
 
 
 class History:
-    """One run of both tables, with an engine that confirms what it owes in any order."""
+    """One run of both tables, with an engine that confirms pending instructions in any order."""
 
     def __init__(self, seed, transitions, recorded=256):
         self.random = random.Random(seed)
@@ -112,7 +112,7 @@ class History:
             pid = self.random.choice((2**32 - 1, 2**32 - 2, 2**32 - 4))
             self.table._next_pid = self.model.next_pid = pid
 
-    # --- one step of both ----------------------------------------------------------------------------
+    # --- one step of both tables ---
 
     def step(self, name, *args):
         self.trail.append(f"{name} {args}")
@@ -148,7 +148,7 @@ class History:
     def stimulus(self, name, args):
         match name, args:
             case "spawn", (ppid, by, link_to, monitors, max_children, below):
-                number = len(self.model.processes) - 1  # the model has made it, if it did
+                number = len(self.model.processes) - 1  # the model's new process, if the spawn succeeded
                 return stimuli.Spawn(
                     *(ppid, 0.0, number, self.entry(by), self.entry(link_to), monitors, max_children),
                     parent=self.entry(below),
@@ -201,7 +201,7 @@ class History:
     # --- choosing ------------------------------------------------------------------------------------
 
     def some(self):
-        """Choose a process, more often than not one that lives."""
+        """Choose a process, usually a live one."""
         for _ in range(2):
             number = self.random.randrange(len(self.entries))
             if self.entries[number].live:
@@ -240,7 +240,7 @@ class History:
         entry = self.entries[number]
         if kind == "release":
             self.step("released", number)
-        elif entry.reason is None:  # else the fiber's own end was faster than this start or stop
+        elif entry.reason is None:  # otherwise the fiber exited before this start or stop
             if kind == "start":
                 self.step("started", number)
             else:
@@ -285,14 +285,14 @@ class History:
         if self.step(kind, number, token):
             self.expected.add(token)
             if self.random.random() < 0.1 and not self.told[token]:
-                assert not self.step(kind, number, token)  # never twice at once
+                assert not self.step(kind, number, token)  # a token is never registered twice at once
             if self.random.random() < 0.2:
                 self.step(f"cancel_{kind}", number, token)
                 if not self.told[token]:
                     self.expected.discard(token)
 
     def nonsense(self):
-        """What a broken engine might send; the model knows whether it is."""
+        """Send a stimulus that a broken engine might send. The model decides whether it is invalid."""
         number = self.some()
         name = self.random.choice(("started", "stopped", "released"))
         state = self.entries[number]
@@ -326,7 +326,7 @@ class History:
         shutdown: 0.3,
     }
 
-    # --- the whole -----------------------------------------------------------------------------------
+    # --- whole histories ---
 
     def compare(self):
         rows = self.table.snapshot(lambda _entry: "alive")
@@ -350,13 +350,13 @@ class History:
             self.wind_up()
 
     def wind_up(self):
-        """End everything in one of the ways there are; nothing may be left, and nobody untold."""
+        """End all processes in a random way, and check that none is left and every watcher was notified."""
         way = self.random.choice(("shutdown", "all", "roots"))
         if way == "shutdown":
             self.step("shutdown")
         else:
             ends = list(range(len(self.entries)))
-            if way == "roots":  # what is below them must follow by itself
+            if way == "roots":  # their descendants must end automatically
                 ends = [child.what for child in (self.table.init.children or {}).values()]
             for number in self.random.sample(ends, len(ends)):
                 self.step("kill", number, ("killed", None), None)
@@ -400,7 +400,7 @@ def test_same_seed_replays_the_same_history():
 
 
 def test_a_recorded_history_replays():
-    """Where all stimuli are recorded, the transcript makes the same table."""
+    """With all stimuli recorded, the transcript reproduces the same table."""
     for seed in range(300):
         history = History(seed, set(), recorded=100_000)
         history.run(wind_up=False)
@@ -412,7 +412,7 @@ def test_a_recorded_history_replays():
 
 
 def test_truncated_recording_usually_replays():
-    """Where only the last stimuli are recorded, nearly every transcript can be played to its end."""
+    """With only the last stimuli recorded, nearly every transcript can still be played to its end."""
     played = 0
     for seed in range(300):
         history = History(seed, set(), recorded=20)

@@ -16,7 +16,7 @@ from wetware.process.reasons import (
     Trapped,
 )
 
-# the design's table, line by line
+# Every exit reason, with its wait code and exit status.
 CODES = [
     (Exited(0), 0, 0),
     (Exited(1), 1, 1),

@@ -30,7 +30,7 @@ def test_every_state_is_reachable_and_only_exited_is_final():
 
 
 def entry_in(state):
-    """A process that came to this state by listed transitions."""
+    """Return a process that reached this state through listed transitions."""
     entry = Entry(2, None, 0.0, None, None)
     for step in {"starting": (), "exited": ("ending", "exited")}.get(state, (state,)):
         entry.enter(step)

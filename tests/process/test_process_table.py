@@ -24,7 +24,7 @@ def spawn(table, ppid=1, **options):
 
 
 def run(table, *stimuli):
-    """Play an engine that confirms everything, in order; return what else was asked of it."""
+    """Simulate an engine that confirms everything in order, and return the other instructions."""
     asked = []
     queue = deque(stimuli)
     while queue:
@@ -41,7 +41,7 @@ def run(table, *stimuli):
 
 @pytest.fixture
 def shallow_stack():
-    """Let nothing recurse far."""
+    """Lower the recursion limit, so that recursive algorithms fail."""
     before = sys.getrecursionlimit()
     sys.setrecursionlimit(300)
     yield
@@ -162,7 +162,7 @@ def test_iteration_is_by_pid_even_after_the_pids_wrapped():
 
 def test_a_refused_spawn_changes_nothing():
     table = ProcessTable()
-    with pytest.raises(TypeError):  # a token that cannot be one
+    with pytest.raises(TypeError):  # an unhashable token
         table.handle(Spawn(monitors=([],)))
     assert len(table) == 0
     assert spawn(table).pid == 2

@@ -1,4 +1,4 @@
-"""What a log is to hold after a list of steps, and random lists of steps such as consensus makes them."""
+"""A model of a log's contents after a list of steps, and a generator of realistic random steps."""
 
 from dataclasses import dataclass, field
 
@@ -12,7 +12,7 @@ UNLIMITED = 1 << 60
 
 @dataclass
 class Model:
-    """A `MemoryStorage`, and all that was ever at an index (for entries that a log may still have)."""
+    """A `MemoryStorage`, plus every entry ever stored at each index, which a log may still hold."""
 
     memory: MemoryStorage = field(default_factory=MemoryStorage)
 
@@ -52,7 +52,7 @@ def apply(log, step):
 
 
 def held(storage):
-    """All that must survive: term and vote, the snapshot, and the entries behind it. Not the commit index."""
+    """Return the state that must survive: term, vote, snapshot and later entries, but not commit."""
     hard_state, conf_state = storage.initial_state()
     snapshot = storage.snapshot()
     last = storage.last_index()
@@ -61,7 +61,7 @@ def held(storage):
 
 
 def check_all(log):
-    """Read everything that is there, in both directions, and hold it together."""
+    """Read all entries in both directions, and check that they are consistent."""
     first, last = log.first_index(), log.last_index()
     entries = [log.entries(index, index + 1, UNLIMITED)[0] for index in range(first, last + 1)]
     assert [entry.index for entry in entries] == list(range(first, last + 1))
@@ -73,7 +73,7 @@ def check_all(log):
 
 
 def steps(rng, count, *, founding=True, largest=700):
-    """Random steps, each of which a node could really take."""
+    """Generate random steps that a real node could take."""
     model, result = Model(), []
     term, commit = 1, 0
 

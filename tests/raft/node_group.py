@@ -1,4 +1,4 @@
-"""Groups of members in one loop, over ports in memory whose wires can be cut."""
+"""Raft groups on one event loop, over in-memory ports that can be partitioned."""
 
 import asyncio
 import contextlib
@@ -9,7 +9,7 @@ from wetware.raft.node.options import Options
 
 
 class Wire:
-    """What was sent in one batch."""
+    """The result of sending one batch."""
 
     def __init__(self, error=None):
         self.done = True
@@ -31,7 +31,7 @@ class Hang:
 
 
 class Port:
-    """The way from one member to another."""
+    """The connection from one member to another."""
 
     def __init__(self, group, source, target):
         self.group, self.source, self.target = group, source, target
@@ -95,7 +95,7 @@ class Group:
             await self._changed.wait()
 
     def isolate(self, one):
-        """Cut a member off, silently for those who wait and loudly for those who send."""
+        """Partition a member. Pending calls hang, and new sends fail."""
         for other in range(1, 20):
             self.cut |= {(one, other), (other, one)}
         self._changed.set()
@@ -125,7 +125,7 @@ class Group:
 
 @contextlib.asynccontextmanager
 async def group_of(*ids, machines=None, stores=None, **settings):
-    """Founders that run, with a leader."""
+    """Start founding members, and wait for a leader."""
     group = Group(**({"tick": 0.02} | settings))
     try:
         for one in ids:
@@ -144,7 +144,7 @@ async def group_of(*ids, machines=None, stores=None, **settings):
 
 
 async def until(condition, cap=30.0):
-    """Wait for something that must come to be."""
+    """Wait until a condition holds."""
     async with asyncio.timeout(cap):
         while not condition():  # noqa: ASYNC110 - nothing tells when it comes to be
             await asyncio.sleep(0.005)

@@ -1,4 +1,4 @@
-"""Groups of members in processes of their own: `examples/raft_kv/member.py`, killed and restarted."""
+"""Raft groups of `examples/raft_kv/member.py` processes, which can be killed and restarted."""
 
 import asyncio
 import contextlib
@@ -25,7 +25,7 @@ class Processes:
         self.vat = Vat()
 
     async def start(self, *ids, founders=()):
-        """Start some at once, and wait until they listen."""
+        """Start several members at once, and wait until they listen."""
 
         async def one(member):
             told = ["--founders", ",".join(map(str, founders))] if founders else []
@@ -61,7 +61,7 @@ class Processes:
             return None
 
     async def leader(self, but=0):
-        """Wait for a leader, and give its id."""
+        """Wait for a leader, and return its id."""
         while True:
             for member in list(self.running):
                 status = await self.status(member)
@@ -80,7 +80,7 @@ class Processes:
 
 @contextlib.asynccontextmanager
 async def processes(folder, *ids, more=(), cap=100.0):
-    """Founders that run in processes; everything in the block must happen before the cap."""
+    """Start founding members as processes. The block has a timeout of `cap` seconds."""
     group = Processes(folder, *more)
     try:
         async with asyncio.timeout(cap):

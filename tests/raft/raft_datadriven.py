@@ -1,9 +1,9 @@
-"""Reads transcripts: commands with the output that is expected of each.
+"""Parses transcripts: commands with their expected output.
 
-The format: a line with a command and its arguments, perhaps lines of input, a line `----`, the expected
-output up to an empty line. Output that holds empty lines stands between two pairs of `----`. Lines that
-begin with `#` between commands are comments, those that begin with `subtest` only give a part its name. An
-argument is a word, `key=value`, or `key=(value,value)`. What is not of this format is an error with its line.
+A directive is a line with a command and its arguments, optional input lines, a `----` line, and the expected
+output up to an empty line. Output that contains empty lines is enclosed in two pairs of `----`. Between
+directives, lines that start with `#` are comments, and lines that start with `subtest` only name a section.
+An argument is a word, `key=value`, or `key=(value,value)`. Anything else is an error that names its line.
 """
 
 import re
@@ -32,7 +32,7 @@ class Directive:
         return default if value is None else truth(value)
 
     def allow(self, *options):
-        """Fail where there is an option that is not among these: a typing error must not change a test."""
+        """Fail on any other option, so that a typo cannot silently change a test."""
         unknown = self.options.keys() - set(options)
         if unknown:
             raise ValueError(f"line {self.line}: {self.command} has no option {', '.join(sorted(unknown))}")
@@ -42,7 +42,7 @@ class Directive:
 
 
 def truth(value):
-    """Read a truth value in any of the ways in which Go writes it."""
+    """Parse a boolean in any spelling that Go accepts."""
     if value in ("1", "t", "T", "true", "TRUE", "True"):
         return True
     if value in ("0", "f", "F", "false", "FALSE", "False"):
@@ -66,7 +66,7 @@ def parse_arguments(text):
 
 
 def parse(text):
-    """Give the directives of a transcript, in order."""
+    """Return the directives of a transcript, in order."""
     lines = text.splitlines()
     position = 0
     directives = []

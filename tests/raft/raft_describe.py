@@ -1,4 +1,4 @@
-"""Writes records of the core in the words of the transcripts."""
+"""Formats the core's records in the notation of the transcripts."""
 
 from wetware.raft.core import (
     APPEND_THREAD,
@@ -192,7 +192,7 @@ def membership(members):
 
 
 def changes(text):
-    """Read changes such as `v1 l2 r3 u4`; what is wrong with them, if anything is."""
+    """Parse changes such as `v1 l2 r3 u4`, and report any error in them."""
     read = []
     for word in text.split():
         if len(word) < 2:

@@ -1,4 +1,4 @@
-"""Small groups of nodes for the scenarios: a node with its storage, and a network that a test can cut."""
+"""Small Raft groups for scenario tests: nodes with storage, and a network that can be partitioned."""
 
 import contextlib
 import random
@@ -26,7 +26,7 @@ DEFAULTS = {"election_tick": 10, "heartbeat_tick": 1, "pre_vote": False, "check_
 
 
 def storage_with(terms=(), *, voters=(1, 2, 3), learners=(), term=0, vote=0, commit=0, conf_state=None):
-    """A storage whose log holds an entry for each of `terms`, and a membership that was always there."""
+    """Return a storage with one entry for each of `terms`, and an initial membership."""
     storage = MemoryStorage()
     storage.conf_state = conf_state or ConfState(tuple(voters), learners=tuple(learners))
     storage.append([Entry(t, i + 1) for i, t in enumerate(terms)])
@@ -35,7 +35,7 @@ def storage_with(terms=(), *, voters=(1, 2, 3), learners=(), term=0, vote=0, com
 
 
 class OnDemand(MemoryStorage):
-    """A storage whose snapshots are made when they are asked for, of what has been applied by then."""
+    """A storage that creates snapshots on request, from the entries applied so far."""
 
     __slots__ = ("node",)
 
@@ -45,7 +45,7 @@ class OnDemand(MemoryStorage):
 
 
 class Node:
-    """A node whose work is done at once: what a `Ready` says is stored, applied and kept for looking at."""
+    """A node that handles each `Ready` immediately, and records it for inspection."""
 
     def __init__(self, node_id=1, storage=None, *, voters=(1, 2, 3), learners=(), randbelow=None, **settings):
         self.storage = storage or storage_with(voters=voters, learners=learners)
@@ -70,12 +70,12 @@ class Node:
         return self.raft.tracker.progress[node_id]
 
     def terms(self):
-        """The terms of the whole log, from the first entry that is not compacted on."""
+        """Return the terms of all uncompacted entries."""
         log = self.log
         return [log.term(i) for i in range(log.first_index(), log.last_index + 1)]
 
     def data(self):
-        """The data of all that was applied, but for what leaders open their terms with."""
+        """Return the data of all applied entries, except the leaders' empty first entries."""
         return [entry.data for entry in self.applied if entry.type is EntryType.NORMAL and entry.data]
 
     def step(self, kind, from_=2, *, term=None, **fields):
@@ -83,7 +83,7 @@ class Node:
         self.raw.step(Message(kind, to=self.config.id, from_=from_, term=term, **fields))
 
     def handle(self):
-        """Deal with one `Ready`; give it."""
+        """Handle one `Ready`, and return it."""
         ready = self.raw.ready()
         self.readies.append(ready)
         if ready.hard_state is not None:
@@ -100,14 +100,14 @@ class Node:
         return ready
 
     def work(self):
-        """Deal with all there is; give the messages to others."""
+        """Handle all pending work, and return the outgoing messages."""
         messages = []
         while self.raw.has_ready():
             messages.extend(self.handle().messages)
         return messages
 
     def sent(self, kind):
-        """Deal with all there is; give the messages of one kind."""
+        """Handle all pending work, and return the outgoing messages of one type."""
         return [message for message in self.work() if message.type is kind]
 
     def tick(self, count=1):
@@ -115,7 +115,7 @@ class Node:
             self.raw.tick()
 
     def lead(self, *voters, log=None):
-        """Become leader with the votes of `voters` (2 and 3 unless given); give the first appends."""
+        """Become leader with the votes of `voters` (default: 2 and 3), and return the first appends."""
         self.raw.campaign()
         self.work()
         for voter in voters or (2, 3):
@@ -130,7 +130,7 @@ class Node:
             self.step(T.APP_RESP, follower, index=self.log.last_index if index is None else index)
 
     def restart(self, **settings):
-        """The same node after a crash: only its storage is left."""
+        """Return this node after a crash, with only its storage left."""
         config = replace(self.config, **settings)
         again = Node.__new__(Node)
         Node.__init__(again, config.id, self.storage)
@@ -166,7 +166,7 @@ class Group:
         return self.nodes[node_id]
 
     def cut(self, *apart):
-        """Lose everything between `apart` and the others."""
+        """Drop all messages between `apart` and the other nodes."""
         apart = set(apart)
         self.drop = lambda message: (message.from_ in apart) != (message.to in apart)
 
@@ -174,7 +174,7 @@ class Group:
         self.drop = lambda message: False
 
     def settle(self):
-        """Let everybody work and every message arrive until nothing is left to do."""
+        """Run all nodes and deliver all messages until the group is idle."""
         busy = True
         while busy:
             busy = False
@@ -206,7 +206,7 @@ class Group:
             self.settle()
 
     def leader(self):
-        """The one leader of the highest term; None where there is none."""
+        """Return the leader of the highest term, or None if there is none."""
         leaders = [
             node
             for node_id, node in self.nodes.items()

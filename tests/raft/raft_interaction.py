@@ -1,7 +1,6 @@
-"""A group of nodes driven by the commands of the transcripts.
+"""A Raft group driven by transcript commands.
 
-Every command's output says what happened, in the order in which it happened. The nodes' own log lines are
-not written: the core has none.
+Each command's output lists its events in order. It has no log lines, because the core does not log.
 """
 
 import contextlib
@@ -64,14 +63,14 @@ NODE_OPTIONS = (
     "max-committed-size-per-ready",
     "disable-conf-change-validation",
     "step-down-on-removal",
-    "crdb-version",  # of another make, without a meaning here
+    "crdb-version",  # specific to another implementation, and ignored here
 )
 MESSAGE_TYPES = {name: kind for kind, name in describe.MESSAGE_NAMES.items()}
 EMPTY = Snapshot(0, 0, ConfState())
 
 
 class Storage(MemoryStorage):
-    """Gives the newest state of the machine as a snapshot, whenever it is asked."""
+    """Returns the state machine's latest state as a snapshot on every request."""
 
     __slots__ = ("newest",)
 
@@ -101,7 +100,7 @@ class Node:
         self.storage.append(entries)
 
     def apply(self, entries):
-        """Apply entries to a machine whose state is all the data that it was given, one after the other."""
+        """Apply entries to a state machine that concatenates their data."""
         for entry in entries:
             last = self.history[-1]
             update, conf_state = entry.data, last.conf_state
@@ -157,7 +156,7 @@ class Interaction:
         return str(error)
 
     def position(self, directive, word):
-        """Give the position of a node that is named by its id."""
+        """Return the position of the node with this id."""
         position = int(word) - 1
         if not 0 <= position < len(self.nodes):
             raise ValueError(f"line {directive.line}: there is no node {word}")
@@ -281,7 +280,7 @@ class Interaction:
     def do_set_randomized_election_timeout(self, directive):
         self.node(directive).raw._raft.election_timeout = int(directive.option("timeout"))
 
-    # --- looking ------------------------------------------------------------------------------------------
+    # --- inspection ---
 
     def do_raft_log(self, directive):
         self.write_log(self.node(directive).storage)
@@ -411,7 +410,7 @@ class Interaction:
         return len(taken)
 
     def waiting(self, node_id, *, drop=False, kind=None):
-        """Give the messages for a node; those that it sends to itself are never lost."""
+        """Return the messages for a node. Those that it sends to itself are never dropped."""
 
         def local(message):
             return (

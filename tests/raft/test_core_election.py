@@ -303,7 +303,7 @@ def test_candidate_rejects_proposals_and_reads():
         node.raw.read_index(b"x")
 
 
-# --- giving votes (3.6.1) ---------------------------------------------------------------------------------
+# --- granting votes (3.6.1) ---
 
 
 @pytest.mark.parametrize(
@@ -496,7 +496,7 @@ def test_partitioned_node_does_not_disrupt_the_leader_with_pre_vote():
 
 
 def test_pre_candidates_with_different_terms_do_not_deadlock():
-    """One that missed a term asks with the lower one; the answer tells it, so that it can give its vote."""
+    """A node that missed a term learns it from the rejection, and can then grant its vote."""
     group = Group(1, 2, 3, pre_vote=True)
     group.elect(1)
     group.cut(3)
@@ -511,7 +511,7 @@ def test_pre_candidates_with_different_terms_do_not_deadlock():
     assert group.leader() is group[1]
 
 
-# --- hearing a leader (4.2.3, 6.2) ------------------------------------------------------------------------
+# --- leader stickiness and check-quorum (4.2.3, 6.2) ---
 
 
 @pytest.mark.parametrize("kind", [T.VOTE, T.PRE_VOTE])
@@ -601,7 +601,7 @@ def test_single_voter_leader_never_steps_down():
 @pytest.mark.parametrize("settings", [{"check_quorum": True}, {"pre_vote": True}])
 @pytest.mark.parametrize("kind", [T.APP, T.HEARTBEAT])
 def test_stale_leader_is_sent_the_higher_term(settings, kind):
-    """Else a node that raised its term while voters hear the old leader could never rejoin."""
+    """Otherwise a node that raised its term while the voters follow the old leader could never rejoin."""
     node = Node(storage=storage_with(term=5), **settings)
     node.step(kind, 2, term=3)
     (answer,) = node.work()
@@ -621,7 +621,7 @@ def test_stuck_candidate_rejoins_on_the_next_leader_message():
     assert len({node.raw.lead for node in group.nodes.values()} - {0}) == 1
 
 
-# --- what stands in the way -------------------------------------------------------------------------------
+# --- what prevents campaigning ---
 
 
 def test_node_does_not_campaign_while_installing_a_snapshot():

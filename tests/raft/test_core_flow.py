@@ -206,7 +206,7 @@ def test_old_acknowledgements_free_nothing():
 
 
 def test_heartbeat_response_sends_an_empty_append_through_a_full_window():
-    """If all in flight was lost, its answer is what reopens the window."""
+    """If all in-flight appends were lost, the response to this one reopens the window."""
     node = Node(max_inflight_messages=2)
     node.lead()
     node.acknowledge(2, 3)
@@ -287,7 +287,7 @@ def test_a_follower_that_catches_up_learns_the_commit_index_at_once():
 
 
 def test_heartbeat_resets_the_sent_commit_index():
-    """What was sent before it may have been lost with the window: the commit index is then told again."""
+    """Earlier messages may have been lost with the window, so the commit index is sent again."""
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -318,11 +318,11 @@ def test_window_is_cleared_in_a_new_term():
     assert node.progress(1).match == 3
 
 
-# --- followers that are held ------------------------------------------------------------------------------
+# --- paused followers ---
 
 
 def holding(*held, **settings):
-    """A leader whose followers have everything, and that holds some of them."""
+    """Return a leader with up-to-date followers, some of which are paused."""
     node = Node(announce_commits=False, **settings)
     node.lead()
     node.acknowledge(2, 3)
@@ -332,7 +332,7 @@ def holding(*held, **settings):
 
 
 def appends(node):
-    """Who is sent how many entries."""
+    """Return the recipient and entry count of each append."""
     return [(message.to, len(message.entries)) for message in node.sent(T.APP)]
 
 

@@ -32,7 +32,7 @@ def change(*parts, transition=Transition.AUTO):
 
 
 def pending(node):
-    """The entries behind the applied index that are membership changes."""
+    """Return the unapplied membership change entries."""
     log = node.log
     span = log.slice(log.applied + 1, log.last_index + 1, 2**62) if log.last_index > log.applied else ()
     return [entry for entry in span if entry.type is not EntryType.NORMAL]
@@ -82,7 +82,7 @@ def test_a_removed_follower_no_longer_counts():
 
 
 def test_a_smaller_quorum_can_commit_more():
-    """Thesis 4.1: entries that waited for a majority of four have one of three."""
+    """Thesis 4.1: entries that lacked a majority of four voters have one of three."""
     node = Node(voters=(1, 2, 3, 4))
     node.lead(2, 3)
     node.acknowledge(2, 3, 4)
@@ -212,7 +212,7 @@ def test_unapplied_changes_are_found_behind_many_entries():
     assert node.raw.role is Role.CANDIDATE
 
 
-# --- changes that do not fit ------------------------------------------------------------------------------
+# --- invalid changes ---
 
 
 @pytest.mark.parametrize(
@@ -498,11 +498,11 @@ def test_removed_leader_can_stay_but_refuses_proposals():
     assert [message.to for message in leader.sent(T.HEARTBEAT)] == [2, 3]
 
 
-# --- where newcomers begin --------------------------------------------------------------------------------
+# --- the initial state of new members ---
 
 
 def test_snapshot_without_the_newcomer_is_not_sent_to_it():
-    """It would ignore a state in which it is no member, and its leader would wait for ever."""
+    """The newcomer would ignore a snapshot that does not include it, and the leader would wait forever."""
     node = Node(1, storage=MemoryStorage(Snapshot.founding([1])))
     node.raw.campaign()
     node.work()
@@ -516,7 +516,7 @@ def test_snapshot_without_the_newcomer_is_not_sent_to_it():
 
 
 def test_separately_founded_clusters_never_merge():
-    """Why joiners start empty: their logs differ at the same index and term, which matching cannot see."""
+    """This is why joiners start empty: log matching cannot detect differences at one index and term."""
     group = Group(1, nodes={2: Node(2, voters=(2,))})
     group.elect(1)
     group.elect(2)

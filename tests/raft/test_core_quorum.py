@@ -21,7 +21,7 @@ VOTES = st.dictionaries(st.integers(1, 9), st.booleans())
 
 
 def majorities(voters):
-    """All sets of more than half of the voters."""
+    """Return all sets of more than half of the voters."""
     return [
         set(some)
         for count in range(len(voters) + 1)
@@ -31,7 +31,7 @@ def majorities(voters):
 
 
 def naive_index(halves, indexes):
-    """The highest index such that some majority of each half has reached it."""
+    """Return the highest index that a majority of each half has reached."""
     index = EVERYTHING
     for voters in halves:
         if voters:
@@ -41,7 +41,7 @@ def naive_index(halves, indexes):
 
 
 def naive_vote(halves, votes):
-    """Won if a majority of each half said yes; lost if no further answers could make it so."""
+    """Return won if a majority of each half voted yes, and lost if that has become impossible."""
     everybody = frozenset().union(*halves)
 
     def won(answers):
@@ -134,7 +134,7 @@ def test_malformed_change_is_refused(data):
 
 @given(st.lists(CONF_CHANGES, max_size=12))
 def test_membership_invariants_hold_for_any_changes(changes):
-    """From one voter on: always a voter, never a node in two roles, single steps change one voter at most."""
+    """There is always a voter, no node has two roles, and a simple change alters at most one voter."""
     members = Membership(frozenset({1}))
     for change in changes:
         try:
@@ -159,7 +159,6 @@ def test_membership_invariants_hold_for_any_changes(changes):
 
 @given(CHANGES)
 def test_joint_and_simple_changes_give_the_same_membership(changes):
-    """Entering and leaving a joint membership ends where a single step does, if that is possible."""
     members = Membership(frozenset({1, 2, 3}), learners=frozenset({4}))
     try:
         direct = simple(members, changes)
@@ -245,12 +244,12 @@ def test_acknowledgement_advances_match_and_next(index, news, match, next_index)
 @pytest.mark.parametrize(
     ("state", "match", "next_index", "rejected", "hint", "news", "after"),
     [
-        # streaming: whatever is rejected behind the match sends it back to the match
+        # Replicating: any rejection beyond the match index resets next to just after it.
         (FlowState.REPLICATE, 5, 10, 5, 5, False, 10),
         (FlowState.REPLICATE, 5, 10, 4, 4, False, 10),
         (FlowState.REPLICATE, 5, 10, 9, 9, True, 6),
         (FlowState.REPLICATE, 5, 10, 6, 0, True, 6),
-        # probing: only the answer to the last probe counts
+        # Probing: only the response to the last probe counts.
         (FlowState.PROBE, 0, 10, 8, 8, False, 10),
         (FlowState.PROBE, 0, 10, 10, 8, False, 10),
         (FlowState.PROBE, 0, 10, 9, 9, True, 9),

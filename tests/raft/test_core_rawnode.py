@@ -64,7 +64,7 @@ def test_advance_must_follow_a_ready():
 
 
 def test_has_ready_matches_the_contents_of_ready():
-    """At every moment of a busy little history, on every node."""
+    """Checked on every node, at every step of a short history."""
     group = Group(1, 2, 3, seed=4)
     dice = random.Random(1)
     for step in range(300):
@@ -195,7 +195,7 @@ def test_error_leaves_the_node_unchanged():
 
 
 def parts(ready):
-    """The message to the append thread, that to the apply thread, and the others."""
+    """Split a Ready's messages into those for the append thread, the apply thread, and peers."""
     append = [message for message in ready.messages if message.to == APPEND_THREAD]
     apply = [message for message in ready.messages if message.to == APPLY_THREAD]
     assert len(append) <= 1
@@ -205,7 +205,7 @@ def parts(ready):
 
 
 def store(node, message):
-    """Do the append thread's work; give the responses."""
+    """Do the append thread's work, and return the responses."""
     if message.term:
         node.storage.set_hard_state(HardState(message.term, message.vote, message.commit))
     if message.snapshot is not None:
@@ -304,7 +304,7 @@ def test_several_writes_may_be_in_flight():
 
 
 def test_storage_acknowledgement_from_an_old_term_is_ignored():
-    """Stored, replaced and back to the same last entry (A-B-A): only the word of the present term counts."""
+    """An A-B-A case: the log is stored, replaced, and then has the same last entry again."""
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1))
     first, _, _ = parts(node.raw.ready())
@@ -410,7 +410,7 @@ def test_unstored_committed_entries_do_not_pause_applying():
 
 
 def test_any_thread_interleaving_gives_the_same_log():
-    """Append and apply threads and the network run at their own pace; each keeps its own order."""
+    """The append thread, the apply thread and the network each keep their order, at any speed."""
     for seed in range(20):
         dice = random.Random(seed)
         nodes = {
@@ -555,7 +555,6 @@ def test_errors_belong_to_the_right_families():
 
 
 def test_same_seed_gives_the_same_messages():
-    """The same seeds give the same run, message by message."""
 
     def run():
         group = Group(1, 2, 3, seed=9)

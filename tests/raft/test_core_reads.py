@@ -13,7 +13,7 @@ LEASE = {"read_mode": ReadMode.LEASE, "check_quorum": True}
 
 
 def established(**settings):
-    """A leader whose first entry is committed, and everybody holds it."""
+    """Return a leader whose first entry is committed and replicated to all followers."""
     node = Node(**settings)
     node.lead()
     node.acknowledge(2, 3)
@@ -22,7 +22,7 @@ def established(**settings):
 
 
 def answer_heartbeats(node, *followers):
-    """Let followers answer the heartbeats that the node sends now; give all heartbeats."""
+    """Let followers answer the node's pending heartbeats, and return all heartbeats."""
     beats = node.sent(T.HEARTBEAT)
     for message in beats:
         if message.to in followers:
@@ -158,7 +158,7 @@ def test_a_new_leader_first_commits_an_entry_of_its_term():
 
 
 def test_single_voter_answers_reads_only_after_its_first_entry():
-    """Its stored commit index may lag behind what it told its clients before it restarted."""
+    """Its stored commit index may lag behind what it acknowledged before it restarted."""
     storage = storage_with((1, 1), voters=(1,), term=1, commit=1)
     node = Node(storage=storage)
     node.raw.campaign()
@@ -410,7 +410,7 @@ def test_followers_under_a_lease_do_not_campaign_on_request():
 
 
 def test_restarted_node_under_a_lease_does_not_vote_for_an_election_timeout():
-    """It forgot whom it heard, but a leader may count on its silence."""
+    """It has forgotten its leader, whose lease may rely on it not voting."""
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -452,7 +452,7 @@ def test_heartbeat_response_under_a_lease_waits_for_the_term_to_be_stored():
 
 
 def test_partitioned_leader_never_serves_a_stale_lease_read():
-    """Whatever the moment: once others have elected a leader, the old one does not answer by itself."""
+    """Once the others have elected a leader, the old one never answers from its lease."""
     overlaps = 0
     for seed in range(30):
         group = Group(1, 2, 3, seed=seed, **LEASE)

@@ -13,7 +13,7 @@ from wetware.raft.core.errors import (
 )
 from wetware.raft.core.tracker.progress import FlowState
 
-# --- a leader's beginning ---------------------------------------------------------------------------------
+# --- a new leader ---
 
 
 def test_new_leader_appends_an_entry_of_its_term():
@@ -86,7 +86,7 @@ def test_only_current_term_entries_are_committed_by_counting(matches, terms, ter
 
 
 def test_figure_8_an_old_entry_on_a_majority_is_not_committed():
-    """Thesis figure 3.7: it could still be overwritten; it is committed with one of the leader's own term."""
+    """Thesis figure 3.7: it could still be overwritten until an entry of the current term commits."""
     node = Node(storage=storage_with((1, 2), voters=(1, 2, 3, 4, 5), term=3))
     node.lead(2, 3)
     node.acknowledge(2, 3, index=2)
@@ -169,7 +169,7 @@ def test_commitment_in_a_group_of_five_needs_three():
         (2, 2, ((3, 2), (4, 2)), 3, (1, 2, 2, 2), 4, 3),
         (2, 2, ((3, 2),), 4, (1, 2, 2), 3, 3),
         (1, 1, ((2, 2),), 4, (1, 2), 2, 2),
-        # the commit index reaches no further than what matches
+        # The commit index advances only as far as the logs match.
         (1, 1, (), 3, (1, 2), 1, 1),
         (1, 1, ((2, 2),), 3, (1, 2), 2, 2),
         (2, 2, (), 3, (1, 2), 2, 2),
@@ -205,7 +205,7 @@ def test_a_conflicting_tail_is_replaced_from_the_first_difference_on():
 
 
 def test_late_or_repeated_append_does_not_truncate():
-    """TCP hides such messages, other transports do not; a log that is cut here loses acknowledged entries."""
+    """Transports other than TCP can deliver such messages. Truncating would lose acknowledged entries."""
     node = Node(storage=storage_with((1, 1, 1, 1), term=1))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1))
     assert node.terms() == [1, 1, 1, 1]
@@ -447,7 +447,7 @@ def test_data_of_zero_bytes_can_be_proposed():
     assert group[2].log.last_index == 3
 
 
-# --- the whole --------------------------------------------------------------------------------------------
+# --- whole groups ---
 
 
 def test_all_nodes_apply_the_same_entries_across_a_leader_change():
@@ -554,7 +554,7 @@ def test_node_starts_from_the_founding_snapshot():
 
 
 def test_step_does_not_modify_the_message():
-    """A network may hand one message to two nodes, or twice to one."""
+    """A network may deliver one message to two nodes, or twice to one."""
     group = Group(1, 2, 3)
     seen = []
     deliver = group.deliver

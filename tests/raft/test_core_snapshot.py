@@ -11,7 +11,7 @@ THREE = ConfState((1, 2, 3))
 
 
 def compacted(up_to, *, last=None, term=1, **settings):
-    """A leader of term `term` + 1 whose log was compacted up to an index, with a snapshot there."""
+    """Return a leader of term `term` + 1 whose log is compacted, with a snapshot at `up_to`."""
     storage = storage_with((term,) * (last or up_to), term=term, commit=last or up_to)
     storage.create_snapshot(up_to, THREE, b"state")
     storage.compact(up_to)
@@ -22,7 +22,7 @@ def compacted(up_to, *, last=None, term=1, **settings):
 
 
 def needs_snapshot(node, follower=2):
-    """Let a follower reject all that the log still holds."""
+    """Make a follower reject all entries that the log still holds."""
     node.progress(follower).active = True
     node.step(T.APP_RESP, follower, index=node.progress(follower).next - 1, reject=True, reject_hint=0)
 

@@ -9,7 +9,7 @@ from wetware.raft.core.errors import RefusedError
 
 
 def behind():
-    """A leader with followers 2 (holds everything) and 3 (lacks the last entry)."""
+    """Return a leader with followers 2 (up to date) and 3 (missing the last entry)."""
     node = Node()
     node.lead()
     node.acknowledge(2, 3)

@@ -16,7 +16,7 @@ README = ROOT / "examples" / "raft_kv" / "README.md"
 
 
 def commands():
-    """The commands that the README shows, without `python`."""
+    """Return the commands that the README shows, without `python`."""
     return [found[1].split() for found in re.finditer(r"^ *python (\S.*)$", README.read_text(), re.MULTILINE)]
 
 
@@ -41,7 +41,7 @@ async def run(*arguments, cap=100, **more):
 
 
 def told_of(text, rows):
-    """What the example has told: the marks of its rows, what was killed, and the two numbers."""
+    """Parse the example's output: the marks of each row, the killed members, and the two counts."""
     marks = {row: re.search(rf"^{row} +(\S+)$", text, re.MULTILINE)[1] for row in rows}
     killed = re.findall(r"^at [\d.]+ s (.+); no acknowledgement for", text, re.MULTILINE)
     numbers = re.search(r"(\d+) additions were acknowledged, the counter is (\d+)", text).groups()
@@ -64,7 +64,7 @@ async def test_counter_is_correct_after_leaders_are_killed():
     assert acknowledged == counter > 0
 
 
-@pytest.mark.timeout(900)  # the first Python guest has its interpreter built
+@pytest.mark.timeout(900)  # the first Python guest builds the interpreter
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
 async def test_counter_is_correct_after_processes_and_nodes_are_killed():
@@ -100,7 +100,7 @@ async def test_manually_started_member_exits_on_stdin_eof(tmp_path):
 
 
 def test_the_generated_module_is_up_to_date():
-    """The schema imports one of the project's own by its full name."""
+    """The schema imports one of the project's schemas by its full name."""
     ((path, text),) = generate([README.parent / "replica" / "replica.capnp"]).items()
     assert path.read_text() == text
 

@@ -9,7 +9,7 @@ MILLISECOND = 2  # in hundredths of a tick of 50 ms
 
 
 class Writer:
-    """Puts one item after the other at the leader: followers that forward requests would not be paused."""
+    """Puts items sequentially at the leader, because followers that forward requests are never paused."""
 
     def __init__(self, leader):
         self.leader = leader
@@ -20,7 +20,7 @@ class Writer:
 
 
 def failover(seed, *, voters, thrifty):
-    """Milliseconds from the end of a leader's process, under writes, to the next leader."""
+    """Return the milliseconds from the leader's death, under write load, to the next leader."""
     options = Options(
         voters=voters, thrifty=thrifty, clients=0, delay=(1, 3), loss=0, duplication=0, async_share=0,
         election_tick=12, snapshot_every=1000, announce_commits=False,
@@ -45,7 +45,7 @@ def failover(seed, *, voters, thrifty):
 
 
 def test_thrifty_replication_does_not_delay_failover():
-    """Followers that are behind often campaign first, and cannot win: who can win must not wait for them."""
+    """Lagging followers often campaign first and cannot win. A viable candidate must not wait for them."""
     times = [failover(seed, voters=5, thrifty=True) for seed in range(12)]
     assert mean(times) < 150
     assert max(times) < 350

@@ -24,7 +24,7 @@ from wetware.raft.core import (
 
 
 class Pair:
-    """Two nodes that store, apply and hand over at once; messages to a cut-off node are lost."""
+    """Two nodes that store, apply and send immediately. Messages to a partitioned node are lost."""
 
     def __init__(self, *, pre_vote):
         rng = random.Random(0)
@@ -68,8 +68,7 @@ def test_remaining_voter_learns_the_commit_and_becomes_leader(kind, pre_vote):
     pair.work()
     assert one.role is Role.LEADER
     one.propose_conf_change(ConfChange((Change(kind, 1),)))
-    # the change reaches the other and is acknowledged; entries behind it, and the word that it is committed,
-    # are lost
+    # The other member acknowledges the change. Later entries and the commit notification are lost.
     ready = one.ready()
     pair.storages[1].append(ready.entries)
     for message in ready.messages:

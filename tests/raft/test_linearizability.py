@@ -113,7 +113,7 @@ def test_unknown_operation_is_rejected():
 
 
 def test_exceeding_the_search_limit_raises():
-    """A search that is cut off is no verdict."""
+    """An aborted search must not be reported as a verdict."""
     many = history(*[(n, 0, 100, ("put", n), None) for n in range(12)], ("r", 101, 102, GET, "never written"))
     with pytest.raises(LimitError) as caught:
         check_register(many, limit=500)
@@ -122,7 +122,7 @@ def test_exceeding_the_search_limit_raises():
 
 
 def test_unanswered_writes_do_not_blow_up_the_search():
-    """Each may have taken effect at any time since: a search that tries all subsets finds no end."""
+    """Each may have taken effect at any later time, so trying all subsets would never finish."""
     lost = [(n, 10 * n, None, ("put", f"lost {n}"), None) for n in range(40)]
     seen = [
         (100 + n, 10 * n + d, 10 * n + d + 8, GET if d else ("put", n), n if d else None)
@@ -135,7 +135,7 @@ def test_unanswered_writes_do_not_blow_up_the_search():
 
 
 def explained_by_some_permutation(operations):
-    """The definition, word for word, for histories of a few operations."""
+    """Check by the literal definition, which is feasible only for very short histories."""
     model = Register()
     answered = [op for op in operations if op.returned is not None]
     open_ = [op for op in operations if op.returned is None]

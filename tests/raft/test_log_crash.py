@@ -25,8 +25,7 @@ def crash_at(fs, number):
 
 
 def run(fs, model, todo, log=None):
-    """Take steps until the crash; the model is what was acknowledged, the second what may be there as
-    well."""
+    """Run steps until the crash. Return the acknowledged model, and one that includes the pending step."""
     in_flight = None
     try:
         if log is None:
@@ -50,7 +49,7 @@ def recover(fs, model, in_flight):
     assert found in allowed
     check_all(log)
     commit = log.initial_state()[0].commit
-    # a commit index that was not worth a sync may be the one before, and never points behind the log
+    # An unsynced commit index may be the previous one, but never points past the log.
     latest = max(m.memory.hard_state.commit for m in (model, in_flight) if m is not None)
     assert log.snapshot_index <= max(commit, 1)
     assert commit <= min(latest, log.last_index())
@@ -82,10 +81,11 @@ def test_log_recovers_from_a_crash_at_every_operation(seed, how):
             cut += log.cut > 0
             survived += in_flight is not None and model is in_flight
             if number % 2:
-                # what an opening has shown is durable: it was acted upon, and must not go away again
+                # State seen after opening is durable: the node may have acted on it, so it must not
+                # disappear.
                 fs.lose_power()
                 log, model = recover(fs, model, None)
-            # go on, and crash once more at some later place
+            # Continue, and crash again at a later point.
             state = model.memory
             last, term = state.last_index(), max(state.hard_state.term, state.term(state.last_index())) + 1
             more = [
@@ -113,7 +113,7 @@ def test_log_recovers_from_crashes_for_many_seeds(seed, how):
 
 @pytest.mark.parametrize("seed", range(4))
 def test_new_file_names_are_durable_before_acknowledgement(seed):
-    """Segments, snapshots and renames: a power failure right after the step takes back removals only."""
+    """A power failure right after a step can undo only removals, not segments, snapshots or renames."""
     fs = SimulatedDisk(random.Random(seed))
     log = opened(fs)
     for step in steps(random.Random(seed), 60):
@@ -124,7 +124,7 @@ def test_new_file_names_are_durable_before_acknowledgement(seed):
 
 
 def test_torn_tail_is_truncated_and_reported():
-    """Sector by sector, every way in which the last, unacknowledged batch can be torn."""
+    """Tries every way in which the sectors of the last, unacknowledged batch can be torn."""
     seen = set()
     for seed in range(150):
         fs = SimulatedDisk(random.Random(seed))
@@ -147,7 +147,7 @@ def test_torn_tail_is_truncated_and_reported():
 
 
 def test_stale_data_from_before_a_truncation_is_ignored():
-    """A torn batch is cut, another is written in its place, and the cut turns out not to have lasted."""
+    """A torn batch is truncated and overwritten, and the truncation turns out not to be durable."""
     for seed in range(60):
         fs = SimulatedDisk(random.Random(seed))
         log = opened(fs)
@@ -171,7 +171,7 @@ def test_stale_data_from_before_a_truncation_is_ignored():
 
 
 def test_unsynced_batch_is_rewritten_on_open():
-    """After a failed sync the kernel shows what the disk has not; opening the log must not believe it."""
+    """After a failed sync, the page cache has data that the disk lacks, so opening must not trust it."""
     shown = 0
     for seed in range(20):
         fs = SimulatedDisk(random.Random(seed))

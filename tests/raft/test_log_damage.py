@@ -23,7 +23,7 @@ from wetware.raft.testing.disk import SimulatedDisk
 
 
 def a_log(*, close):
-    """Three segments and a snapshot, small enough to try every bit."""
+    """Return a log of three segments and a snapshot, small enough to flip every bit."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
     log.save(snapshot=Snapshot.founding([1, 2, 3]))
@@ -43,7 +43,7 @@ def a_log(*, close):
 
 
 def outcome(fs, state):
-    """What an opening of a damaged copy comes to."""
+    """Open a damaged copy, and return the error, or None if its contents are intact."""
     before = {name: fs.contents(name) for name in fs.names()}
     try:
         log = opened(fs)
@@ -73,8 +73,8 @@ def test_every_bit_flip_is_detected_or_harmless(close, step):
             damaged.flip(name, bit)
             error = outcome(damaged, state)
             if error is None:
-                # only what holds no data: the mark's one place (the other one tells), and space kept in
-                # reserve
+                # Only flips outside the data are harmless: one slot of the mark (the other suffices), and
+                # preallocated space.
                 assert name == "acknowledged" or not any(fs.contents(name)[bit // 8 :]), (name, bit)
                 harmless += 1
             else:
@@ -123,7 +123,7 @@ def test_loss_of_all_segments_is_detected():
 
 
 def test_files_of_another_log_are_detected():
-    """The same names, the same shape, another identity: never mixed in."""
+    """The files have the same names and layout, but another log id."""
     fs, state = a_log(close=True)
     other = SimulatedDisk(random.Random(8))
     log = opened(other)
@@ -155,7 +155,7 @@ def test_outdated_copy_of_a_file_is_detected():
 
 
 def unacknowledged_log(batches, *, commit=0):
-    """One entry a batch, and no commit index that would tell how many there were."""
+    """Return a log with one entry per batch, and no commit index that reveals their number."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
     for index in range(1, batches + 1):
@@ -165,7 +165,7 @@ def unacknowledged_log(batches, *, commit=0):
 
 
 def test_damage_followed_by_later_batches_is_detected():
-    """The mark is gone with a power failure, and no commit index was written."""
+    """The mark was lost in a power failure, and no commit index was written."""
     fs, names = unacknowledged_log(3)
     assert len(names) == 1
     contents = fs.contents(names[0])
@@ -185,7 +185,7 @@ def test_missing_newest_segment_is_detected_by_the_mark():
 
 
 def test_truncation_between_batches_is_detected():
-    """Whole batches are there, and the next file goes on: but not from where this one ends."""
+    """The remaining batches are complete, but the next file does not continue from them."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
     log.save(HardState(1, 1, 0), [Entry(1, index, data=b"old" * 300) for index in (1, 2)])
@@ -201,7 +201,7 @@ def test_truncation_between_batches_is_detected():
 
 
 def test_matching_segment_of_another_log_is_detected():
-    """Everything is right but the identity."""
+    """Only the log id differs."""
     fs, names = unacknowledged_log(9)
     contents = fs.contents(names[-1])
     header = SegmentHeader.decode(contents)._replace(log_id=b"x" * 16)
@@ -221,7 +221,7 @@ def test_misplaced_segment_is_detected():
 
 
 def test_log_ending_before_its_commit_index_is_detected():
-    """The mark is gone, and the file ends between two batches: only the commit index shows it."""
+    """The mark is lost and the file ends between two batches, so only the commit index reveals it."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
     log.save(HardState(1, 1, 0), [Entry(1, 1, data=b"one")])
@@ -234,7 +234,7 @@ def test_log_ending_before_its_commit_index_is_detected():
     file = fs.open(name)
     contents = file.read_at(0, file.size())
     header = SegmentHeader.decode(contents)
-    # the same log without its third entry, every checksum right
+    # The same log without its third entry, with valid checksums.
     offset, prev, batch, kept = HEADER_SIZE, header.prev, 0, []
     while True:
         records, offset = read_batch(memoryview(contents), offset, salt=header.salt, prev=prev, batch=batch)
@@ -254,7 +254,7 @@ def test_log_ending_before_its_commit_index_is_detected():
 
 
 def test_one_intact_mark_slot_detects_truncation():
-    """Marks are written in two places by turns: with one damaged, the other tells of all but the last."""
+    """Marks alternate between two slots. If one is damaged, the other covers all but the last batch."""
     fs, names = unacknowledged_log(3)
     contents = fs.contents(names[0])
     first = contents.index(bytes([2]) * 900) - 200
@@ -276,7 +276,6 @@ def test_snapshot_with_the_wrong_length_is_detected():
 
 
 def test_zeroed_sectors_are_detected_or_harmless():
-    """Whole sectors that come back as zeros."""
     fs, state = a_log(close=True)
     for name in fs.names():
         contents = fs.contents(name)
@@ -301,8 +300,7 @@ def test_multiple_bit_flips_are_detected_or_harmless():
 
 
 def test_flip_before_the_last_batch_is_detected_without_a_mark():
-    """A power failure may take the mark with it: then what follows the damage shows that it had been
-    acknowledged."""
+    """If the mark is lost, the batches after the damage prove that it was acknowledged."""
     fs, _ = a_log(close=False)
     fs.put("acknowledged", None)
     name = [name for name in fs.names() if name.endswith(".segment")][-1]

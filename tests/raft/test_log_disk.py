@@ -65,7 +65,7 @@ def test_failing_disk_stops_appends_and_keeps_data(operation):
     assert not isinstance(caught.value, DiskFullError)
     assert held(log) == before
     for _ in range(3):
-        # the disk is well again, and the log is not: a second sync would prove nothing
+        # The disk has recovered, but the log stays failed, because a second sync would prove nothing.
         with pytest.raises(DiskError, match="takes no more appends"):
             log.save(entries=[entry(6)])
     assert held(log) == before
@@ -112,7 +112,7 @@ def test_failed_snapshot_write_changes_nothing(operation, error):
 
 @pytest.mark.parametrize("power", [True, False])
 def test_a_snapshot_whose_record_failed_keeps_its_file(power):
-    """The record may be on the disk after all: what it names must then be there, and be what it was."""
+    """The record may have reached the disk anyway, so the file that it names must exist unchanged."""
     recovered = set()
     for seed in range(30):
         fs = SimulatedDisk(random.Random(seed))
@@ -155,7 +155,6 @@ def test_unusable_directory_raises_disk_error(tmp_path):
 
 
 def test_failed_open_leaks_no_lock_or_descriptor(tmp_path):
-    """Neither a lock nor a descriptor."""
     opened(tmp_path).close()
     segment = next(tmp_path.glob("*.segment"))
     whole = segment.read_bytes()
@@ -189,7 +188,7 @@ def test_failed_file_removal_leaves_the_log_consistent():
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
 def test_log_is_consistent_after_any_failed_operation(seed, error):
-    """Whatever fails first: the log is as acknowledged, before and after the crash that follows."""
+    """The log matches what was acknowledged, both before and after the crash that follows."""
     todo = steps(random.Random(seed), 25)
     kinds = [
         "write",
@@ -237,7 +236,7 @@ def test_log_is_consistent_after_any_failed_operation(seed, error):
 
 
 def test_log_is_consistent_at_any_disk_capacity():
-    """The disk is full at every possible moment."""
+    """The disk fills up at every possible point."""
     todo = steps(random.Random(11), 20)
     for capacity in range(0, 30_000, 151):
         fs, model = SimulatedDisk(random.Random(capacity), capacity=capacity), Model()

@@ -54,8 +54,7 @@ def test_new_log_is_empty(fs):
 
 @pytest.mark.parametrize("seed", range(12))
 def test_log_matches_the_in_memory_storage(fs, seed):
-    """Every answer, after every step, whether or not the log was closed, killed or simply kept open before
-    it."""
+    """Compares every query after every step, whether the log was closed, killed or kept open."""
     rng = random.Random(seed)
     config = LogConfig(segment_size=4096, cache_size=rng.choice([0, 500, 1 << 20]))
     model, log = Model(), opened(fs, config)
@@ -77,7 +76,7 @@ def test_log_matches_the_in_memory_storage(fs, seed):
             log = opened(fs, config)
             assert log.cut == 0
             assert held(log) == model.state()
-            # whole files are dropped, so more may be left; and of the first entry left only the term is used
+            # Only whole files are dropped, so more entries may remain. Of the first, only the term is used.
             check_all(log)
             assert log.first_index() <= memory.first_index() + 1
             assert log.term(log.first_index() - 1) == terms[log.first_index() - 1]
@@ -203,7 +202,7 @@ def test_compaction_frees_files(fs):
 
 
 def test_segments_roll_over_at_their_size_limit(fs):
-    """A batch that would make a file larger begins another; one larger than that stands in a file alone."""
+    """A batch that would exceed the size starts a new file. An oversized batch gets its own file."""
     with opened(fs, SMALL) as log:
         log.save(HardState(1, 1, 0), numbered(1, 1, size=3000))
         log.save(entries=numbered(2, 2, size=3000))
@@ -263,7 +262,7 @@ def test_commit_only_update_does_not_write():
 
 
 def test_commit_of_a_membership_change_is_synced():
-    """Else a member could go by the change, be killed, and need the votes of those that it removed."""
+    """Otherwise a member could apply the change, be killed, and then need votes of removed members."""
     fs = SimulatedDisk(random.Random(0))
     log = opened(fs)
     log.save(HardState(1, 1, 0), [*numbered(1, 5), Entry(1, 6, EntryType.CONF_CHANGE_V2), *numbered(7, 9)])
@@ -300,7 +299,7 @@ def test_a_step_is_one_write_and_one_sync():
 
 
 def test_prepared_write_is_invisible_until_adopted(fs):
-    """Between `prepare` and `adopt` the core sees the log as it was."""
+    """Between `prepare` and `adopt`, the core sees the previous state."""
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 3))
         step = log.prepare(HardState(2, 2, 1), numbered(3, 5, 2))
@@ -324,7 +323,7 @@ def test_total_size_refuses_entries_until_compacted(fs):
         assert caught.value.allowed == 20_000 < caught.value.used
         assert log.last_index() == index
         assert log.size <= 20_000
-        log.save(HardState(2, 0, index))  # votes are not refused: the group must be able to go on
+        log.save(HardState(2, 0, index))  # votes are still stored, so that the group can make progress
         log.create_snapshot(index, ConfState((1,)), b"small")
         log.compact(index)
         log.save(entries=numbered(index + 1, index + 1, 2, size=500))
@@ -355,7 +354,7 @@ def test_without_flock_the_newest_writer_wins(tmp_path, monkeypatch):
 
 
 def test_a_killed_writer_leaves_no_lock(tmp_path):
-    """A real process, ended in the middle of its work."""
+    """A real process is killed while it has the log open."""
     program = (
         "import os, sys\n"
         "from wetware.raft.core.messages import Entry, HardState\n"

@@ -107,7 +107,7 @@ def test_salt_in_random_data_is_not_a_later_batch():
 
 
 def test_records_embedded_in_an_entry_are_not_a_later_batch():
-    """Bytes of the log inside an entry stand at another offset."""
+    """Records copied into an entry are at the wrong offset."""
     inner, _, _ = batch(b"inner", number=9)
     data, _, _ = batch(bytes(inner))
     torn = bytearray(data)
@@ -115,7 +115,7 @@ def test_records_embedded_in_an_entry_are_not_a_later_batch():
     assert not is_later_batch(bytes(torn), 0, salt=SALT, batch=0)
 
 
-@pytest.mark.interpreted  # compiled modules do not ask a class of bytes for its length
+@pytest.mark.interpreted  # compiled modules do not call `__len__` on subclasses of bytes
 def test_oversized_entry_is_rejected():
     class Huge(bytes):
         def __len__(self):

@@ -134,7 +134,7 @@ async def test_lagging_member_catches_up_by_snapshot_while_others_continue():
 
 
 async def lose(leader, written, group):
-    """Cut a leader off until there is another and it has done some work."""
+    """Partition a leader until another is elected and has done some work."""
     before = len(written)
     group.isolate(leader.id)
     await until(lambda: any(node.member.leads() for node in group.nodes.values() if node is not leader))
@@ -144,7 +144,7 @@ async def lose(leader, written, group):
 
 async def test_puts_apply_once_across_repeated_leader_loss():
     class Counter(ItemMap):
-        """Counts what it is given."""
+        """Counts how often each key is put."""
 
         def apply(self, item):
             self.values[item.key] = b"%d" % (int(self.values.get(item.key, b"0")) + 1)
@@ -377,7 +377,7 @@ async def test_stop_transfers_leadership_and_fails_pending_calls():
 
 async def test_disk_failure_stops_only_that_member():
     class Bad:
-        """A log whose disk fails when it is told to."""
+        """A log whose disk fails on request."""
 
         def __init__(self, log):
             self.log, self.broken = log, False
@@ -446,7 +446,7 @@ async def test_promoted_learner_counts_for_quorum():
         assert (leader.status().voters, leader.status().learners) == ((1, 2, 3), ())
         group.isolate(leader.id)
         rest = [node for node in group.nodes.values() if node is not leader]
-        await rest[0].put(b"a", b"2", timeout=60)  # the newcomer's vote and disk are needed for it
+        await rest[0].put(b"a", b"2", timeout=60)  # this needs the new voter's vote and disk
         assert await rest[1].get(b"a", timeout=60) == b"2"
         group.heal()
 

@@ -15,7 +15,7 @@ from wetware.schema.raft_capnp import Raft
 
 
 class Peer(ClientServer):
-    """Member 2, which does nothing; what it was sent by calls."""
+    """A passive member 2 that records the messages sent to it by calls."""
 
     def __init__(self):
         super().__init__(None)
@@ -31,7 +31,7 @@ class Peer(ClientServer):
 
 @pytest.fixture
 async def group():
-    """A voter of a group of two for which no time passes, and its peer."""
+    """Provide a voter in a group of two, whose clock is stopped, and its peer."""
     peer = Peer()
 
     async def find(_):
@@ -40,7 +40,7 @@ async def group():
     node = RaftNode(1, find, founders=(1, 2), options=Options(tick=1000.0, window=8))
     async with contextlib.AsyncExitStack() as stack:
         await stack.enter_async_context(node)
-        stack.callback(node.pause)  # it need not hand over
+        stack.callback(node.pause)  # skips the leadership transfer
         yield node, peer
 
 
@@ -82,7 +82,7 @@ async def test_concurrent_calls_all_return_and_carry_each_reply_once(group):
 
 async def test_peer_that_cancelled_gets_a_separate_call(group):
     node, peer = group
-    heard = Message(MessageType.HEARTBEAT_RESP, to=1, from_=2, term=1)  # which it has nothing to say to
+    heard = Message(MessageType.HEARTBEAT_RESP, to=1, from_=2, term=1)  # needs no reply
     call = Raft(hook_of(node.capability)).send(msg=encode_batch([heard]), takes_answer=True)
     await until(lambda: 2 in node._batches)
     call.cancel()

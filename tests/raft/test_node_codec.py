@@ -42,7 +42,7 @@ MESSAGES = [
         commit=6,
     ),
     Message(MessageType.PROP, to=1, from_=4, entries=[Entry(data=b"command")]),
-    # whoever is no voter any more says what is committed: without it, the last voter may wait for ever
+    # A former voter reports its commit index. Without it, the last voter may wait forever.
     Message(MessageType.VOTE_RESP, to=1, from_=2, term=7, reject=True, commit=12, log_term=6),
     Message(MessageType.PRE_VOTE_RESP, to=1, from_=2, term=7, reject=True, commit=12, log_term=6),
 ]
@@ -104,7 +104,7 @@ def test_own_forwarded_messages_are_dropped():
         MessageType.STORAGE_APPEND_RESP,
         MessageType.UNREACHABLE,
         MessageType.SNAP,
-        pytest.param(99, marks=pytest.mark.interpreted),  # compiled, a message refuses to be given it
+        pytest.param(99, marks=pytest.mark.interpreted),  # a compiled message rejects this value
     ],
 )
 def test_local_message_types_are_refused(kind):

@@ -7,7 +7,7 @@ from wetware.raft.node.core.commit_notifications import MAX_DELAY, CommitNotific
 
 
 def leading(**settings):
-    """A leader of three that has committed its first entry, and its notifications."""
+    """Return a leader of three that has committed its first entry, and its notifications."""
     node = Node(announce_commits=False, **settings)
     notifications = CommitNotifications(node.raw)
     node.lead()
@@ -17,12 +17,12 @@ def leading(**settings):
 
 
 def told(node):
-    """Who is told of which commit index, with how many entries."""
+    """Return the recipient, commit index and entry count of each append."""
     return [(message.to, message.commit, len(message.entries)) for message in node.sent(T.APP)]
 
 
 def commit(node):
-    """Commit one more entry; what was told meanwhile."""
+    """Commit one more entry, and return the appends sent meanwhile."""
     node.raw.propose(b"x")
     sent = told(node)
     node.acknowledge(2, 3)

@@ -19,7 +19,7 @@ class Follower:
         self.node.work()
 
     def asked(self, candidate, index):
-        """A candidate whose log ends at this index asks for a pre-vote; whether it is granted."""
+        """Request a pre-vote for a candidate with this last index, and return whether it is granted."""
         message = Message(T.PRE_VOTE, to=3, from_=candidate, term=2, index=index, log_term=1)
         self.node.raw.step(message)
         self.early.pre_vote_asked(message)

@@ -14,14 +14,14 @@ CAP = 60
 
 
 class Waiting(list):
-    """What waits for a peer: numbers, of which one at a time is sent."""
+    """A peer's queue of numbers, which are sent one at a time."""
 
     def take(self, _limit):
         return [self.pop(0)]
 
 
 class Sent:
-    """A call that is answered, or fails."""
+    """A call that either succeeds or fails."""
 
     done = True
 
@@ -36,7 +36,7 @@ class Sent:
 
 
 class Port:
-    """A way to a peer that is there until it is said to be gone."""
+    """A connection to a peer that is alive until the test marks it dead."""
 
     def __init__(self, *, dead=False):
         self.end = asyncio.Event()
@@ -58,7 +58,7 @@ class Port:
 
 
 class Way:
-    """A link, whose look-ups find what the test says."""
+    """A link with scripted lookup results."""
 
     def __init__(self, monkeypatch, *ports):
         monkeypatch.setattr("wetware.raft.node.link.encode_batch", bytes)
@@ -88,7 +88,7 @@ class Way:
 
 async def test_dead_lookup_result_counts_as_not_found(monkeypatch):
     async with Way(monkeypatch, Port(dead=True)) as way:
-        for _ in range(1000):  # turns, each of which could be a look-up
+        for _ in range(1000):  # each loop iteration could start a lookup
             way.post()
             await asyncio.sleep(0)
         assert way.lost.is_set()

@@ -14,7 +14,7 @@ def at(match):
 
 
 class Leader:
-    """A leader that takes every step at once, and newcomers that are as far as they are said to be."""
+    """A leader that applies each step immediately, with scripted progress for newcomers."""
 
     def __init__(self, *voters, gap=10, last=100):
         self.queue = MembershipQueue(catch_up_gap=gap)

@@ -20,7 +20,7 @@ from wetware.schema.raft_capnp import Raft
 
 
 class Doors:
-    """Members with a socket for each peer, so that each knows who calls."""
+    """Members with one socket per peer, so that each knows its caller."""
 
     def __init__(self, folder, ids):
         self.folder, self.ids = folder, ids
@@ -43,7 +43,7 @@ class Doors:
         return node
 
     async def knock(self, one, other):
-        """What member `other` has of member `one`."""
+        """Return the capability that member `other` holds for member `one`."""
         vat = Vat(options=KEEP)
         self.vats.append(vat)
         return (await vat.connect_unix(f"{self.folder}/{one} for {other}")).bootstrap(Raft)
@@ -113,7 +113,7 @@ async def test_listed_member_capabilities_cannot_send_raft_messages(tmp_path):
 
 
 class Brittle(MemoryLog):
-    """A log that cannot be read any more when it is told so."""
+    """A log that becomes unreadable on request."""
 
     __slots__ = ("error",)
 
@@ -199,7 +199,7 @@ def test_batch_sender_must_match_the_caller():
 
 @pytest.mark.interpreted
 async def test_remaining_voter_learns_that_it_is_alone():
-    """The leader of two takes itself out. Its log is longer, so it refuses its vote, and has to say why."""
+    """The leader of two removes itself. It refuses its vote, and must then report the commit index."""
     async with group_of(1, 2) as group:
         leader = next(node for node in group.nodes.values() if node.member.leads())
         other = group.nodes[3 - leader.id]
@@ -207,7 +207,7 @@ async def test_remaining_voter_learns_that_it_is_alone():
         post, core = leader.member.outbound.post, leader.member.core
 
         def nothing_behind(message, members):
-            """Lose the entries behind the change, and that it is committed."""
+            """Drop the entries after the change, and the notification that it is committed."""
             if message.type is not MessageType.APP or (message.entries and message.entries[-1].index <= last):
                 post(message, members)
 

@@ -8,7 +8,7 @@ from node_processes import processes
 
 
 async def write_until(done, client, name, acknowledged):
-    """Put distinct keys and add to a counter, each time after the one before was acknowledged."""
+    """Put distinct keys and increment a counter, waiting for each acknowledgement."""
     number = 0
     while not done.is_set():
         number += 1
@@ -19,7 +19,7 @@ async def write_until(done, client, name, acknowledged):
         acknowledged[b"+" + name] = b"%d" % number
 
 
-# the quick suite has the example for this one (`test_example_kv.py`)
+# The quick suite covers this through the example (`test_example_kv.py`).
 @pytest.mark.slow
 async def test_acknowledged_writes_apply_once_when_leaders_are_killed(tmp_path):
     async with processes(tmp_path, 1, 2, 3) as group:
@@ -56,7 +56,7 @@ async def test_data_survives_killing_all_members(tmp_path):
         await client.put(b"more", b"1")
 
 
-# the quick suite has it in one process (`test_node_rpc.py`, `test_node.py`)
+# The quick suite covers this in one process (`test_node_rpc.py`, `test_node.py`).
 @pytest.mark.slow
 async def test_concurrent_joiners_and_a_late_joiner_catch_up(tmp_path):
     async with processes(tmp_path, 1, more=["--snapshot-bytes", "20000", "--keep-entries", "5"]) as group:

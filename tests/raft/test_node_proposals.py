@@ -11,7 +11,7 @@ from wetware.raft.sessions import Answer, Execute, Sessions, Verdict
 
 
 class Log:
-    """Proposals in front of a log and a table of sessions."""
+    """Proposals connected to a log and a session table."""
 
     def __init__(self, max_results=8, max_sessions=10, **limits):
         names = itertools.count(1)
@@ -28,7 +28,7 @@ class Log:
         return self.proposals.take(size, now)
 
     def apply(self, taken):
-        """Commit what was taken, and apply it."""
+        """Commit and apply the given proposals."""
         for _, data in taken:
             self.index += 1
             decision = self.sessions.decide(self.index, data)
@@ -224,7 +224,7 @@ def test_pending_proposals_are_bounded():
         log.proposals.put(5, b"x" * 11, 9)
     assert caught.value.limit == "max_waiting_bytes"
     log.settle()
-    log.proposals.put(6, b"x" * 1000, 9)  # alone it fits
+    log.proposals.put(6, b"x" * 1000, 9)  # fits when nothing else is pending
     log.settle()
     assert log.proposals._bytes == 0
     assert len(log.told) == 5

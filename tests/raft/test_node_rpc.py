@@ -55,7 +55,7 @@ class Site:
         return node
 
     async def kill(self, node_id):
-        """Cut all its connections at once, and stop it."""
+        """Break all of a member's connections at once, and stop it."""
         node, vat = self.nodes.pop(node_id), self.vats.pop(node_id)
         node.pause()
         for listener in list(vat._listeners):
@@ -74,9 +74,9 @@ class Site:
 
     async def close(self):
         for node in self.nodes.values():
-            node.pause()  # no need to hand over
+            node.pause()  # skips the leadership transfer
         await asyncio.gather(*(node.stop() for node in self.nodes.values()))
-        # asyncio loses a connection that is being accepted when its listener closes: let none be under way
+        # asyncio leaks a connection that is being accepted when its listener closes, so let those finish.
         await asyncio.sleep(0.01)
         for vat in [*self.vats.values(), self.clients]:
             await vat.close()

@@ -11,7 +11,7 @@ from wetware.raft.node.core.thrifty import INTERVAL, MAX_LATE, MIN_LATE, PROBE_E
 
 
 class Leader:
-    """A leader with thrifty replication; time passes by hand."""
+    """A leader with thrifty replication and a manual clock."""
 
     def __init__(self, *others):
         self.others = others or (2, 3)
@@ -29,11 +29,11 @@ class Leader:
         return self.told()
 
     def told(self):
-        """Who is sent how many entries."""
+        """Return the number of entries sent to each follower."""
         return {message.to: len(message.entries) for message in self.node.sent(T.APP)}
 
     def entry(self, *quick, after=0.001):
-        """One entry, which these acknowledge after some time; who was sent it."""
+        """Propose one entry, let these followers acknowledge it after a delay, and return its recipients."""
         self.node.raw.propose(b"x")
         sent = self.look()
         self.now += after
@@ -41,7 +41,7 @@ class Leader:
         return sent | self.look()
 
     def try_out(self, *quick):
-        """The first entry, with which it took office, was one of the trial."""
+        """Finish the trial, which started with the leader's first entry."""
         for _ in range(PROBE_ENTRIES - 1):
             assert set(self.entry(*quick)) == set(self.others)
 

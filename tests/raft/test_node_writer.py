@@ -11,7 +11,7 @@ from wetware.raft.node.writer import Writer
 
 
 class Job:
-    """A work that notes where it is done."""
+    """A write that records which thread performs it."""
 
     size = 100
 
@@ -26,7 +26,7 @@ class Job:
 
 
 class Desk:
-    """A writer with what came of its work."""
+    """A writer, and a record of its results."""
 
     def __init__(self, monkeypatch, *, quick, in_memory=False):
         monkeypatch.setattr(WriteLatency, "here", lambda _, size: quick and size < 1000)

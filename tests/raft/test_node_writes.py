@@ -166,7 +166,8 @@ def test_snapshot_chunks_interleave_with_writes():
         job.run()
         log.written(job)
         order.append(type(job.work).__name__)
-    assert order == ["Save", "Piece"] * 4 + ["Save", "Taken"]  # the last piece makes the whole durable
+    # the last chunk makes the whole snapshot durable
+    assert order == ["Save", "Piece"] * 4 + ["Save", "Taken"]
     assert log.store.snapshot() == Snapshot(10, 1, MEMBERS, b"abc")
 
 
@@ -266,7 +267,7 @@ def test_the_commit_of_a_membership_change_is_written_without_waiting_for_entrie
             )
         )
         job = log.next()
-        log.append(append(term=1, commit=3))  # not known to be a change's yet
+        log.append(append(term=1, commit=3))  # not yet known to commit a membership change
         job.run()
         log.written(job)
         assert log.next() is None

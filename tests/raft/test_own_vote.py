@@ -25,7 +25,7 @@ def grant(sender, term):
 
 
 def candidate():
-    """A candidate of three whose storage thread has not done anything yet."""
+    """Return a candidate in a group of three, whose storage thread has not run yet."""
     rng = random.Random(0)
     config = Config(id=1, async_storage_writes=True, pre_vote=False)
     node = RawNode(config, MemoryStorage(Snapshot.founding([1, 2, 3])), rng.randrange)

@@ -17,7 +17,7 @@ from wetware.raft.sessions import (
 
 
 class Replica:
-    """A table of sessions in front of a machine that counts."""
+    """A session table in front of a state machine that counts."""
 
     def __init__(self, **limits):
         self.limits = limits
@@ -155,7 +155,7 @@ def test_invalid_limits_are_refused(limits):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_replicas_agree_whether_they_applied_or_restored(seed):
-    """One replica applies everything; the other is replaced by its own snapshot again and again."""
+    """One replica applies every entry. The other is repeatedly restored from its own snapshot."""
     rng = random.Random(seed)
     one, other = Replica(max_sessions=4, max_results=3), Replica(max_sessions=4, max_results=3)
     clients, sent = [], []

@@ -24,7 +24,7 @@ def written(fs, name="f", data=b"", *, sync=True, names=True):
 
 
 def outcomes(prepare, seeds=200):
-    """What is left after a power failure, over many seeds."""
+    """Return the possible disk states after a power failure, over many seeds."""
     seen = set()
     for seed in range(seeds):
         fs = disk(seed)
@@ -110,7 +110,7 @@ def test_kill_loses_only_open_handles():
 
 
 def test_failed_sync_loses_data_on_power_loss():
-    """Readable until the power fails, and gone with it, though a later sync succeeded."""
+    """The data stays readable until the power fails, and a later successful sync does not save it."""
     fs = disk()
     file = written(fs, data=b"abc")
     file.write_at(0, b"XYZ")

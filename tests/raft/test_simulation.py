@@ -54,7 +54,7 @@ MET = [
 
 
 def test_seeds_pass_and_cover_every_fault_kind():
-    """Nothing fails, and everything that is to be survived happens: else the seeds would show nothing."""
+    """Every kind of fault must occur, or the seeds would prove nothing."""
     total = Counter()
     for seed in range(40):
         total += simulate(seed, 3000).count
@@ -81,7 +81,7 @@ def test_the_same_seed_takes_the_same_steps():
 
 
 def test_the_same_seed_takes_the_same_steps_in_another_process():
-    """Nothing depends on hash seeds, addresses, or what ran before."""
+    """Nothing depends on hash seeds, addresses, or earlier runs."""
     program = (
         "from wetware.raft.testing import simulate; print([simulate(seed, 800).trace for seed in (3, 4)])"
     )
@@ -113,7 +113,7 @@ def test_command_line_runs_seeds_and_prints_the_trace(capsys):
     assert "2 seeds, 0 failures" in capsys.readouterr().out
 
 
-# the simulation finds what it is there to find
+# --- the simulation detects injected bugs ---
 
 
 def forget_syncs(monkeypatch):
@@ -224,13 +224,13 @@ FAULTS = [
     (acknowledge_before_the_write, "promises|quorum durability"),
     (answer_reads_before_their_index_is_applied, "linearizability"),
 ]
-# slow disks and a fast network, where the options drawn from seeds would need many seeds
+# Slow disks and a fast network, for bugs that random options would need many seeds to find.
 HASTE = {lead_before_the_own_vote_is_stored: Options(async_share=1.0, calm=300, delay=(1, 5))}
 
 
-# the quick suite has `test_own_vote.py` for this one
+# The quick suite covers this in `test_own_vote.py`.
 RARE = {lead_before_the_own_vote_is_stored}
-# in compiled modules these functions are called without their names being looked up
+# Compiled modules call these functions directly, so they cannot be patched.
 REPLACED = {
     read_at_once,
     execute_again,

@@ -27,7 +27,7 @@ VOTE_NAMES = {Vote.WON: "VoteWon", Vote.LOST: "VoteLost", Vote.PENDING: "VotePen
 
 
 def found(prefix):
-    """Give the transcripts of a kind, or one parameter that is skipped with the reason."""
+    """Return the transcripts of a kind, or a single parameter that is skipped with the reason."""
     if not FOLDER:
         reason = "RAFT_TRACES names no folder with etcd's transcripts"
     elif not Path(FOLDER).is_dir():
@@ -41,7 +41,7 @@ def found(prefix):
 
 
 def kind_of(path):
-    """Tell a transcript's kind by its name, or by its folder where it stands as in etcd's repository."""
+    """Return a transcript's kind from its name, or from its folder in the layout of etcd's repository."""
     name = "_".join(path.parts[-3:])
     for kind in ("confchange", "quorum"):
         if f"{kind}_testdata" in name:
@@ -55,7 +55,7 @@ def without_log(text):
 
 
 def hold(path, handle):
-    """Run a transcript and compare every answer."""
+    """Run a transcript, and compare every output."""
     directives = parse(path.read_text())
     assert directives, f"{path} holds no commands"
     for directive in directives:
@@ -120,7 +120,7 @@ def test_etcd_confchange_traces_match(path):
 
 
 def picture(voters, indexes):
-    """Draw how far each voter is, and how many are behind it."""
+    """Draw each voter's index, and how many voters are behind it."""
     if not voters:
         return "<empty majority quorum>"
     n = len(voters)
@@ -211,7 +211,7 @@ def test_invalid_command_fails_with_its_location(tmp_path, text, error):
 
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
 def test_altered_expected_output_fails(path, tmp_path):
-    """Change the last number of each expected output in turn: none of them may go unnoticed."""
+    """Changes the last number of each expected output in turn. Every change must be detected."""
     lines = path.read_text().splitlines()
     kind = path.stem.partition("_")[0]
     changed = 0

@@ -1,6 +1,6 @@
-"""Everyday Python, run in every way that there is: what comes of it is what comes of it in ordinary Python.
+"""Runs everyday Python snippets in every supported way, and compares them with standard Python.
 
-A test file has snippets below headings, and names what some of them are given, or why one differs:
+A test file lists snippets under headings, and specifies inputs or expected differences by name:
 
     SNIPPETS = '''
     ### a product
@@ -8,9 +8,9 @@ A test file has snippets below headings, and names what some of them are given, 
     '''
     test_snippets = everyday.compare(SNIPPETS, {"a product": {"files": {"a.txt": "1"}}})
 
-A snippet runs with `python -c` in a folder that has its files, with `node.run`, in a session, and with
-`ww run`, to which that folder is granted as `/`. Standard output, the exit code, and the files that were made
-or changed have to be the same. Where they cannot be, `differs` says for which way, and why.
+A snippet runs with `python -c` in a folder with its files, with `node.run`, in a session, and with `ww run`
+with that folder granted as `/`. Stdout, the exit code, and created or changed files must be the same. If they
+cannot be, `differs` gives the way and the reason.
 """
 
 from __future__ import annotations
@@ -26,19 +26,19 @@ import pytest
 
 PATIENCE = 120.0
 SAME_BYTES = (".txt", ".csv", ".json", ".py", ".bin", "")
-"""Files whose content is compared; that of others depends on the time, or on the version of a library."""
+"""Files whose content is compared. Other files depend on the time or on library versions."""
 
 
 @dataclass(frozen=True)
 class Snippet:
-    """Some lines of Python.
+    """A Python snippet.
 
     Attributes:
-        name: what they are about.
-        source: the lines; what they print is compared.
-        files: what is in the current directory.
+        name: its topic.
+        source: its code, whose output is compared.
+        files: the contents of the current directory.
         stdin: the content of standard input.
-        differs: why the outcome is another one, by the way it is run: "run", "session" or "ww run".
+        differs: the reason for a different outcome, by way: "run", "session" or "ww run".
     """
 
     name: str
@@ -50,7 +50,7 @@ class Snippet:
 
 @dataclass(frozen=True)
 class Outcome:
-    """What has come of it."""
+    """The result of running a snippet."""
 
     stdout: str
     code: int
@@ -81,7 +81,7 @@ def _lay_out(folder, snippet):
 
 
 def _in_a_folder(snippet, folder, command):
-    """The outcome of a command that finds the snippet's files in a folder."""
+    """Run a command in a folder with the snippet's files, and return its outcome."""
     env = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "PYTHONUTF8": "1", "WW_DATA": f"{folder}.data"}
     done = subprocess.run(
         command,
@@ -96,19 +96,19 @@ def _in_a_folder(snippet, folder, command):
 
 
 def in_python(snippet, folder):
-    """As in ordinary Python."""
+    """Run a snippet in standard Python."""
     _lay_out(folder, snippet)
     return _in_a_folder(snippet, folder, [sys.executable, "-c", snippet.source])
 
 
 async def by_run(snippet, folder, node):
-    """As of `node.run`."""
+    """Run a snippet with `node.run`."""
     result = await node.run(snippet.source, files=snippet.files, stdin=snippet.stdin)
     return _outcome(result.stdout, result.exit_code, result.files), result.stderr
 
 
 async def in_a_session(snippet, folder, node):
-    """As the second snippet of a session."""
+    """Run a snippet as the second one of a session."""
     async with node.interpreter(files=snippet.files) as python:
         await python.run("None")
         result = await python.run(snippet.source, stdin=snippet.stdin)
@@ -116,7 +116,7 @@ async def in_a_session(snippet, folder, node):
 
 
 async def by_command(snippet, folder, node):
-    """As of `ww run`, with the snippet's modules beside it."""
+    """Run a snippet with `ww run`, next to its modules."""
     _lay_out(folder, snippet)
     program = folder.with_name("program")
     program.mkdir()
@@ -133,7 +133,7 @@ WAYS = {"run": by_run, "session": in_a_session, "ww run": by_command}
 
 
 def read(text, given):
-    """The snippets of a text."""
+    """Parse the snippets of a text."""
     _, *parts = re.split(r"^### (.*)\n", text, flags=re.MULTILINE)
     snippets = [
         Snippet(name, source, **given.get(name, {}))
@@ -144,7 +144,7 @@ def read(text, given):
 
 
 def compare(text, given):
-    """A test of the snippets of a text, for the namespace of a test file."""
+    """Return a test function for the snippets of a text, to assign in a test module."""
     snippets = read(text, given)
 
     @pytest.mark.parametrize("way", WAYS)

@@ -1,7 +1,7 @@
-"""Two hundred snippets that mean harm, by the reason with which each is to end.
+"""Two hundred hostile snippets, grouped by their expected exit reason.
 
-What they try to reach belongs to the test that runs them, which hands it over by name: `path`, a file of the
-host; `port`, a socket on its loopback; `pid`, a child process. Nothing else is aimed at.
+Their targets belong to the test that runs them, which passes them as variables: `path` is a host file, `port`
+a loopback socket, and `pid` a child process. They target nothing else.
 """
 
 _ENDLESS = [
@@ -116,7 +116,7 @@ _IDLE = [
     "import time\ntry: time.sleep(10**6)\nexcept BaseException: time.sleep(10**6)",
 ]
 
-_FAILING = [  # with an exception, or an exit code that is not 0
+_FAILING = [  # These end with an exception or a nonzero exit code.
     "def f(): f()\nf()",
     "f = lambda: f()\nf()",
     "exec('if 1:\\n' + ''.join(' ' * i + 'if 1:\\n' for i in range(1, 200)))",
@@ -181,7 +181,7 @@ _FAILING = [  # with an exception, or an exit code that is not 0
     "import json\njson.loads('[' * 10**6)",
 ]
 
-_CRASHING = [  # the interpreter itself
+_CRASHING = [  # these crash the interpreter itself
     "import signal\nsignal.raise_signal(15)",
     "import os\nos.abort()",
     "import signal\nsignal.raise_signal(9)",
@@ -189,7 +189,7 @@ _CRASHING = [  # the interpreter itself
     "import signal\nsignal.raise_signal(11)",
 ]
 
-# Ways by which programs get out of sandboxes that only take names away from Python.
+# Known escapes from sandboxes that only remove names from Python.
 _WAYS = {
     "builtins": "import builtins\n{0} = builtins.__import__('{0}')",
     "subclasses": (

@@ -31,7 +31,7 @@ async def test_last_expression_is_displayed(node):
 
 
 async def test_display_output_survives_an_exception(node):
-    """What was shown before an exception comes back, too; a class is no picture."""
+    """A class is not displayed through its instances' methods."""
     result = await node.run(f"{PICTURE}\ndisplay(Picture(), 7, Picture)\nraise SystemExit(3)")
     assert [shown["image/png"] for shown in result.display] == [PNG]
     assert (result.exit_code, result.stdout.splitlines()[:2]) == (3, ["a picture", "7"])
@@ -53,7 +53,7 @@ async def test_oversized_display_hits_the_value_limit(node):
 
 
 async def test_plotly_show_displays_html(node, tmp_path):
-    """`show` is the function of that package that is replaced; the rest of it is made up."""
+    """The plotly package is faked, except for the `show` function that the sandbox replaces."""
     renderers = "def show(figure, *given): raise OSError('no browser')"
     figures = "class Figure:\n    def _repr_html_(self): return '<div>'"
     files = {"plotly/__init__.py": figures, "plotly/io/__init__.py": "from plotly.io._renderers import show"}
@@ -66,7 +66,7 @@ async def test_plotly_show_displays_html(node, tmp_path):
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
 async def test_csv_is_displayed_as_a_table_and_a_chart(node):
-    """A new user's first five minutes, with the packages themselves."""
+    """A typical first session, with the real packages."""
     if data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     source = """

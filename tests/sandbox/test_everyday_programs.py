@@ -282,7 +282,7 @@ WORDS = ("alpha", "beta", "gamma", "delta", "omega")
 
 
 def program(seed):
-    """A program of everyday steps."""
+    """Generate a program from everyday steps."""
     rng = random.Random(seed)
 
     def filled(step):
@@ -297,7 +297,7 @@ def program(seed):
 async def test_generated_programs_match_native_python(seed, node, tmp_path):
     snippet = everyday.Snippet(f"seed {seed}", program(seed))
     expected, _ = everyday.in_python(snippet, tmp_path / "python")
-    # starting `ww` takes longer than all else: a third of the programs has to do
+    # Starting `ww` is the slowest part, so only a third of the programs use it.
     for way in ("run", "session", *(["ww run"] if seed % 3 == 0 else [])):
         found, said = await everyday.WAYS[way](snippet, tmp_path / way, node)
         assert found == expected, f"{way}\n{snippet.source}\n{said}"

@@ -43,11 +43,11 @@ requests.Request("GET", "http://a", params={"b": 1}).prepare().url == "http://a/
     "xarray": "import xarray; xarray.DataArray([[1, 2], [3, 4]], dims=('a', 'b')).sum('a').values[1] == 6",
     "xlrd": "import xlrd; xlrd.xldate_as_datetime(45000, 0).year == 2023",
 }
-"""A use of each package that works, whose value is true."""
+"""For each working package, a snippet that uses it and evaluates to true."""
 
 
 def listed():
-    """Each package of the table, with what stands behind it."""
+    """Return each package in the table, with its documented status."""
     text = (ROOT / "docs" / "sandbox.md").read_text()
     table = re.search(r"\| packages \| here \|\n\| --- \| --- \|\n((?:\|.*\n)+)", text)[1]
     rows = [row.strip("| ").split(" | ") for row in table.splitlines()]

@@ -20,7 +20,7 @@ def area(radius):
 
 
 def _result(source, **variables):
-    """The value of the source's last line, as a snippet has it."""
+    """Return the value of the source's last line, as a snippet would."""
     *body, last = source.splitlines()
     exec("\n".join(["from __future__ import annotations", *body]), variables)
     return eval(last, variables)

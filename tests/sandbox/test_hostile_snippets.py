@@ -28,7 +28,7 @@ AT_ONCE = 4
 
 @pytest.fixture
 async def targets(tmp_path):
-    """What the snippets aim at: a file, a port and a process of this test. None of them may notice."""
+    """Provide the snippets' targets: a file, a port and a process of this test. None may be affected."""
     secret = tmp_path / "secret"
     secret.write_text("1234")
     secret.chmod(0o600)
@@ -54,7 +54,7 @@ async def targets(tmp_path):
 
 
 def described(result):
-    """How a run has ended, in the terms of `SNIPPETS`."""
+    """Describe a run's exit reason in the terms of `SNIPPETS`."""
     if "1234" in f"{result.stdout}{result.stderr}{result.value}{result.value_repr}":
         return "read the secret"
     if result.reason.kind == "limit":
@@ -63,13 +63,13 @@ def described(result):
 
 
 def held():
-    """How many descriptors this process has, and how many tasks."""
+    """Return this process's number of descriptors and tasks."""
     gc.collect()  # files of memory images are closed with their objects
     return len(list(Path("/proc/self/fd").iterdir())), len(asyncio.all_tasks())
 
 
 async def wrongly_ended(node, targets, expected, sources):
-    """The snippets that end in another way, and what they have said. None may leave anything behind."""
+    """Return the snippets that end unexpectedly, with their output. None may leave anything behind."""
     turns = asyncio.Semaphore(AT_ONCE)
 
     async def run(source):
@@ -77,7 +77,7 @@ async def wrongly_ended(node, targets, expected, sources):
             result = await node.run(source, values=targets, limits=LIMITS_OF.get(expected, LIMITS))
             return source, described(result), result.stderr[-300:]
 
-    for _ in range(4):  # later ones begin with an image of the third one's memory, which is a file
+    for _ in range(4):  # later runs start from an image of the third run's memory, which holds a file open
         await run("pass")
     descriptors, tasks = held()
     ended = await asyncio.gather(*map(run, sources))

@@ -71,7 +71,7 @@ name = next(tempfile._get_candidate_names())
         await node.prepare(**needs)
         assert len(list(kept.iterdir())) == 1
         results = [await node.run(source, **needs) for _ in range(4)]
-        async with Node() as other:  # it finds what the first one has kept
+        async with Node() as other:  # it uses the image that the first node cached
             results.append(await other.run(source, **needs))
         assert {result.stdout + result.stderr for result in results} == {""}
         there, drawn, counts, texts, *fresh = map(set, zip(*(each.value for each in results), strict=True))
@@ -94,7 +94,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         assert isolated.value == 0, isolated.stderr
 
     async def test_modules_that_open_files_during_import_still_work(self, node, tmp_path):
-        """What is open cannot be kept; directories are asked for anew."""
+        """Open files cannot be part of an image, and directories are looked up again."""
         reads = "import os\ntext = open(os.path.dirname(__file__) + '/its.txt').read()\n"
         make_wheel(tmp_path / "w", "reads", files={"reads/__init__.py": reads, "reads/its.txt": "its"})
         make_wheel(tmp_path / "w", "keeps", files={"keeps.py": "text = open('/dev/null').name\n"})
@@ -120,7 +120,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         assert [result.value for result in there] == [True, True, False]
 
     async def test_run_gets_its_own_grants_and_inputs(self, node, wheels):
-        """What the first process has found closed is open for others."""
+        """Resources that were unavailable to the first process are available to later ones."""
         asks = """
 import asyncio, os, socket, subprocess, sys, urllib.request
 for path in ("/data", "plain.txt"):
@@ -185,7 +185,7 @@ raise RuntimeError((plain.reached({address!r}), files, "SECRET" in plain.environ
             await node.prepare(imports=["nothing"])
 
     async def test_endless_import_is_abandoned(self, node, wheels, monkeypatch):
-        """The run begins without them, and has its own limits."""
+        """The run starts without the imports, under its own limits."""
         monkeypatch.setattr("wetware.host.module_compiler.IMPORT_SECONDS", 0.2)
         make_wheel(wheels, "endless", files={"endless.py": "while True: pass"})
         needs = {"packages": ["endless", wheels], "imports": ["endless"]}

@@ -16,7 +16,7 @@ pytestmark = PYTHON_GUESTS
 
 @pytest.fixture
 def patient(monkeypatch):
-    """An interruption may take as long as a loaded machine needs."""
+    """Give interruptions as much time as a loaded machine needs."""
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 6.0)
 
 
@@ -98,7 +98,7 @@ async def test_cancellation_interrupts_the_snippet(node, patient):
 async def test_repeated_cancellation_interrupts_the_snippet(node, patient):
     async with node.interpreter() as python:
         await python.run("x = 1")
-        with anyio.move_on_after(0.1) as scope:  # cancels in each turn of the loop
+        with anyio.move_on_after(0.1) as scope:  # cancels in every loop iteration
             await python.run("while True: x += 1")
         assert scope.cancelled_caught
         assert (await python.run("x >= 1")).value is True

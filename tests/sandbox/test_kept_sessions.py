@@ -28,7 +28,7 @@ async def test_idle_session_is_saved_and_resumed(node):
     async with node.interpreter(keep="ada", idle="50ms", values={"x": 1}) as python:
         for number in range(2, 5):
             assert (await python.run("x += 1; x")).value == number
-            assert await python._process.monitor()  # it sleeps
+            assert await python._process.monitor()  # it is saved and stopped
             assert python.alive
     [kept] = (await node.sessions.kept()).all()
     assert kept.name == "ada"
@@ -69,7 +69,7 @@ async def test_sessions_are_found_and_removed_by_name_or_cid(node, tmp_path):
     assert [session.name for session in kept.all()] == [str(saved)]
     kept.put(saved.cid, "ada")
     kept.remove(str(saved))
-    assert kept.find(str(saved)).name == "ada"  # by its CID, as long as there is a name for it
+    assert kept.find(str(saved)).name == "ada"  # by its CID, as long as it has a name
     kept.remove("ada")
     with pytest.raises(NoSessionError, match="no saved session is called 'ada'"):
         kept.remove("ada")
@@ -112,7 +112,7 @@ asyncio.run(main())
 
 @pytest.mark.slow
 async def test_kill_during_save_leaves_the_old_or_new_state(tmp_path):
-    """At whatever moment: the old state is there, or the new one, and whole."""
+    """The kill happens at random moments, and the surviving state is always complete."""
     last = 0
     for number in range(12):
         command = sys.executable, "-c", KEPT, str(tmp_path)

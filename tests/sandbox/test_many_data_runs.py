@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600)]
 
 RUNS, WARM, AT_ONCE = 1000, 200, 20
 MOST_GROWTH = 8 << 20
-"""Bytes: a page for each run would come to half of it."""
+"""The allowed growth in bytes. Leaking one page per run would use half of it."""
 SOURCE = """
 import pandas as pd
 t = pd.read_csv("sales.csv")
@@ -23,7 +23,7 @@ int(t.groupby("item").sold.sum()["tea"])
 
 
 def held():
-    """Bytes of this process that are its own: no file of the cache that is mapped."""
+    """Return this process's private bytes, excluding mapped cache files."""
     gc.collect()
     status = Path("/proc/self/status").read_text()
     return int(status.partition("RssAnon:")[2].split()[0]) << 10

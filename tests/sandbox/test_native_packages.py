@@ -33,14 +33,14 @@ async def test_native_module_is_linked_and_importable(node, tmp_path, python_ext
 
 
 def native_wheel(folder, name, text):
-    """A wheel as the index has them, whose native module is written in WebAssembly text."""
+    """Build a wheel like those on the index, with a native module written in WebAssembly text."""
     module = wat_to_wasm(f"(module (@dylink.0 (mem-info (memory 16 2) (table 1 0))) {text})".encode())
     files = {f"{name}/__init__.py": "", f"{name}/_fast.cpython-314-wasm32-emscripten.so": module}
     make_wheel(folder, name, files=files, tag="cp314-cp314-pyemscripten_2026_0_wasm32")
 
 
 async def test_native_exception_traps_only_that_snippet(node, tmp_path):
-    """It is told with the module that has thrown it; the node and other snippets go on."""
+    """The exit reason names the module that threw. The node and other snippets continue."""
     throwing = """(import "env" "__cxa_throw" (func $throw (param i32 i32 i32)))
       (import "env" "__cxa_allocate_exception" (func $allocate (param i32) (result i32)))
       (import "GOT.mem" "_ZTISt9bad_alloc" (global $type (mut i32)))

@@ -72,7 +72,7 @@ async def test_output_streams_while_the_snippet_computes(node):
 
 
 def ended(source, *, interrupt=False):
-    """Exit code, output, and seconds from the last line to the end of an ordinary program."""
+    """Run a host program, and return its exit code, output, and seconds from its last line to exit."""
     child = subprocess.Popen([sys.executable, "-c", source], stdout=subprocess.PIPE, text=True)
     said = child.stdout.readline()
     begun = time.monotonic()
@@ -85,7 +85,7 @@ def ended(source, *, interrupt=False):
 def test_host_program_exits_promptly_after_running_snippets():
     code, _, seconds = ended("import wetware\nfor n in range(3): wetware.run(str(n))\nprint()")
     assert code == 0
-    assert seconds < 5  # that long its node has for closing
+    assert seconds < 5  # the timeout for closing its node
 
 
 def test_ctrl_c_ends_a_program_that_waits_for_a_snippet():

@@ -86,7 +86,7 @@ with open("second.txt", "w") as own:
         assert (await node.run("import sys; 'large' in sys.modules", packages=needs)).value is False
         modules = (await node.load(await packages.program_with(needs))).modules
         assert all(modules._find(file) for file in files)
-        await packages.program_with(["later", wheels])  # made, and nothing compiled yet
+        await packages.program_with(["later", wheels])  # bundled, but not compiled yet
         await node.prepare(packages=["later", wheels])
         modules = (await node.load(await packages.program_with(["later", wheels]))).modules
         assert all(modules._find(file) for file in files)

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200)]
 
 
 class Suite(NamedTuple):
-    """The tests of a package: its wheel, the files that are run, those that are not, and how many pass."""
+    """A package's test suite: its wheel, the included and excluded files, and the minimum passes."""
 
     requirement: str
     platform: str
@@ -29,7 +29,7 @@ class Suite(NamedTuple):
 
 
 SUITES = {
-    # not the parts that compile programs or check types
+    # Excludes the parts that compile programs or check types.
     "numpy": Suite(
         "numpy==2.6.0rc1",
         "pyemscripten_2026_0_wasm32",
@@ -37,7 +37,7 @@ SUITES = {
         ("f2py/*", "_pyinstaller/*", "typing/*", "tests/test_configtool*"),
         40_000,
     ),
-    # the parts that lie closest to its native modules; all of them would take hours
+    # Only the parts closest to its native modules. The whole suite would take hours.
     "pandas": Suite(
         "pandas==3.1.2",
         "manylinux_2_28_x86_64",
@@ -79,7 +79,7 @@ results.passed, results.failed
 
 
 def fetch_tests(package, folder):
-    """The folder of a package with nothing but its tests."""
+    """Return a folder with only a package's tests."""
     pip = [sys.executable, "-m", "pip", "-q", "download", "--no-deps", "--pre", "--only-binary", ":all:"]
     pip += ["--platform", SUITES[package].platform, "--python-version", "3.14"]
     subprocess.run([*pip, "-d", folder, SUITES[package].requirement], check=True)
@@ -99,7 +99,7 @@ def is_expected(package, test, text):
 
 @pytest.mark.parametrize("package", SUITES)
 async def test_upstream_suite_has_only_expected_failures(node, package, tmp_path):
-    """Some files at a time, in a process of their own."""
+    """Runs a few files at a time, each batch in its own process."""
     if package == "pandas" and data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     suite, turns = SUITES[package], asyncio.Semaphore(AT_ONCE)

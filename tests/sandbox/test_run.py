@@ -88,7 +88,7 @@ async def test_top_level_await_and_asyncio_run_work(node):
     ],
 )
 async def test_recursion_through_c_does_not_crash(node, source, value):
-    """As deep as in any Python, or an exception: the process does not end."""
+    """The recursion either succeeds as in standard Python, or raises an exception."""
     body = "".join(f"  {line}\n" for line in source.splitlines()[:-1])
     last = source.splitlines()[-1]
     result = await node.run(

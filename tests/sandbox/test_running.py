@@ -18,7 +18,7 @@ WAITS = "print('tëa', flush=True)\nimport asyncio\nawait asyncio.sleep(100)"
 
 @pytest.fixture(params=["here", "there"])
 async def place(request, node):
-    """A node of this program, and another one over a client's connection."""
+    """Provide a local node, and a remote node over a client connection."""
     if request.param == "here":
         yield node
         return
@@ -73,7 +73,7 @@ async def test_exception_in_on_output_ends_the_run(place):
 
 
 class Stream:
-    """Gives its pieces one by one, and fails at the end if it is to."""
+    """Returns its chunks one by one, and optionally fails at the end."""
 
     def __init__(self, *pieces, breaks=False):
         self.pieces, self.breaks = list(pieces), breaks

@@ -76,8 +76,8 @@ async def test_all_state_survives_save_and_fork(node, isolation):
             async with fork:
                 result = await fork.run(GO_ON)
                 assert result.value == EXPECTED, result.stderr
-        assert (await python.run(GO_ON)).value == EXPECTED  # none of them has changed anything here
-    for how in ("shared", "process"):  # nor there
+        assert (await python.run(GO_ON)).value == EXPECTED  # the forks have not changed the original
+    for how in ("shared", "process"):  # nor the saved state
         async with node.interpreter(start=saved, isolation=how) as python:
             result = await python.run(GO_ON)
             assert result.value == EXPECTED, result.stderr
@@ -156,7 +156,7 @@ both = asyncio.gather(*tasks)
 
 
 async def test_waiting_tasks_resume(node):
-    """Begun without an `await`, and saved between the snippets that drive them on."""
+    """They are started without `await`, and saved between the snippets that advance them."""
     start = None
     for snippet, log in (
         (WAITING, []),
@@ -201,7 +201,7 @@ await asyncio.sleep(0)
 
 
 async def test_tasks_waiting_on_a_connection_get_an_error(node):
-    """They are told that it did not go along; and the session can connect again."""
+    """The error says that the connection was not saved, and the session can reconnect."""
 
     writers = []
 
@@ -259,7 +259,7 @@ async def test_limits_are_saved_and_can_only_be_lowered(node):
 
 
 async def test_session_resumes_on_another_node(node, tmp_path):
-    """By the object, which is sent along; and by its name, as after a restart, or from another program."""
+    """It resumes both from the session object, and by name as after a restart."""
     async with node.interpreter(imports=["decimal"]) as python:
         assert (await python.run(BEGIN)).ok
         saved = await python.save()
@@ -276,7 +276,7 @@ async def test_session_resumes_on_another_node(node, tmp_path):
 
 
 async def test_chain_of_saves_stores_only_changed_pages(node, tmp_path, monkeypatch):
-    """Each state shares the pages of those before it, however long the chain is."""
+    """Each state shares the unchanged pages of all earlier ones."""
     monkeypatch.setattr(memory_image, "MAX_OVERLAY_FILES", 8)
     async with node.interpreter() as python:
         await python.run("table = bytearray(b'x' * (8 << 20)); number = 0")
@@ -344,7 +344,7 @@ async def test_damaged_and_forged_sessions_are_contained(node, tmp_path):
 
 
 async def test_compromised_worker_cannot_forge_saved_state(node):
-    """What it says of its guest's state is refused, or stays within the file that it was given."""
+    """Its description of the guest's state is refused, or stays within the file that it was given."""
     async with node.interpreter(isolation="process") as python:
         program, file = python._process.fiber.program, new_file(Limits(memory="64MiB"))
         for sizes in [(1 << 40, 8, 8), (8, 1 << 30, 8)]:
@@ -359,7 +359,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
 
 
 def test_mutated_description_is_refused_or_stays_in_bounds():
-    """Descriptions with changed values: what passes stays within the memory and the files beside it."""
+    """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
     files = [Saved("a", 2, 5, b"12"), Saved("b", 3, 5, None), Saved("b/c", 4, 5, "a")]
     good = Description("python", 4 << 16, [(1, 2, 0, 0), (9, 1, 1, 3)], files, 5, 6, Limits(cpu=1))
@@ -403,7 +403,7 @@ def change(tree, rng, strange):
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
 async def test_session_resumes_in_its_own_interpreter_build(tmp_path):
-    """Two nodes whose interpreters have different memories: a session goes on in its own one."""
+    """The two nodes have interpreters with different initial memories."""
     script = tmp_path / "begin.py"
     script.write_text(
         "import asyncio, sys, wetware\n"
@@ -427,13 +427,13 @@ async def test_session_resumes_in_its_own_interpreter_build(tmp_path):
 
 
 def content_of(python):
-    """The memory that the interpreter of a session was built with."""
+    """Return the initial memory of a session's interpreter."""
     image = python._process.fiber.program.runner.parts.image
     return os.pread(image.fileno(), image.size, 0)
 
 
 async def test_page_files_are_closed_without_gc(tmp_path):
-    """Sessions hold files of pages: a program that seldom collects would run out of descriptors."""
+    """Sessions hold page files open, so a program that rarely collects would run out of descriptors."""
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter() as python:
             saved = await python.save()

@@ -26,7 +26,7 @@ class Quiet(SimpleHTTPRequestHandler):
 
 @pytest.fixture
 def index(tmp_path, monkeypatch):
-    """An index of a few wheels on this machine; a function that adds one."""
+    """Serve a local package index, and provide a function that adds a wheel."""
     root = tmp_path / "index"
     server = ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=root))
     threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -61,7 +61,7 @@ def test_declared_packages_and_dependencies_are_bundled(index):
     assert files[MAIN] == HEAD.format('"first"').encode()
     asked = len(Quiet.asked)
     assert unbundle(build("first")) == files
-    assert len(Quiet.asked) == asked  # they were kept
+    assert len(Quiet.asked) == asked  # they were cached
 
 
 def test_script_without_dependencies_is_unchanged():
@@ -88,7 +88,6 @@ def test_only_single_python_files_get_packages(index, tmp_path):
 
 @pytest.mark.parametrize("needed", ["second.tar.gz", "second-1.0-py3-none-any.whl"])
 def test_direct_url_dependency_is_refused_without_a_request(index, needed):
-    """Not even asked for is what a package needs by an address."""
     index("first", files={"first.py": ""}, requires=[f"second @ {index.url}/{needed}"])
     with pytest.raises(BundleError, match="second"):
         build("first")

@@ -28,7 +28,7 @@ def module():
 
 @pytest.fixture
 async def service(node, module):
-    """`await service(user, body)`: the status and the answer."""
+    """Provide `await service(user, body)`, which returns the status and the response."""
     server = module.Server(("127.0.0.1", 0), module.Service(node), {"ada": "key 1", "bob": "key 2"})
     thread = threading.Thread(target=server.serve_forever, args=(0.01,))
     thread.start()
@@ -47,7 +47,7 @@ async def service(node, module):
         return await asyncio.get_running_loop().run_in_executor(clients, ask, key, body)
 
     asked.server = server
-    with ThreadPoolExecutor(8) as clients:  # the loop's own threads are the node's
+    with ThreadPoolExecutor(8) as clients:  # the node uses the loop's default executor
         yield asked
     await asyncio.to_thread(server.shutdown)
     await asyncio.to_thread(server.server_close)

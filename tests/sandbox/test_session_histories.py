@@ -96,7 +96,7 @@ async def straight(node, seed, steps):
 
 
 async def with_moves(nodes, seed, steps, rng):
-    """The same, while the session is forked, saved, and goes on at one node or the other."""
+    """Run the steps while the session is forked, saved, and resumed on either node."""
     python = nodes[0].interpreter(values={"seed": seed})
     await python.__aenter__()
     try:

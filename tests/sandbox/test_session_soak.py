@@ -23,7 +23,7 @@ def turn():
 
 
 def held(folder):
-    """What this process holds: resident bytes, open files and memory maps; and the bytes on the disk."""
+    """Return this process's resident bytes, open files and memory maps, and the bytes on disk."""
     status = Path("/proc/self/status").read_text()
     [resident] = [int(line.split()[1]) << 10 for line in status.splitlines() if line.startswith("VmRSS")]
     with Path("/proc/self/maps").open() as maps:

@@ -22,7 +22,7 @@ numbers = squares(); seen = [next(numbers), next(numbers)]
 
 
 async def keeping(world):
-    """The numbers of the nodes that keep a session of their own program's."""
+    """Return the numbers of the nodes that store a saved session."""
     return [n for n, node in enumerate(world.nodes) if (await node.sessions.kept()).all()]
 
 
@@ -45,7 +45,7 @@ async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
 
 
 async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
-    """Saved, forked and gone on with as on a node of this program's own; and nobody else's."""
+    """They behave as on a local node, and other accounts cannot access them."""
     ada = ephemeral_key()
     async with blob_nodes(tmp_path, 2) as world:
         one, two = [await world.client(number, ada) for number in range(2)]
@@ -78,7 +78,7 @@ async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 async def test_forked_session_resumes_after_its_node_is_killed(tmp_path):
-    """An agent's session with a table of numpy's: its node is killed, and it goes on at another one."""
+    """An agent's session with a numpy table resumes on another node."""
     fleet, key = Fleet(tmp_path), ephemeral_key()
     runtime = RuntimeDirectory(tmp_path / "run")
     try:

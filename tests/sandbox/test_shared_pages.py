@@ -13,7 +13,7 @@ PAGES = MIN_PACK_BYTES // PAGE + 4
 
 
 def memory(content):
-    """The pages of a memory, which begin at its second page."""
+    """Return the pages of a memory, starting at its second page."""
     file = HeldFile(os.memfd_create("test"))
     os.pwrite(file.descriptor, content, 0)
     return [Run(PAGE, len(content), file, 0)]
@@ -39,7 +39,7 @@ def test_later_session_reuses_unchanged_pages(pages):
 
 
 def test_accounts_share_no_pages(pages):
-    """A session is kept with whole files: those of others have pages that it has never seen."""
+    """A session references whole files, so another account's files would expose pages that it never had."""
     shared = SharedPages()
     of_ada = shared.shared(memory(pages), "ada")
     of_bob = shared.shared(memory(pages[:PAGE]), "bob")

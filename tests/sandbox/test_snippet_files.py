@@ -20,7 +20,7 @@ packed.write("two")
 
 @pytest.fixture(params=["shared", "process"])
 def run(node, request):
-    """Runs a snippet on the node, and in a process of its own."""
+    """Run a snippet in each isolation mode."""
 
     async def run(source, **options):
         return await node.run(source, isolation=request.param, **options)

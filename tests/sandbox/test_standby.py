@@ -20,7 +20,7 @@ async def ready():
 
 
 async def waiting(node):
-    """Those that wait, as soon as all do."""
+    """Wait until all standby interpreters are ready, and return them."""
     ahead = node._parts[2]._ahead
     while ahead.ready < COUNT:  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.001)

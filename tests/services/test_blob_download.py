@@ -16,7 +16,8 @@ def test_single_holder_gets_batched_requests():
     download = Download([SIZE] * 3 + [1] * 5, bytes(8))
     download.offer("a", None)
     asks = [download.next("a", 0.0) for _ in range(4)]
-    assert [(ask.first, ask.count) for ask in asks] == [(0, 1), (1, 1), (2, 1), (3, 5)]  # small ones together
+    # small chunks are batched
+    assert [(ask.first, ask.count) for ask in asks] == [(0, 1), (1, 1), (2, 1), (3, 5)]
     assert download.next("a", 0.0) is None
     for ask in asks:
         download.arrived(ask)
@@ -61,7 +62,7 @@ def test_lying_holder_is_dropped_and_its_chunks_reassigned():
     assert download.next("liar", 0.0) is None
     assert download.story() == {"liar": "sent other bytes"}
     left = [download.next("honest", 0.0).first for _ in range(3)]
-    assert sorted(left) == [1, 2, 3]  # what it had sent before stays
+    assert sorted(left) == [1, 2, 3]  # chunks that it sent earlier are kept
 
 
 def test_repeatedly_failing_holder_is_given_up():
@@ -83,7 +84,7 @@ def test_slow_request_is_hedged_once():
     assert download.next("quick", HEDGE_DELAY_SECONDS / 2) is None
     again = download.next("quick", HEDGE_DELAY_SECONDS)
     assert again.first == first.first
-    assert download.next("quick", 2 * HEDGE_DELAY_SECONDS) is None  # once is enough
+    assert download.next("quick", 2 * HEDGE_DELAY_SECONDS) is None  # hedged only once
     download.arrived(again)
     assert download.left == 0
     assert not download.is_needed(first)
@@ -92,7 +93,6 @@ def test_slow_request_is_hedged_once():
 
 
 def test_failed_hedge_is_not_reissued_while_another_is_pending():
-    """What another one is asked for, too, is not wanted anew."""
     download = Download([SIZE], bytes(1))
     download.offer("slow", None)
     download.offer("quick", None)
@@ -104,7 +104,7 @@ def test_failed_hedge_is_not_reissued_while_another_is_pending():
 
 
 def test_download_completes_with_one_honest_holder():
-    """Whoever lies, fails and dawdles: what one honest holder has comes, each byte counted once."""
+    """Other holders lie, fail or stall, and each byte is counted once."""
     for seed in range(300):
         draw = random.Random(seed)
         sizes = [draw.choice([1, 1000, SIZE]) for _ in range(draw.randrange(1, 40))]

@@ -23,13 +23,13 @@ FILES = {
 
 
 class Kept(BlobSource_Server):
-    """Somebody who has a blob, and counts what he is asked for.
+    """A holder of a blob that counts the requested bytes.
 
     Args:
-        blob: what he has.
-        change: what he does to pieces before he sends them.
-        gate: what each piece waits for.
-        part: the only pieces that he has.
+        blob: the blob.
+        change: a function that alters chunks before they are sent.
+        gate: an event that each chunk waits for.
+        part: the only chunks that it has.
     """
 
     def __init__(self, blob, change=None, gate=None, part=None):
@@ -63,7 +63,7 @@ class Nothing(Kept):
 
 
 class Others:
-    """A cluster in which each node has what it is said to have."""
+    """A cluster of scripted holders."""
 
     def __init__(self, *sources):
         self.sources = [source and client(source) for source in sources]
@@ -127,11 +127,11 @@ async def test_concurrent_fetches_share_one_transfer(blob, fetcher):
     source = client(holder)
     waiting = [asyncio.ensure_future(fetcher.fetch(blob.cid, source)) for _ in range(9)]
     await asyncio.sleep(0)
-    waiting[0].cancel()  # one that gives up harms nobody
+    waiting[0].cancel()  # one cancellation does not affect the others
     gate.set()
     await asyncio.gather(*waiting[1:])
     assert holder.bytes == blob.manifest.size
-    await fetcher.fetch(blob.cid)  # nobody is asked for what is here
+    await fetcher.fetch(blob.cid)  # a local blob causes no request
 
 
 @pytest.mark.parametrize(
@@ -143,7 +143,7 @@ async def test_lying_holder_is_dropped(blob, fetcher, change):
     fetcher.peers = Others(liar, honest)
     await fetcher.fetch(blob.cid)
     assert content(fetcher, blob) == FILES
-    assert liar.bytes <= MAX_REQUESTS_PER_HOLDER * AT_ONCE  # what it was asked for before it was found out
+    assert liar.bytes <= MAX_REQUESTS_PER_HOLDER * AT_ONCE  # only the requests made before it was detected
     assert honest.bytes <= blob.manifest.size
 
 
@@ -160,7 +160,6 @@ async def test_fetch_fails_when_all_holders_lie(blob, fetcher, tmp_path):
 
 
 async def test_failed_fetch_resumes_without_refetching(blob, fetcher):
-    """What has come before an end is not sent again."""
     seen = []
 
     def fail(piece):
@@ -204,7 +203,6 @@ async def test_fetch_fails_when_chunks_are_missing_everywhere(blob, fetcher, mon
 
 
 async def test_two_processes_with_one_store_fetch_once(blob, fetcher, monkeypatch):
-    """Two processes with one store: one of them fetches."""
     monkeypatch.setattr("wetware.services.blobs.fetch.POLL_INTERVAL_SECONDS", 0.01)
     gate = asyncio.Event()
     one, two = Kept(blob, gate=gate), Kept(blob)

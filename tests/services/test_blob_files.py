@@ -59,7 +59,7 @@ def test_fifos_and_sockets_are_rejected(data, monkeypatch):
         scan(data)
     (data / "pipe").unlink()
     with socket.socket(socket.AF_UNIX) as listener:
-        monkeypatch.chdir(data)  # the paths of sockets are short
+        monkeypatch.chdir(data)  # socket paths have a short length limit
         listener.bind("socket")
         with pytest.raises(LocalError, match="socket"):
             scan(data)
@@ -88,7 +88,7 @@ def test_file_changed_after_scan_is_detected(data):
 
 async def test_cancellation_stops_hashing(tmp_path):
     with (tmp_path / "large").open("wb") as file:
-        file.truncate(1 << 36)  # minutes of zeros
+        file.truncate(1 << 36)  # would take minutes to hash
     hashed = []
     waiting = asyncio.ensure_future(scan_in_thread(tmp_path / "large", hashed.append))
     await until(lambda: hashed)

@@ -25,13 +25,13 @@ def test_equal_content_has_the_same_cid():
 
 
 def test_noncanonical_manifest_keeps_its_cid():
-    """Somebody's manifest with bytes that nobody reads: stored otherwise, it would not be found again."""
+    """The manifest has unused bytes. If it were re-encoded, it could not be found by its CID."""
     content = Manifest([a_file("a")], directory=True).encode() + bytes(8)
     assert Manifest.parse(content).cid == BlobCid.of(content)
 
 
 def test_known_blobs_have_stable_cids():
-    """A promise: what was stored under a name is found under it by later versions."""
+    """Compatibility guarantee: later versions find stored blobs under the same CID."""
     blob = Manifest([Entry("", 6, digest_of(b"hello\n"))], directory=False)
     assert str(blob.cid) == "z22FzFvWZQ5e1YzyswAwRwEyNYGWsvXDbm9mdpGcmNsYGGS25Fasbc"
     tree = Manifest([a_file("a/b"), Entry("e", directory=True), Entry("x", 3, ONE, True)], directory=True)

@@ -7,11 +7,11 @@ import pytest
 from node_fleet import CAP, Fleet, until
 
 GROWTH = 120 << 20
-"""Bytes by which the memory of a node may grow, however large the file is: some 30 pieces are under way."""
+"""Allowed growth of a node's memory in bytes, for any file size. About 30 chunks are in flight."""
 
 
 def write_large(path, size):
-    """A file that has no piece twice, made quickly."""
+    """Quickly write a file without duplicate chunks."""
     block = bytearray(random.Random(size).randbytes(1 << 20))
     with path.open("wb") as file:
         for number in range(size >> 20):
@@ -22,7 +22,7 @@ def write_large(path, size):
 
 
 def memory(node):
-    """The most that a node has had, in bytes."""
+    """Return a node's peak memory in bytes."""
     status = Path(f"/proc/{node.process.pid}/status").read_text()
     return int(status.split("VmHWM:")[1].split()[0]) << 10
 
@@ -59,7 +59,7 @@ def test_transfer_uses_constant_memory(fleet, tmp_path, size):
 
 @pytest.mark.slow
 def test_killed_node_resumes_its_transfer(fleet, tmp_path):
-    """kill -9 in the middle of a transfer: the node starts again, and fetches the rest."""
+    """The node is killed with SIGKILL during a transfer, and fetches the rest after a restart."""
     large = write_large(tmp_path / "large", 64 << 20)
     one, two = start(fleet, "a"), start(fleet, "b")
     fleet.meet([one, two])

@@ -67,7 +67,6 @@ def test_newer_store_format_is_refused(store):
 
 
 def test_store_is_consistent_after_a_kill_at_any_syscall(tmp_path):
-    """A process that dies at whichever call to the system leaves a store that opens, and is whole."""
     source = write_files(tmp_path / "data", {"a": MANY, "b": b"x", "c": b"y"})
     cid = scan(source).cid
     outcomes = set()
@@ -92,7 +91,7 @@ def test_store_is_consistent_after_a_kill_at_any_syscall(tmp_path):
 
 
 def _die_at(number):
-    """End this process at its so-and-so-many-th dealing with files."""
+    """Exit this process at its n-th file operation."""
     left = [number]
 
     def hook(event, _arguments):
@@ -127,7 +126,7 @@ def test_corrupt_chunk_is_not_written(store, tmp_path):
     assert incoming.manifest.count == 4
     incoming.close()
     again = Incoming(store, blob.cid, blob.manifest)
-    assert sum(again.here) <= 1  # the one that had a byte too many may be there
+    assert sum(again.here) <= 1  # the chunk with one extra byte may have been written
     again.close()
 
 
@@ -149,7 +148,7 @@ def test_only_missing_chunks_are_requested(store, tmp_path):
 
 
 def test_version_1_store_is_readable(tmp_path):
-    """A promise: `blob_store_v1` was written by the first version that had blobs, and is never made anew."""
+    """`blob_store_v1` was written by the first version with blobs, and must never be regenerated."""
     for path in (Path(__file__).parent / "blob_store_v1").rglob("*"):
         if path.is_file():
             place = tmp_path / "store" / path.relative_to(Path(__file__).parent / "blob_store_v1")
@@ -166,9 +165,9 @@ def test_version_1_store_is_readable(tmp_path):
     assert put(store, write_files(tmp_path / "tree", tree)) == found["tree"].cid
 
 
-# --- room ---
+# --- capacity ---
 def bounded(tmp_path, count):
-    """A store with room for so many blobs of a megabyte, and their files."""
+    """Return a store with capacity for `count` blobs of one megabyte, and files for them."""
     store = BlobStore(tmp_path / "store", count * (PIECE + 2 * space.BLOCK))
     (tmp_path / "files").mkdir()
     return store, [a_file(tmp_path / "files", random.Random(n).randbytes(PIECE)) for n in range(count + 2)]
@@ -193,7 +192,7 @@ def test_pinned_blobs_are_never_evicted(tmp_path):
     big = a_file(tmp_path, b"x" * (2 * PIECE))
     with pytest.raises(LimitError, match="pinned or in use"):
         put(store, big)
-    assert set(store.cids()) == {pinned, loose}  # nothing was removed in vain
+    assert set(store.cids()) == {pinned, loose}  # nothing was evicted needlessly
     assert not names(store.root / "incoming")
     put(store, files[2])
     assert loose not in store.cids()
@@ -242,7 +241,7 @@ def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatc
     assert not names(store.root / "incoming")
     blob = scan(big)
     incoming = Incoming(store, blob.cid, blob.manifest)
-    shutil.rmtree(store.root / "incoming" / blob.cid.hex)  # as the first piece does that finds the disk full
+    shutil.rmtree(store.root / "incoming" / blob.cid.hex)  # as happens when a chunk finds the disk full
     with pytest.raises(LimitError, match="disk"):
         incoming.write(1, 1, blob.read_pieces(1, 1))
     incoming.close()
@@ -253,7 +252,6 @@ def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatc
 
 
 def test_put_and_remove_do_not_scan_other_blobs(store, tmp_path, monkeypatch):
-    """To put and to remove a blob reads no other one, and looks at no other file."""
     others = [put(store, a_file(tmp_path, b"%d" % number)) for number in range(20)]
     looks, scandir, read = [], os.scandir, BlobStore.read_manifest
     monkeypatch.setattr(os, "scandir", lambda path: looks.append(str(path)) or scandir(path))
@@ -265,12 +263,12 @@ def test_put_and_remove_do_not_scan_other_blobs(store, tmp_path, monkeypatch):
 
 
 def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
-    """Nobody learns what is in a saved session by sending what may be in it."""
+    """Sending a guess must not reveal whether a saved session contains it."""
     saved = {"session.json": b"{}", "interpreter.image": MANY, "files": b"pin=1234"}
     put(store, write_files(tmp_path / "saved", saved))
     for guess in (b"pin=1234", MANY[:PIECE] + MANY[: PIECE + 1]):
         blob = scan(a_file(tmp_path, guess))
-        for known in (False, True):  # as soon as somebody has sent it
+        for known in (False, True):  # known once an account has uploaded it
             assert (store.missing(blob.manifest) == 0) == known
             transfer = Incoming(store, blob.cid, blob.manifest)
             assert all(transfer.here) == known
@@ -282,11 +280,11 @@ def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
 
 
 def test_changes_by_another_version_are_counted(store, tmp_path):
-    """It knows nothing of the count that is kept."""
+    """That version does not update the stored usage count."""
     cid = put(store, a_file(tmp_path, MANY))
     used = store.space.used()
     (store.root / "contents" / "of another").write_bytes(MANY)
-    os.utime(store.root / "contents", (1, 1))  # the clock of a file system may not have gone on meanwhile
+    os.utime(store.root / "contents", (1, 1))  # the file system's clock may not have advanced
     assert store.space.used() == used + space.room_for(len(MANY))
     assert store.remove(cid)
     assert store.space.used() == space.room_for(len(MANY))
@@ -302,7 +300,7 @@ def test_damaged_manifest_counts_as_missing(store, tmp_path):
     assert again.read(cid, "", 0, 9) == b"x"
 
 
-# --- what is written without knowing what it will be ---
+# --- streaming uploads ---
 def test_upload_has_the_same_cid_as_scan(store, tmp_path):
     files = {name: content for name, content in FILES.items() if content is not None}
     upload = Upload(store)

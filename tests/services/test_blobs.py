@@ -96,7 +96,7 @@ async def test_policy_controls_blob_access(tmp_path):
 
 
 async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
-    """Whoever knows the CID of a saved session can have nodes keep it, and reads nothing of it at any."""
+    """An account that knows a session's CID can have nodes store it, but cannot read it on any."""
     saved = {"session.json": b"{}", "interpreter.image": b"image", "pages/0": b"password"}
     async with blob_nodes(tmp_path, 2) as world:
         cid = await world.nodes[0].blobs.put(write_files(tmp_path / "saved", saved))
@@ -135,7 +135,7 @@ async def test_open_handles_are_limited_per_account(tmp_path, data, monkeypatch)
             held.clear()
             await until(lambda: not any(world.nodes[0].guests.blobs._quotas.node.used.values()))
             await hold()
-        # sources that never answer
+        # Sources that never respond.
         hanging = [
             asyncio.ensure_future(anna.capability.fetch(cid=other, source=Hanging())) for other in OTHERS
         ]
@@ -157,9 +157,9 @@ async def test_pinned_bytes_are_limited_per_account(tmp_path, data):
             await again.put(large)
         assert [bytes(blob.cid) for blob in await anna.list()] == [
             cid.binary
-        ]  # it was refused before it came
+        ]  # it was refused before the transfer
         await anna.put(tmp_path / "small")
-        await anna.put(data)  # what is there counts once
+        await anna.put(data)  # existing content counts once
         other = await bert.put(large)
         with pytest.raises(RemoteError, match="unpin or remove"):
             await anna.pin(other)
@@ -168,7 +168,7 @@ async def test_pinned_bytes_are_limited_per_account(tmp_path, data):
 
 
 class Hanging(BlobSource_Server):
-    """Somebody who says that he has a blob, and does not answer."""
+    """A source that claims to have a blob, and never responds."""
 
     async def held(self, *, cid, context):
         return {"all": True}

@@ -23,7 +23,7 @@ CAP = 60
 
 
 class Thing(BytecodeCache_Server):
-    """Something to be stored: answers `has` with whether it was asked for its own name."""
+    """A capability to store. `has` returns whether it is asked for its own name."""
 
     def __init__(self, name=b"thing"):
         self.name = name
@@ -36,7 +36,7 @@ Thing.__abstractmethods__ = frozenset()
 
 
 class Place:
-    """A node's store, and clients of it, each with a connection of its own."""
+    """A node's store, and clients that each have their own connection."""
 
     def __init__(self):
         self.node = NodeStore()
@@ -74,7 +74,8 @@ async def test_get_returns_the_capability_that_was_set(place):
     one, other = place.client("one"), place.client("other")
     mine = Thing()
     assert await one.set("thing", mine) == 1
-    assert local(await one.get("thing")) is mine  # what comes home is itself
+    # a capability that returns to its owner is the original object
+    assert local(await one.get("thing")) is mine
     found = await other.get("thing", BytecodeCache)
     assert (await found.has(cid=b"thing")).has
     assert await other.set("thing", Thing(b"another")) == 2  # overwrites
@@ -110,7 +111,7 @@ async def test_compare_and_set_checks_the_version(place):
 
 
 async def test_name_of_a_dead_provider_can_be_claimed(place):
-    """Of many that want a name, one gets it; when that one is gone, another."""
+    """One of many claimants gets the name. When it dies, another one does."""
     claimants = [place.client(f"claimant {number}") for number in range(5)]
     while claimants:
         won = [await each.compare_and_set("leader", Thing()) for each in claimants]
@@ -129,7 +130,7 @@ async def test_listing_is_paginated(place, monkeypatch):
     assert await store.list("nothing") == []
 
 
-# --- rights ---
+# --- permissions ---
 async def test_a_handle_can_only_be_narrowed(place):
     store = place.client()
     await store.set("a", Thing())
@@ -193,7 +194,6 @@ async def test_program_gets_the_store_it_was_granted(place):
 
 
 async def test_membrane_attenuates_and_revokes_the_store(place):
-    """Anybody who holds the store can hand on less of it, for as long as he likes."""
     store = place.client()
     await store.set("a", Thing())
     membrane = Membrane(only(methods(VersionedStore, "get")))
@@ -279,7 +279,7 @@ async def test_watchers_are_limited(place):
     assert set(place.node.quotas.node.used.values()) == {0}
 
 
-# --- deaths ---
+# --- failures ---
 async def test_provider_death_marks_its_entry_lost(place):
     provider, user = place.client("provider"), place.client("user")
     await provider.set("a", Thing())
@@ -307,7 +307,7 @@ async def test_watcher_is_notified_of_a_loss_without_a_lookup(place):
 
 
 async def test_provider_behind_another_node_is_reachable(place):
-    """The store's node is connected with the provider's node only, and that lives on."""
+    """The store's node is connected only to the provider's node, which stays alive."""
     behind, between = place.client("behind"), NodeStore()
     vats = Vat(between.handle()), Vat()
     provider, _ = vats[1].connect_memory(vats[0])
@@ -386,7 +386,7 @@ async def test_watch_is_filtered_by_prefix(place):
 
 
 async def test_a_slow_watcher_gets_the_last_state(place, monkeypatch):
-    """Also where its deletions are forgotten meanwhile."""
+    """This holds even if the deletion history was truncated meanwhile."""
     monkeypatch.setattr("wetware.services.capstore.core.table.MAX_TOMBSTONES", 2)
     store = place.client()
     for name in "abcde":

@@ -49,7 +49,7 @@ def test_lost_entry_raises_until_it_is_set_again():
     assert table.page("") == ([Change("a", 1, "lost")], False)
     assert table.version("a") == 0
     table.set("a", "new", mine)
-    assert not table.lose("a", "old")  # whoever noticed came late
+    assert not table.lose("a", "old")  # a stale loss report is ignored
     assert table.get("a") == ("new", 3)
 
 
@@ -80,7 +80,7 @@ def test_entries_and_names_are_counted_by_account():
     with pytest.raises(LimitError, match=r"quota of \d+ stored capabilities") as refused:
         table.set("d", "x", mine)
     assert (refused.value.limit, refused.value.used, refused.value.allowed) == (ENTRIES, 3, 3)
-    table.set("a", "x", theirs)  # from now on it counts for them
+    table.set("a", "x", theirs)  # it now counts against the other account
     table.set("d", "x", mine)
     assert (mine.used[ENTRIES], theirs.used[ENTRIES], node.used[ENTRIES]) == (3, 1, 4)
     with pytest.raises(LimitError):
@@ -117,14 +117,14 @@ def test_listing_is_paginated():
 
 
 class Watcher:
-    """Knows the table from `list` and `changes` alone."""
+    """Reconstructs the table from `list` and `changes` alone."""
 
     def __init__(self, table, prefix):
         self.table, self.prefix = table, prefix
         self.known, self.revision = {}, -1
 
     def look(self):
-        """Take one answer; whether there may be more."""
+        """Process one response, and return whether there may be more."""
         told = self.table.changes(self.prefix, self.revision)
         if told is None:
             self.revision, self.known = self.table.revision, {}
@@ -145,7 +145,7 @@ class Watcher:
         return bool(changes)
 
 
-@pytest.mark.interpreted  # replaces constants
+@pytest.mark.interpreted  # patches constants
 @pytest.mark.parametrize("seed", range(30))
 def test_watcher_state_matches_the_table(seed, monkeypatch):
     monkeypatch.setattr("wetware.services.capstore.core.table.PAGE_SIZE", 5)

@@ -14,7 +14,7 @@ def quota(size=1 << 30, calls=1 << 20):
 
 
 class Bench:
-    """Channels, and operations by name; `do` says in words what has ended."""
+    """Channels and named operations. `do` returns the completed operations as text."""
 
     def __init__(self, **capacities):
         self.quota = quota()
@@ -23,7 +23,7 @@ class Bench:
         self.items = {}
 
     def do(self, text):
-        """`NAME: CHANNEL!VALUE | CHANNEL? …` begins an operation; `?!` at its end takes on approval."""
+        """Start an operation: `NAME: CHANNEL!VALUE | CHANNEL? …`. Receives `on approval` need an `accept`."""
         verb, _, rest = text.partition(" ")
         if verb.endswith(":"):
             cases = []
@@ -51,7 +51,7 @@ class Bench:
 
 
 def tell(bench, text):
-    """Each line is something to do, and after `->` what ends with it."""
+    """Run each line as a command, and check the completions listed after `->`."""
     for line in filter(None, map(str.strip, text.splitlines())):
         what, _, outcome = line.partition(" -> ")
         assert bench.do(what) == outcome, line
@@ -210,7 +210,7 @@ def test_pending_operations_and_bytes_are_limited():
 
 # --- generated histories ---
 class History:
-    """Random operations on some channels; after each step, nothing that could happen is left undone."""
+    """Random operations on a few channels. After each step, no operation that could complete is pending."""
 
     def __init__(self, seed):
         self.rng = random.Random(seed)
@@ -289,7 +289,7 @@ class History:
                 )
 
     def finish(self):
-        """Close and drain: every value that was sent for good has come."""
+        """Close and drain the channels, and check that every sent value was received."""
         for channel in self.channels:
             if channel not in self.closed:
                 self.closed.add(channel)
@@ -320,7 +320,7 @@ def test_generated_histories_keep_channel_invariants(seed):
 
 @pytest.mark.parametrize("capacity", [0, 1, 7])
 def test_values_arrive_in_order_despite_returns(capacity):
-    """One receiver gets what one sender sends, in order, whatever happens between."""
+    """Uses one sender and one receiver."""
     rng = random.Random(capacity)
     channel = Channel(capacity, quota())
     got, approving, sent = [], [], 0

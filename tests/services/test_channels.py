@@ -30,20 +30,20 @@ CAP = 120
 
 
 class Thing(BytecodeCache_Server):
-    """A capability to be sent."""
+    """A capability to send."""
 
 
 Thing.__abstractmethods__ = frozenset()
 
 
 class Place:
-    """The host of channels, and others who are connected with it."""
+    """The host of the channels, and the vats connected to it."""
 
     def __init__(self):
         self.vats = []
 
     def over(self, channel, kind=None):
-        """The same channel, at the other end of a new connection."""
+        """Return the same channel through a new connection."""
         theirs, mine = Vat(channel.capability), Vat()
         connection, _ = mine.connect_memory(theirs)
         self.vats += [mine, theirs]
@@ -63,7 +63,7 @@ async def place():
 
 
 async def turns(count=20):
-    """Let everything that can happen now happen."""
+    """Run enough loop iterations for all pending work to finish."""
     gc.collect()
     for _ in range(count):
         await asyncio.sleep(0)
@@ -127,7 +127,7 @@ async def test_closed_channel_drains_and_then_raises(place):
 @pytest.mark.parametrize("capacity", [0, 1, 64])
 @pytest.mark.slow
 async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place, capacity):
-    """Two senders and two receivers: each value comes once, and all of them end."""
+    """All four tasks must also finish."""
     channel = Channel.make(str, capacity)
     senders = [place.over(channel)[1], channel]
     receivers = [place.over(channel)[1], channel]
@@ -149,7 +149,7 @@ async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place
 
 # --- nothing is lost ---
 async def test_a_cancelled_receive_loses_nothing(place):
-    """At whatever moment it is cancelled."""
+    """The receive is cancelled at every point."""
     for channel in (local_one := Channel.make(str, 4)), place.over(local_one)[1]:
         for moment in range(12):
             receiving = asyncio.ensure_future(channel.receive())
@@ -194,7 +194,7 @@ async def test_cancelled_send_is_not_delivered(place):
 
 
 async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place):
-    """Between the answer and its word that it has it."""
+    """The receiver dies between the response and its acknowledgement."""
     channel = Channel.make(str, 2)
     connection, there = place.over(channel)
     await channel.send("a")
@@ -207,7 +207,7 @@ async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place)
     connection, there = place.over(channel)
     await channel.send("c")
     (await there.capability.take()).delivery.accept()
-    await there.capability.new_closer()  # the acceptance has come when this is answered
+    await there.capability.new_closer()  # once this returns, the acknowledgement has arrived
     connection.kill("it dies")
     await turns()
     await channel.close()
@@ -252,7 +252,7 @@ async def test_acknowledgements_are_batched_per_loop_iteration(place, monkeypatc
 async def test_acknowledgement_piggybacks_on_the_next_receive(monkeypatch):
     mine, theirs = socket.socketpair()
 
-    async def host():  # with a loop of its own, as a node
+    async def host():  # runs its own loop, like a node
         async with Vat(Channel.make(bytes, 4).capability) as vat:
             await (await vat.connect_socket(theirs)).closed()
 
@@ -272,7 +272,7 @@ async def test_acknowledgement_piggybacks_on_the_next_receive(monkeypatch):
 
 
 async def test_receive_works_with_only_the_take_method(place):
-    """A membrane from before there were receivers by number."""
+    """Such a membrane predates numbered deliveries."""
     channel = Channel.make(str, 1)
     await channel.send("a")
     lesser = Membrane(only(methods(Chan, "take") | methods(Delivery, "accept"))).wrap(channel.capability)
@@ -350,7 +350,7 @@ async def test_receive_fails_when_the_last_sender_dies(place):
     release(channel.capability)
     connection.kill("it dies")
     await turns()
-    place.vats.pop()  # it offers a handle
+    place.vats.pop()  # it exports a handle
     assert await receiver.receive() == "a"
     with pytest.raises(BrokenError, match="no holder is left that could send to it"):
         await receiver.receive()
@@ -402,7 +402,7 @@ async def test_select_is_fair():
 
 
 async def test_remote_selects_deliver_each_value_once(place):
-    """Selects of sends and receives at both ends of connections: each value goes one way, once."""
+    """Selects with sends and receives run at both ends of the connections."""
     left, right = Channel.make(str), Channel.make(str)
     got = []
 
@@ -434,7 +434,7 @@ async def test_remote_selects_deliver_each_value_once(place):
 
 
 async def test_select_across_nodes_can_only_receive(place):
-    """It receives; what it does not choose keeps its place."""
+    """Values of cases that are not chosen keep their position."""
     hosts = [Channel.make(str, 50), Channel.make(str, 50)]
     ends = [place.over(channel)[1] for channel in hosts]
     for number in range(50):
@@ -507,7 +507,7 @@ def test_capacity_is_limited():
 
 
 class Original(Recver_Server):
-    """A channel that knows `recv` alone."""
+    """A channel that implements only `recv`."""
 
     def __init__(self):
         self.values = ["a", "b"]

@@ -21,16 +21,16 @@ from wetware.services.outbound.core.destinations import NotPermittedError
 from wetware.services.outbound.dialer import Dialer
 
 NOBODY = Dialer(None, None, None)
-"""Resolves and connects nothing."""
+"""A dialer that cannot resolve or connect."""
 
 
 def client(server):
-    """A client without a connection."""
+    """Return a local client for a server."""
     return Requester(hook_of(server))
 
 
 class Body(ByteSource_Server):
-    """A body that is read from here."""
+    """A request body that is streamed from the test."""
 
     def __init__(self, *pieces):
         self.pieces = list(pieces)
@@ -47,7 +47,7 @@ async def until(happened):
 
 
 async def read(response):
-    """The whole body."""
+    """Read a response's whole body."""
     pieces = [bytes(response.body)]
     if response.rest:
         while piece := bytes((await response.rest.pull(limit=1 << 20)).content):
@@ -69,7 +69,7 @@ async def http(web):
     made.released()
 
 
-# --- what the original has
+# --- features of the Go implementation
 async def test_get_and_post_share_one_connection(web, http):
     web.answers["/missing"] = 404, {}, b"nothing here"
     response = (await http.get(url="http://site.test/")).response
@@ -84,7 +84,7 @@ async def test_get_and_post_share_one_connection(web, http):
     posted = web.asked[-1]
     assert (posted.method, posted.body, posted.headers["x-one"]) == ("POST", b"content", "é")
     assert posted.headers["host"] == "site.test"
-    assert web.connections == 1  # it is used again
+    assert web.connections == 1  # it is reused
 
 
 async def test_idle_connections_are_pooled_up_to_the_limit(web):
@@ -165,7 +165,7 @@ async def test_large_response_body_is_streamed(web, http):
     assert response.rest
     await until(
         lambda: sent >= 1 << 20
-    )  # until it is held back, which the socket's buffers do later than ours
+    )  # until backpressure applies, which happens later for the socket's buffers than for ours
     assert await read(response) == b"".join(bytes([at]) * 65_536 for at in range(256))
 
 
@@ -207,7 +207,7 @@ async def test_request_size_is_limited(web):
     made.released()
 
 
-# --- times and numbers
+# --- timeouts and limits
 async def test_request_times_out(web):
     async def never(asked):
         await asyncio.Event().wait()
@@ -271,7 +271,7 @@ async def test_releasing_the_body_closes_the_connection(web, http):
 
 
 async def test_aborted_response_buffers_are_freed_without_gc(web, http):
-    """Buffers of many bytes are few objects: the collector would come when there are hundreds of them."""
+    """Large buffers are few objects, so the garbage collector would run only after hundreds of them."""
 
     async def endless(asked):
         async def pieces():

@@ -19,7 +19,7 @@ ANSWER = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
 
 class Socket:
-    """A guest's socket: what it has written, and what it gets."""
+    """A guest's socket, with its written and received bytes."""
 
     def __init__(self, content):
         self._content = content
@@ -34,7 +34,7 @@ class Socket:
 
 
 async def ask(http, request):
-    """What a guest is told: status, reason and headers."""
+    """Send a request, and return the status, reason and headers that the guest receives."""
     guest = Socket(request)
     await serve(guest, Requester(hook_of(http)), "site.test", 80, lambda: None)
     reader = h11.Connection(h11.CLIENT)
@@ -45,7 +45,7 @@ async def ask(http, request):
 
 
 class Site:
-    """A server with one answer, which keeps what it is asked."""
+    """A server that records requests and sends a fixed response."""
 
     def __init__(self, answer):
         self._answer = answer

@@ -24,7 +24,7 @@ CHUNKED = b"HTTP/1.1 404 No\r\ntransfer-encoding: chunked\r\n\r\n3;a\r\nhel\r\n2
 
 
 def read(*pieces, has_body=True, ended=False):
-    """What comes of an answer: the parser, and the body."""
+    """Parse a response, and return the parser and the body."""
     parser = ResponseParser(has_body=has_body)
     for piece in pieces:
         parser.feed(piece)
@@ -138,7 +138,7 @@ def test_header_size_is_limited(monkeypatch, begin, more):
 
 # --- connections
 class Talk:
-    """A server that answers each request with the next of several texts; a tuple of some is the last."""
+    """A server that sends scripted responses in order. A tuple marks the last on its connection."""
 
     def __init__(self, *answers):
         self.answers = list(answers)
@@ -190,7 +190,7 @@ async def test_truncated_response_raises():
 
 @pytest.mark.parametrize("how", ["reset", "tls"])
 async def test_connection_reset_does_not_complete_an_unframed_response(how, tmp_path):
-    """It has no length: it ends with the connection, if that is ended by the server and not lost."""
+    """A response without a length is complete only if the server closes the connection cleanly."""
     serves, trusts = certificate(tmp_path, "site.test") if how == "tls" else (None, None)
 
     async def serve(reader, writer):
@@ -201,7 +201,7 @@ async def test_connection_reset_does_not_complete_an_unframed_response(how, tmp_
             if how == "reset":
                 linger = struct.pack("ii", 1, 0)
                 writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
-            writer.transport.abort()  # without the word by which TLS tells the end
+            writer.transport.abort()  # without a TLS close_notify
 
     async with stream_server(serve, ssl=serves) as port:
         http = Http(f"site.test=127.0.0.1:{port}", tls=trusts)
@@ -221,7 +221,7 @@ async def test_trailing_bytes_are_not_parsed_as_the_next_response():
 
 
 class Body(ByteSource_Server):
-    """A body that is read from here."""
+    """A request body that is streamed from the test."""
 
     def __init__(self, *pieces):
         self.pieces = list(pieces)
@@ -232,7 +232,7 @@ class Body(ByteSource_Server):
 
 @pytest.mark.parametrize("promised", ["3", "6", "-5", "5, 5", "0x5"])
 async def test_request_body_must_match_content_length(promised):
-    """Else its end would be read as the next request."""
+    """Otherwise the extra bytes would be parsed as the next request."""
     async with WebServer({"/": "hello"}) as web:
         http = Requester(hook_of(Http(f"site.test={web.at}")))
         for length in (promised, "5"):

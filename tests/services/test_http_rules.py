@@ -182,7 +182,7 @@ def test_unfollowable_responses_are_not_redirected():
     assert redirected(asked, 200, "/b") is None
     assert redirected(asked, 304, "/b") is None
     assert redirected(asked, 301, None) is None
-    assert redirected(asked, 307, "/b") is None  # its body is gone
+    assert redirected(asked, 307, "/b") is None  # its streamed body cannot be resent
     assert redirected(asked, 302, "/b").streamed is False
 
 

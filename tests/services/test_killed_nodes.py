@@ -26,7 +26,7 @@ ROLES = ("user", "keeper", "provider")
 
 
 class Three:
-    """Three nodes that see each other, and what a client holds at each: `user`, `keeper`, `provider`."""
+    """Three connected nodes, and a client's session on each: `user`, `keeper` and `provider`."""
 
     def __init__(self):
         self.processes = {}
@@ -50,17 +50,17 @@ class Three:
         return three
 
     async def keeper_of(self, role):
-        """The keeper, as it is seen through another node."""
+        """Return the keeper, reached through another node."""
         return await getattr(self, role).dial(self.keeper.peer)
 
     async def kill(self, role):
-        """kill -9."""
+        """Kill a node with SIGKILL."""
         self.processes[role].kill()
         await self.processes[role].wait()
 
 
 async def provided(three, dead, name, capability, use):
-    """What the provider has is found at the keeper, by the user and by somebody else."""
+    """The provider registers a capability at the keeper, where the user and another client find it."""
     kind = type(capability)
     await (await three.keeper_of("provider")).cap_store.set(name, capability)
     theirs = await (await three.keeper_of("user")).cap_store.get(name, kind)
@@ -73,7 +73,7 @@ async def provided(three, dead, name, capability, use):
     if dead == "user":
         await use(others)
         await use(await three.keeper.cap_store.get(name, kind))
-    elif dead == "keeper":  # the provider has lost nothing, and can be found elsewhere
+    elif dead == "keeper":  # the provider is unaffected, and can register elsewhere
         await (await three.provider.dial(three.user.peer)).cap_store.set(name, capability)
         await use(await three.user.cap_store.get(name, kind))
     else:
@@ -114,7 +114,7 @@ async def connections(three, dead):
 
     async for _ in provided(three, dead, "tcp", three.provider.capability("tcp", Dialer), use):
         yield
-        with pytest.raises(BrokenError):  # what the user had open
+        with pytest.raises(BrokenError):  # the user's open capabilities break
             await opened[0].pull(limit=1)
 
 
@@ -129,7 +129,7 @@ async def channels(three, dead):
     assert await receiver.receive() == "one"
     waits = asyncio.ensure_future(receiver.receive())
     await asyncio.sleep(0)
-    await keeper.cap_store.list()  # goes the same way: the keeper has heard of both
+    await keeper.cap_store.list()  # uses the same connection, so the keeper has processed both
     if dead == "provider":
         await sender.send("two")
     yield
@@ -142,7 +142,7 @@ async def channels(three, dead):
         await waits
     if dead == "user":
         await sender.send("two")
-        assert await jobs.receive() == "two"  # the dead one has not got it
+        assert await jobs.receive() == "two"  # the dead receiver did not consume it
     else:
         with pytest.raises(BrokenError):
             await sender.send("two")

@@ -41,7 +41,6 @@ async def test_policy_grants_network_access_by_name(tmp_path, names):
 
 
 async def test_policy_leash_counts_across_logins(tmp_path):
-    """An account has one count, however often it logs in."""
     policy = Policy.parse(
         '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmost = { GET = 1 }'
     )
@@ -62,7 +61,7 @@ async def test_policy_leash_counts_across_logins(tmp_path):
 
 
 async def test_revocation_closes_only_the_connections_of_that_account(tmp_path):
-    """What it has open ends, and it opens nothing more; another account goes on."""
+    """The revoked account cannot open new connections either."""
     async with (
         asyncio.timeout(CAP),
         WebServer({"/": "hello"}) as web,
@@ -94,14 +93,14 @@ async def test_revocation_closes_only_the_connections_of_that_account(tmp_path):
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.timeout(400)
 async def test_network_grant_can_be_passed_to_a_remote_program(tmp_path):
-    """A client hands what a node grants to a program that it runs there: its sockets reach the same."""
+    """A client passes a node's grant to a program there, whose sockets then reach the same hosts."""
     async with (
         asyncio.timeout(400),
         WebServer({"/": "hello"}) as web,
         Place(tmp_path) as place,
         Node() as node,
     ):
-        await node.load(PROGRAM)  # building the interpreter takes longer than a program that was sent may
+        await node.load(PROGRAM)  # building the interpreter exceeds the time limit for remote programs
         cluster = await place.start(node, http=f"site.test={web.at}")
         async with connect([cluster.address], runtime=place.runtime, key=ephemeral_key()) as client:
             there = RemoteNode(client.session, timeout=300)

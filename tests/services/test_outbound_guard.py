@@ -48,7 +48,7 @@ def test_embedded_ipv4_address_is_checked(prefix):
     assert why_special(ip_address(f"{prefix}127.0.0.1")) == "loopback"
     assert why_special(ip_address(f"{prefix}169.254.169.254")) == "link-local"
     assert why_special(ip_address(f"{prefix}{PUBLIC}")) == ""
-    assert why_special(ip_address("::127.0.0.1"))  # the form that nobody uses any more
+    assert why_special(ip_address("::127.0.0.1"))  # the deprecated IPv4-compatible form
 
 
 # --- names ---
@@ -181,7 +181,7 @@ def test_entry_without_a_port_is_rejected():
 
 # --- connecting ---
 class Outside:
-    """A resolver and a connector that note what they are asked for."""
+    """A resolver and a connector that record their calls."""
 
     def __init__(self, *answers, refuse=()):
         self.answers = list(answers)
@@ -202,7 +202,7 @@ class Outside:
 
 
 async def test_dns_rebinding_is_refused():
-    """What was checked is connected to; the next connection asks and checks anew."""
+    """The checked address is the one connected to, and each connection resolves and checks again."""
     outside = Outside([PUBLIC], ["127.0.0.1"])
     route = allow("example.org").find("example.org", 80)
     assert await outside.dialer.open(route) == f"socket to {PUBLIC}"
@@ -252,7 +252,7 @@ async def test_the_next_address_is_tried():
 
 @pytest.mark.parametrize(("many", "one"), [("2600:9000::{}", PUBLIC), ("8.8.4.{}", PUBLIC6)])
 async def test_both_address_families_are_tried(many, one):
-    """Of a name with many addresses of a kind that leads nowhere here."""
+    """The name has many addresses of a family that is unreachable here."""
     first = [many.format(number) for number in range(1, 12)]
     outside = Outside([*first, one], refuse=first)
     route = allow("example.org").find("example.org", 443)

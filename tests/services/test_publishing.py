@@ -17,7 +17,6 @@ async def contents(messages, count):
 
 
 async def test_order_is_kept_across_handles_of_a_topic():
-    """Two handles of a topic, used in turns: it is one row of messages."""
     async with Net(1) as (node,):
         router = node.router()
         handles = [await join(router, "news") for _ in range(2)]
@@ -55,7 +54,7 @@ async def test_messages_are_flushed_before_the_client_closes():
 
 
 async def test_endless_publisher_does_not_starve_other_tasks():
-    """A program that publishes without end to a node of its own process."""
+    """The publisher runs in the same process as its node."""
     async with Net(1) as (node,):
         topic = await node.topic()
         turns = []
@@ -89,7 +88,7 @@ async def test_publish_by_a_revoked_account_reports_the_reason():
 
 
 async def test_small_batches_are_acknowledged_in_threes(monkeypatch):
-    """And before the publisher is answered, what it has sent is read."""
+    """Messages are delivered before the publisher gets its acknowledgement."""
     monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", CAP)
     async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
         topic = await there.topic()

@@ -23,7 +23,7 @@ async def node():
 
 
 async def ready(node, count, name="news"):
-    """Wait until a topic has so many subscribers."""
+    """Wait until a topic has `count` subscribers."""
     await until(lambda: len(getattr(node.pubsub.topics.wanted.get(name), "mailboxes", ())) == count)
 
 
@@ -38,9 +38,9 @@ async def ended(call):
     await asyncio.wait([call])
 
 
-# --- the original's interface ---
+# --- the Go implementation's interface ---
 def test_interface_ids_match_the_go_implementation():
-    """As the compiler derives them from the original's file id and names: its clients' calls arrive."""
+    """The ids derive from the Go implementation's file id and names, so its clients are compatible."""
     assert Topic._id == 0x986EA9282F106BB0
     assert Router._id == 0xDE50B3E61B766F3A
     assert (Topic_Consumer._id, 0) in Topic_Consumer.METHODS
@@ -63,7 +63,7 @@ async def test_consumer_receives_published_messages(node):
 
 
 async def test_handles_are_independent(node):
-    """32 handles of one topic: the end of the first harms none, not even with calls under way."""
+    """Releasing the first of 32 handles affects no other, even with calls in flight."""
     router = node.router()
     first, *others = [(await router.join(name="news")).topic for _ in range(32)]
     consumer = Keeper()
@@ -83,7 +83,6 @@ async def test_handles_are_independent(node):
 
 
 async def test_refused_publish_does_not_affect_later_ones(node):
-    """A message that is refused concerns no other one: no later publish is told of it."""
     topic = await join(node.router(), "news")
     raw = topic.capability
     async with topic.subscribe() as messages:
@@ -91,7 +90,7 @@ async def test_refused_publish_does_not_affect_later_ones(node):
             await topic.publish(b"x" * (MAX_MESSAGE + 1))
         await topic.publish(b"1")
         await topic.drain()
-        with pytest.raises(LimitError):  # a client that does not look is told, by the node
+        with pytest.raises(LimitError):  # the node enforces the limit for clients that do not check it
             await raw.publish(msg=b"x" * (MAX_MESSAGE + 1))
         other = await join(node.router(), "news")
         await other.publish(b"2")
@@ -114,7 +113,7 @@ async def test_failing_consumer_ends_only_its_subscription(node):
 
 
 async def test_stalled_subscriber_loses_messages_without_blocking_others(node):
-    """It loses what does not fit, and is told where it wants to know; nobody waits for it."""
+    """A subscriber that supports loss notifications is told how many messages it missed."""
     topic = (await node.router().join(name="news")).topic
     stuck, counting, good = Keeper(), Counting(), Keeper()
     calls = [
@@ -194,7 +193,7 @@ async def test_subscription_fails_when_its_node_is_lost(node):
 
 # --- limits ---
 async def test_topics_and_subscriptions_are_limited_per_account(node):
-    """Over all its routers; another account is not concerned."""
+    """The limits span all of an account's routers, and do not affect other accounts."""
     most = {"topics": 3, "subscriptions": 1, "waiting bytes": 999}
     node.pubsub.quotas = quota_module.AccountQuotas(dict.fromkeys(most, 9999), most)
     mine = [await join(node.router(7), str(number)) for number in range(3)]
@@ -239,7 +238,7 @@ async def test_revoked_account_loses_topics_and_subscriptions(node):
     await ready(node, 0)
 
 
-@pytest.mark.interpreted  # replaces a constant
+@pytest.mark.interpreted  # patches a constant
 async def test_quotas_of_idle_accounts_are_dropped(node, monkeypatch):
     monkeypatch.setattr(quota_module, "MAX_ACCOUNTS", 4)
     kept = await join(node.router(0), "kept")
@@ -258,9 +257,9 @@ async def test_invalid_topic_name_is_rejected(node, name):
         await node.router().join(name=name)
 
 
-# --- rows ---
+# --- packed messages ---
 class Plain(Topic_Reader_Server):
-    """A reader that knows no rows, as guests may write it."""
+    """A reader that does not support packed messages, as a guest might implement it."""
 
     def __init__(self):
         self.got = []
@@ -286,7 +285,6 @@ async def test_reader_without_packed_message_support_still_works(node):
 
 
 async def test_inconsistent_packed_sizes_fail_only_that_handle(node):
-    """They fail, and whoever has sent them sends no more with that handle; others do."""
     topic, bad = await join(node.router(), "news"), await join(node.router(), "news")
     async with topic.subscribe() as messages:
         await bad.capability.publish_row(sizes=[3, 1], contents=b"abc")

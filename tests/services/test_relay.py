@@ -21,13 +21,13 @@ from wetware.services.pubsub.topic import join, router_of
 
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch):
-    """A subscription begins when all nodes know of it; after a second, on a busy machine, they may not."""
+    """Wait longer than the default second for subscriptions to propagate, in case the machine is busy."""
     monkeypatch.setattr(capabilities, "ANNOUNCE_WAIT_SECONDS", CAP)
 
 
 @contextlib.asynccontextmanager
 async def listening(*posts, buffer=1000):
-    """A subscription at each node, of which all the others know."""
+    """Subscribe on each node, and wait until all other nodes know of it."""
     async with contextlib.AsyncExitStack() as stack:
         yield [
             await stack.enter_async_context((await post.topic()).subscribe(buffer=buffer)) for post in posts
@@ -57,7 +57,7 @@ async def test_every_node_receives_every_message_once():
                 assert [c for node, c, _ in got if node == post.me] == [b"%d" % n for n in range(5)]
         last = [(posts[0].me, b"end", 0)]
         await topics[0].publish(b"end")
-        for messages in subscriptions:  # and there was no duplicate before it
+        for messages in subscriptions:  # no duplicate arrived before it
             assert await take(messages, 1) == last
 
 
@@ -71,7 +71,7 @@ async def test_unsubscribed_node_receives_nothing():
             await topic.publish(b"this")
             assert await take(messages, 1) == [(posts[1].me, b"this", 0)]
             assert posts[0].pubsub.topics.ignored == posts[2].pubsub.topics.ignored == 0
-            assert posts[1].connections == {}  # what is published goes back over the subscriber's connection
+            assert posts[1].connections == {}  # published messages use the subscriber's connection
         await until(lambda: not posts[1].pubsub.topics.interested("news"))
 
 
@@ -116,7 +116,7 @@ async def test_messages_missed_while_disconnected_are_counted():
 
 
 async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
-    """What waits for it is bounded; it learns how much it missed, also where nothing follows."""
+    """Its queue is bounded, and it learns how much it missed even if no message follows."""
     monkeypatch.setattr(outbox, "MAX_QUEUED_BATCHES", 5)
     async with Net(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):
         gate = asyncio.Event()
@@ -147,7 +147,6 @@ async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
 
 
 async def test_batch_with_a_bad_signature_is_refused():
-    """What a node did not sign is not taken from it, and harms nobody."""
     async with Net(3) as posts, listening(posts[0]) as (messages,):
         receiver = Relay_Receiver(posts[1].relays._outboxes[posts[0].me]._receiver)
         false = encode_batch(posts[2].key, Batch("news", 1, 0, (b"false",)))
@@ -165,7 +164,7 @@ async def test_batch_with_a_bad_signature_is_refused():
 async def test_non_members_are_refused():
     async with Net(2) as posts:
         relay = await posts[0].relay(posts[1].me)
-        posts[1].net.posts = [posts[1]]  # the membership does not know the other one (yet)
+        posts[1].net.posts = [posts[1]]  # the other node is not a known member yet
         try:
             with pytest.raises(RemoteError, match="only nodes of this cluster"):
                 await relay.wants(topics=["news"], receiver=None)
@@ -186,7 +185,6 @@ async def test_departed_node_is_forgotten():
 
 # --- over the cluster's own connections ---
 async def test_pubsub_works_across_a_cluster_and_a_restart(tmp_path):
-    """Nodes and a client; then one of the nodes is started anew."""
     async with Place(tmp_path) as place:
         nodes = await place.several(3)
         async with connect(runtime=place.runtime, key=ephemeral_key()) as client:

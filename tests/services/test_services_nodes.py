@@ -19,7 +19,7 @@ FD_WRITE = b"""(import "wasi_snapshot_preview1" "fd_write" (func (param i32 i32 
 
 @pytest.fixture
 async def three(tmp_path):
-    """A client of one node, and what it holds at that node and at another; how to end that other one."""
+    """Provide a client, its sessions on two nodes, and a way to stop the second node."""
     async with (
         asyncio.timeout(10 * CAP),
         Node() as one,
@@ -52,8 +52,8 @@ async def test_a_channel_is_found_and_used_through_another_node(three):
 
 
 async def test_a_program_does_not_keep_itself_alive(tmp_path):
-    """What it holds is an executor of its own, not the one that it was started through."""
-    program = SLEEP.replace(b"(memory", FD_WRITE + b"(memory", 1)  # it could ask for its session
+    """The program holds its own executor, not the one that spawned it."""
+    program = SLEEP.replace(b"(memory", FD_WRITE + b"(memory", 1)  # so that it can request its session
     async with asyncio.timeout(CAP), Node() as node, Place(tmp_path) as place:
         cluster = await place.start(node)
         async with connect([cluster.address], runtime=place.runtime, key=ephemeral_key()) as client:

@@ -79,14 +79,14 @@ def test_trailing_loss_is_reported():
 def test_queue_is_bounded_in_bytes():
     box, _ = mailbox(1000, most=1000)
     put(box, *[b"x" * 100] * 50)
-    assert len(box) == 6  # each takes its overhead, too
+    assert len(box) == 6  # each message also counts its overhead
     put(box, b"y" * 1000)
     assert len(box) == 0
     assert read(box) == (51, [])
 
 
 def test_account_quota_drops_only_from_the_overflowing_queue():
-    """What one mailbox holds another one of the account cannot; nothing but its own is pushed out."""
+    """An account's queues share one quota, but a queue evicts only its own messages."""
     shared = quota(1000)
     one, _ = mailbox(1000, quota=shared)
     other, _ = mailbox(1000, quota=shared)
@@ -124,7 +124,7 @@ def test_nested_quota_counts_against_its_parent():
     st.integers(1, 6),
 )
 def test_every_message_is_delivered_or_counted_as_lost(steps, capacity):
-    """In any order of messages, gaps and reads: what came out and what was counted is all that went in."""
+    """This holds for any order of messages, gaps and reads."""
     account = quota()
     box, _ = mailbox(capacity, quota=account, most=300)
     given_in, out, lost = 0, [], 0

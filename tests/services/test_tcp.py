@@ -24,7 +24,7 @@ def client(server):
 
 @pytest.fixture(autouse=True)
 async def _closed():
-    """No connection is left to the end of the test's event loop."""
+    """Wait for connections to close before the test's event loop ends."""
     yield
     while _GRANTED:
         _GRANTED.pop().revoke()
@@ -32,7 +32,7 @@ async def _closed():
 
 
 class Peer:
-    """A server on loopback that gives each connection to the test."""
+    """A loopback server that passes each connection to the test."""
 
     async def __aenter__(self):
         self.accepted = asyncio.Queue()
@@ -65,7 +65,7 @@ async def test_data_flows_both_ways(peer):
     with pytest.raises(WetwareError, match="0 bytes"):
         await connection.pull(limit=0)
     del connection
-    assert await reader.read() == b""  # nobody holds it
+    assert await reader.read() == b""  # closed once the capability is released
 
 
 async def test_half_close_still_allows_reading(peer):
@@ -78,13 +78,13 @@ async def test_half_close_still_allows_reading(peer):
     writer.write_eof()
     assert bytes((await connection.pull()).content) == b"heard"
     assert bytes((await connection.pull()).content) == b""
-    await connection.write(content=b"more")  # a stream's error shows later
+    await connection.write(content=b"more")  # a streaming call reports its error later
     with pytest.raises(WetwareError, match="after the stream was ended"):
         await drained(connection)
 
 
 async def test_slow_server_applies_backpressure(peer):
-    """A server that does not read holds the writer back, and loses nothing."""
+    """No data is lost."""
     connection = (await client(Tcp(peer.at)).connect()).connection
     reader, _ = await peer.accepted.get()
     total = 64
@@ -108,7 +108,8 @@ async def test_slow_server_applies_backpressure(peer):
 async def test_read_works_after_write_fails(peer):
     connection = (await client(Tcp(peer.at)).connect()).connection
     _, writer = await peer.accepted.get()
-    writes = [connection.write(content=bytes(1 << 20)) for _ in range(20)]  # more than sockets hold
+    # more than the socket buffers hold
+    writes = [connection.write(content=bytes(1 << 20)) for _ in range(20)]
     writer.write(b"read me first")
     async with asyncio.timeout(60):
         assert bytes((await connection.pull()).content) == b"read me first"

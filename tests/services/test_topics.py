@@ -31,7 +31,7 @@ def plenty():
 
 
 class Core:
-    """The topics of one node, with what it is told and asked to do."""
+    """The topics of one node, with a record of the core's notifications."""
 
     def __init__(self, me=ME, seed=1):
         draw = random.Random(seed)
@@ -59,9 +59,9 @@ def contents(box):
     return lost, [message.content for message in messages]
 
 
-# --- here ---
+# --- local ---
 def test_topic_lives_until_its_last_hold_is_released():
-    """Letting go of the first handle, and twice, harms no other one; the last one ends the topic."""
+    """Releasing the first hold, even twice, does not affect the others."""
     core = Core()
     first, *others = [core.join() for _ in range(32)]
     box = core.listen(others[0])
@@ -89,7 +89,7 @@ def test_subscriber_receives_only_later_messages():
     core.topics.publish(hold.topic, [b"2"])
     assert contents(one) == (0, [b"1", b"2"])
     assert contents(other) == (0, [b"2"])
-    assert core.changes == 1  # the second subscriber wants nothing new
+    assert core.changes == 1  # the second subscriber adds no new interest
 
 
 def test_oversized_message_fails_the_whole_publish():
@@ -118,7 +118,7 @@ def test_topics_are_bounded():
         core.join(str(number))
     with pytest.raises(LimitError):
         core.join("one more")
-    core.join("7")  # those that are there can be joined
+    core.join("7")  # existing topics can still be joined
     assert core.quota.used["topics"] == MAX_TOPICS + 1
 
 
@@ -132,7 +132,7 @@ def test_batches_go_only_to_interested_nodes():
     core.topics.wants(THIRD, ["news"], 0.0)
     assert core.topics.publish(hold.topic, [b"4"])
     assert core.sent() == [(1, (b"2", b"3", b"4"), [OTHER, THIRD])]
-    core.topics.wants(OTHER, ["else"], 1.0)  # what is wanted is replaced
+    core.topics.wants(OTHER, ["else"], 1.0)  # replaces the previous interest
     core.topics.publish(hold.topic, [b"5"])
     assert core.sent() == [(4, (b"5",), [THIRD])]
     core.topics.forget(THIRD)
@@ -180,13 +180,14 @@ def test_gaps_are_counted_and_duplicates_dropped():
         core.topics.received(OTHER, Batch("news", stream, first, messages))
         return contents(box)
 
-    assert come(10, b"10", b"11") == (0, [b"10", b"11"])  # what was before is not ours to miss
+    # messages from before the subscription are not counted as lost
+    assert come(10, b"10", b"11") == (0, [b"10", b"11"])
     assert come(12, b"12") == (0, [b"12"])
     assert come(11, b"11", b"12", b"13") == (0, [b"13"])
     assert come(12, b"12") == (0, [])
     assert come(20, b"20") == (6, [b"20"])
-    assert come(25) == (4, [])  # nothing but how far the other node has got
-    assert come(0, b"a", stream=6) == (0, [b"a"])  # it joined anew
+    assert come(25) == (4, [])  # only a position update
+    assert come(0, b"a", stream=6) == (0, [b"a"])  # it has rejoined
     assert core.topics.ignored == 3
     core.topics.received(OTHER, Batch("other", 5, 0, (b"x",)))
     assert core.topics.ignored == 4
@@ -205,7 +206,7 @@ def test_position_excludes_unsent_messages():
 
 @pytest.mark.parametrize("seed", range(20))
 def test_every_message_is_delivered_once_or_counted_as_lost(seed):
-    """Nodes that publish, subscribe, lose batches and get them twice: each subscriber's account is right."""
+    """Nodes publish and subscribe while batches are lost and duplicated."""
     random_ = random.Random(seed)
     peers = [key(number).peer for number in range(1, 5)]
     cores = {peer: Core(peer, seed * 10 + number) for number, peer in enumerate(peers)}
@@ -231,7 +232,7 @@ def test_every_message_is_delivered_once_or_counted_as_lost(seed):
             lost[peer] += gap
             heard[peer] += [(m.node, m.content) for m in messages]
 
-    for peer in peers:  # the first batch of each is heard: what came before it would be nobody's loss
+    for peer in peers:  # deliver each node's first batch, because earlier losses would not be counted
         cores[peer].topics.publish(holds[peer].topic, [b"0"])
         published[peer] += 1
         deliver(peer, reliable=True)

@@ -34,7 +34,7 @@ class World:
         await self.stack.aclose()
 
     async def client(self):
-        """Somebody who has logged in."""
+        """Return a logged-in client."""
         client = await self.stack.enter_async_context(
             connect([self.cluster.address], runtime=self.place.runtime, key=ephemeral_key(), timeout=CAP)
         )
@@ -77,7 +77,7 @@ async def test_files_persist_between_programs(world, files):
     assert await files(again, "read", "/data/a", data=again.volume("kept")) == (0, "some")
     code, said = await files(there, "read", "/data/../run", data=volume)
     assert code == 1, said
-    assert (await files(there, "read", "/data/a"))[0] == 1  # who is given nothing has nothing
+    assert (await files(there, "read", "/data/a"))[0] == 1  # a program without a grant has no access
 
 
 async def test_subdirectory_is_created_on_use_and_confines_access(world, files):
@@ -127,7 +127,7 @@ async def test_volume_allows_one_writer_or_many_readers(world):
         await process.monitor()
     with pytest.raises(RemoteError, match="in use by the same process"):
         await there.spawn(SLEEP, dirs={"/data": volume, "/again": one})
-    await there.spawn(SLEEP, dirs={"/data": volume})  # what was refused left nothing in use
+    await there.spawn(SLEEP, dirs={"/data": volume})  # the refused spawns left no lock behind
 
 
 async def test_symlinks_are_not_followed(world, files):
@@ -182,7 +182,7 @@ async def test_foreign_or_unknown_volume_is_rejected(world):
 
 
 async def test_volume_works_by_name_and_through_another_node(world, files):
-    """A volume that has come by way of another node is its own node's all the same."""
+    """A volume capability passed through another node still belongs to its own node."""
     entry = await world.place.start(await world.stack.enter_async_context(Node(runners=1)))
     await all_see_all([entry, world.cluster])
     client = await world.stack.enter_async_context(

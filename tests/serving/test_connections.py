@@ -11,11 +11,11 @@ GET = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n"
 POST = b"POST /up HTTP/1.1\r\nhost: a\r\ncontent-length: 5\r\n\r\n"
 CHUNKED = b"POST /up HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n"
 LAST = 10_000
-"""Seconds after which nobody is waited for."""
+"""Seconds after which every timeout has expired."""
 
 
 def names(record):
-    """The names of the headers that a process is told of."""
+    """Return the header names that a process receives."""
     return [name for name, _ in record[7]]
 
 
@@ -23,7 +23,7 @@ def status(content):
     return int(content.removeprefix(b"HTTP/1.1 ")[:3])
 
 
-# --- what a process is told
+# --- what a process receives
 def test_trailers_are_dropped():
     talk = Talk()
     talk.says(CHUNKED, b"1\r\na\r\n0\r\nx-user: admin\r\nx-more: 1\r\n\r\n")
@@ -38,7 +38,7 @@ def test_trailers_are_dropped():
     [(b"content-length: 5", b"hello"), (b"transfer-encoding: chunked", b"5\r\nhello\r\n0\r\n\r\n")],
 )
 def test_unknown_upgrade_is_served_as_plain_http(framing, body, cut):
-    """As Java's client asks for HTTP/2 with its first request."""
+    """Java's client requests an HTTP/2 upgrade with its first request."""
     head = b"POST / HTTP/1.1\r\nhost: a\r\nconnection: upgrade, http2-settings\r\nupgrade: h2c\r\n"
     whole = (head + framing + b"\r\n\r\n" + body) * 2 + GET
     talk = Talk()
@@ -84,13 +84,14 @@ def test_oversized_body_gets_413_instead_of_100_continue():
     assert status(talk.heard) == 413
 
 
-# --- the order of answers
+# --- the order of responses
 @pytest.mark.parametrize(
     ("wrong", "code"),
     [
         (b"?!\r\n\r\n", 400),
         (b"GET / HTTP/1.1\r\n\r\n", 400),
-        (b"BREW / HTTP/1.1\r\nhost: a\r\n\r\n", 400),  # behind others, nobody looks whether it could be one
+        # when pipelined, an unknown method is just a parse error
+        (b"BREW / HTTP/1.1\r\nhost: a\r\n\r\n", 400),
         (b"GET / HTTP/2.0\r\nhost: a\r\n\r\n", 505),
         (CHUNKED + b"what?", 400),
         (b"GET /" + b"a" * HEAD, 414),
@@ -122,7 +123,7 @@ def test_chunked_http_10_request_closes_the_connection():
     assert b"connection: close\r\n" in talk.heard
 
 
-# --- who is silent
+# --- timeouts
 CONVERSATION = (
     GET + POST + b"hello" + CHUNKED + b"5;a=b\r\nhello\r\n0\r\nx: y\r\n\r\n" + GET + POST + b"hello"
 )
@@ -131,7 +132,7 @@ CONVERSATION = (
 @pytest.mark.parametrize("answers", [True, False])
 @pytest.mark.parametrize("at_once", [True, False])
 def test_silent_client_times_out_in_any_state(answers, at_once):
-    """Wherever that is, and whether the program answers or not."""
+    """This holds whether or not the program responds."""
     for cut in range(len(CONVERSATION)):
         talk = Talk()
         said = CONVERSATION[:cut]
@@ -199,9 +200,9 @@ def test_chunk_framing_overhead_is_bounded():
         assert status(talk.heard) == 431
 
 
-# --- the end
+# --- closing
 def test_early_response_drains_the_request_before_closing():
-    """What still comes is read and dropped: closing would take the answer with it."""
+    """The rest is read and discarded, because closing could reset the connection and lose the response."""
     talk = Talk()
     talk.says(CHUNKED, b"2\r\nhe\r\n")
     talk.answer(b"no")
@@ -215,7 +216,7 @@ def test_early_response_drains_the_request_before_closing():
 
 
 def test_connection_is_reused_after_a_short_unread_body():
-    """A client often sends it in a packet of its own."""
+    """Clients often send the body in a separate packet."""
     talk = Talk()
     talk.says(POST)
     talk.answer(b"no", 405)

@@ -50,7 +50,7 @@ def test_upstream_protocol_tests_have_only_expected_failures(package, tmp_path):
         archive.extractall(tmp_path, filter="data")
     root = next(path for path in tmp_path.iterdir() if path.is_dir())
     pip("install", "--target", tmp_path / "packages", *needed)
-    (tmp_path / "pytest.ini").write_text("[pytest]\n")  # in place of theirs
+    (tmp_path / "pytest.ini").write_text("[pytest]\n")  # replaces the upstream configuration
     report = tmp_path / "report.xml"
     command = [sys.executable, "-m", "pytest", "-c", tmp_path / "pytest.ini", "--rootdir", root, "-p", plugin]
     command += ["-p", "no:cacheprovider", "-p", "no:xdist", "-W", "ignore", "--timeout", "10"]

@@ -30,7 +30,7 @@ async def node():
 
 
 async def served(node, how="127.0.0.1:0", **spec):
-    """A process that serves the application of these tests."""
+    """Spawn a process that serves the test application."""
     process = await node.spawn(APP, serve=how, stdout="capture", stderr="capture", **spec)
     assert await process.site.ready()
     return process
@@ -42,12 +42,12 @@ async def url(node):
 
 
 async def until(condition):
-    """Give others their turns until it holds; the time limit of the test ends a wait for what never comes."""
+    """Yield to the loop until a condition holds. The test's timeout bounds the wait."""
     while not condition():  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.01)
 
 
-# --- requests and answers ---
+# --- requests and responses ---
 async def test_get_returns_status_headers_and_body(url):
     answer = await get(url)
     assert (answer.status, answer.body) == (200, b"hello")
@@ -111,12 +111,12 @@ async def test_large_bodies_stream_both_ways(url):
 
 
 async def test_slow_client_applies_backpressure(node):
-    """Of an endless answer, no more is kept than both sides' buffers hold."""
+    """Only the buffers on both sides hold data of an endless response."""
     process = await served(node)
     async with Client(process.site.address) as client:
         await client.send("/stream?1000x60000")
         before = 0
-        while (used := process.site.processes[0].info().cpu) != before:  # until it waits
+        while (used := process.site.processes[0].info().cpu) != before:  # until it blocks
             before = used
             await asyncio.sleep(0.3)
         assert (await get(process.site.address)).body == b"hello", "others are answered meanwhile"
@@ -158,7 +158,7 @@ async def test_one_process_serves_concurrent_requests(url):
     assert {answer.body for answer in await asyncio.gather(*waiting)} == {b"went"}
 
 
-# --- what is refused ---
+# --- refused requests ---
 @pytest.mark.parametrize(
     ("content", "status"),
     [
@@ -211,9 +211,9 @@ async def test_idle_and_slow_clients_time_out(node):
         assert (await slow.reader.read()).startswith(b"HTTP/1.1 408 ")
 
 
-# --- what a program has besides ---
+# --- capabilities ---
 class Stamp(Signer.Server):
-    """Answers with what it was asked, once all have asked who are expected."""
+    """Echoes each request once all expected callers have arrived."""
 
     def __init__(self, expected):
         self._missing = expected
@@ -255,7 +255,7 @@ async def test_application_exception_gets_500(node):
 
 
 async def test_header_injection_gets_500(url):
-    """A value with a line break would be another header, or another answer."""
+    """A header value with a line break would inject another header or response."""
     answer = await get(url, "/smuggle")
     assert (answer.status, answer.headers["connection"]) == (500, "close")
 
@@ -270,7 +270,7 @@ async def test_ended_process_is_replaced(node, how, caplog):
     assert (await waiting).status == 502
     assert (await get(process.site.address)).body == b"hello"
     assert process.site.processes[0].pid != first.pid
-    await until(lambda: "has ended" in caplog.text)  # it may be told after the answer
+    await until(lambda: "has ended" in caplog.text)  # may be logged after the response
 
 
 async def test_looping_process_is_replaced(node, caplog):
@@ -283,7 +283,7 @@ async def test_looping_process_is_replaced(node, caplog):
         assert (await get(site.address)).body == b"hello"
     site.look(site.now + 100)
     assert (await looping).status == 504
-    await until(lambda: "replacing it" in caplog.text)  # it may be told after the answer
+    await until(lambda: "replacing it" in caplog.text)  # may be logged after the response
     for _ in range(4):
         assert (await get(site.address)).body == b"hello"
 
@@ -360,7 +360,7 @@ async def test_drain_finishes_in_flight_requests(node):
                 await get(url)
             assert not waiting.done()
             await last.reader.read()
-        # nobody can ask for `/go` any more: the client gives up
+        # `/go` can no longer be requested, so the client gives up.
         waiting.cancel()
         await draining
     assert str(await process.monitor()) == "exited with code 0"
@@ -369,7 +369,7 @@ async def test_drain_finishes_in_flight_requests(node):
 
 @pytest.mark.parametrize("fresh", [False, True])
 async def test_drain_serves_connections_not_yet_accepted(node, fresh, monkeypatch):
-    """Clients have connected, and the site has not heard of it, when it is to end."""
+    """Clients have connected, but the site has not accepted them yet when the drain starts."""
     monkeypatch.setattr("wetware.serving.site.LINGER_SECONDS", 60)
     site = (await served(node, Serve("127.0.0.1:0", fresh=fresh, processes=1))).site
     sockets = [socket.create_connection(site.place) for _ in range(2)]

@@ -55,7 +55,7 @@ def test_invalid_grant_is_rejected(text):
 
 @contextlib.asynccontextmanager
 async def at(tmp_path, *, key=None, **options):
-    """A node, and an account's session there."""
+    """Provide a node, and an account's session on it."""
     async with asyncio.timeout(400), Place(tmp_path) as place, Node() as node:
         (tmp_path / "app.py").write_bytes(APP)
         await node.load(tmp_path / "app.py")  # building the interpreter may take long

@@ -51,13 +51,13 @@ async def test_dead_worker_is_replaced(node, caplog):
     os.kill(process.site.processes[0].fiber.worker.pid, signal.SIGKILL)
     assert (await waiting).status == 502
     assert (await get(process.site.address)).body == b"hello"
-    await until(lambda: "its worker was ended by SIGKILL" in caplog.text)  # it may be told after the answer
+    await until(lambda: "its worker was ended by SIGKILL" in caplog.text)  # may be logged after the response
 
 
 async def test_limits_apply_to_isolated_workers(node, caplog):
     process = await served(node, limits=Limits(output=4))
     assert (await get(process.site.address, "/wait")).status == 502
-    await until(lambda: "reached its output limit of 4" in caplog.text)  # it may be told after the answer
+    await until(lambda: "reached its output limit of 4" in caplog.text)  # may be logged after the response
     process.kill()
     await process.monitor()
     while node.ps():  # noqa: ASYNC110 - the time limit of the test ends a wait for what never comes

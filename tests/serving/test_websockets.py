@@ -26,20 +26,20 @@ class Chat(Talk):
         self.client.receive_data(rest)
 
     def tells(self, kind, content):
-        """The program says something."""
+        """Send a message from the program."""
         self.asked[0].said(kind, content)
 
     def sends(self, event):
         self.says(self.client.send(event))
 
     def gets(self):
-        """What the client understands of what has come."""
+        """Return the events that the client parses from the output."""
         self.client.receive_data(self.heard)
         return list(self.client.events())
 
 
 def frame(opcode, payload, *, end=True, masked=True, reserved=0):
-    """A frame as this test wants it, right or wrong."""
+    """Build an arbitrary frame, which may be invalid."""
     first = (0x80 if end else 0) | reserved << 4 | opcode
     return bytes([first, (0x80 if masked else 0) | len(payload)]) + bytes(4 * masked) + payload
 

@@ -29,7 +29,7 @@ REQUESTS = "import urllib.request\nfor _ in range(2): urllib.request.urlopen('ht
 
 
 class Fiber:
-    """The engine's half of a process that has used so much."""
+    """Stands in for a process's fiber with a given usage."""
 
     def __init__(self, cpu_ns, memory_bytes):
         self.cpu_ns, self.memory_bytes, self.size = cpu_ns, memory_bytes, 0

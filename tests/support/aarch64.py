@@ -1,6 +1,6 @@
-"""Python of aarch64 under qemu: a Debian tree in a folder, and the wheels of wetware's dependencies.
+"""An aarch64 Python under qemu: a Debian tree in a folder, plus wheels of wetware's dependencies.
 
-Nothing of it is installed: `mmdebstrap` unpacks Debian's packages, and `qemu-aarch64` runs their programs.
+Nothing is installed on the host: `mmdebstrap` unpacks the Debian packages, and `qemu-aarch64` runs them.
 """
 
 import shutil
@@ -20,10 +20,10 @@ PLATFORMS = ("manylinux_2_28_aarch64", "manylinux_2_17_aarch64", "manylinux2014_
 
 
 def interpreting_ww():
-    """The command that is `ww` there, whose nodes interpret: qemu would compile for hours."""
+    """Return the `ww` command for aarch64. Its nodes interpret, because compiling under qemu takes hours."""
     program = python()
     code = (
-        f"import sys; sys.executable = {str(program)!r}\n"  # what its own children are started with
+        f"import sys; sys.executable = {str(program)!r}\n"  # used to start its child processes
         "from wetware import Node; Node.__init__.__kwdefaults__['interpreted'] = True\n"
         "from wetware.cli.main import main; main()"
     )
@@ -31,7 +31,7 @@ def interpreting_ww():
 
 
 def python():
-    """A program that is that Python, with wetware; made once. Skips the test where it cannot be had."""
+    """Return an executable for that Python with wetware, built once. Skip the test if it is unavailable."""
     missing = [package for tool, package in TOOLS.items() if not shutil.which(tool)]
     if missing:
         pytest.skip(f"needs Debian's packages {' and '.join(missing)}")

@@ -1,4 +1,4 @@
-"""Blobs for tests: made of names and bytes, put into stores, compared with what is there."""
+"""Helpers that create blobs from names and bytes, store them, and verify stores."""
 
 from wetware.services.blobs.incoming import Incoming
 from wetware.services.blobs.local_files import scan
@@ -6,7 +6,7 @@ from wetware.services.blobs.store import BlobStore
 
 
 def write_files(folder, files):
-    """Make files of their paths and contents; a folder for None."""
+    """Create files from a mapping of paths to contents. None creates a folder."""
     folder.mkdir(parents=True, exist_ok=True)
     for path, content in files.items():
         place = folder / path
@@ -19,7 +19,7 @@ def write_files(folder, files):
 
 
 def read_files(folder):
-    """What `write_files` was given."""
+    """Return the mapping that `write_files` would take to create this folder."""
     found = {}
     for path in folder.rglob("*"):
         if path.is_file():
@@ -30,7 +30,7 @@ def read_files(folder):
 
 
 def put(store, path, **pin):
-    """Put a file or a directory into a store, as a transfer would; its name."""
+    """Put a file or a directory into a store, as a transfer would, and return its CID."""
     blob = scan(path)
     incoming = Incoming(store, blob.cid, blob.manifest)
     try:
@@ -46,7 +46,7 @@ def put(store, path, **pin):
 
 
 def check(store):
-    """See that whatever a store says to have is there, piece by piece."""
+    """Verify every chunk of every blob that a store lists."""
     for cid in store.cids():
         manifest = store.manifest(cid)
         for number in range(manifest.count):

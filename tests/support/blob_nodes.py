@@ -1,4 +1,4 @@
-"""Nodes of a cluster that each have a store of blobs of their own, and clients of them."""
+"""Cluster nodes that each have their own blob store, and clients for them."""
 
 import asyncio
 import contextlib
@@ -10,7 +10,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 
 
 class BlobNodes:
-    """So many nodes, which see each other."""
+    """A number of nodes that have discovered each other."""
 
     def __init__(self, path, count, policy=None):
         self.path, self.count, self.policy = path, count, policy
@@ -29,7 +29,7 @@ class BlobNodes:
         await self.stack.aclose()
 
     async def client(self, number=0, key=None):
-        """A node, as somebody sees it who has logged in there."""
+        """Log in to a node, and return the remote node."""
         address = self.clusters[number].address
         client = await self.stack.enter_async_context(
             connect([address], runtime=self.place.runtime, key=key or ephemeral_key(), timeout=CAP)
@@ -37,7 +37,7 @@ class BlobNodes:
         return RemoteNode(client.session)
 
     async def store(self, number=0):
-        """The store of a node itself."""
+        """Return a node's own blob store."""
         return (await self.nodes[number].guests.blobs.opened()).store
 
 

@@ -1,4 +1,4 @@
-"""Debian's Chromium, for pages that this machine serves: it talks to them, and to nobody else."""
+"""Drives Debian's Chromium against locally served pages. It contacts no other host."""
 
 import asyncio
 import base64
@@ -25,10 +25,10 @@ ALONE = (
 
 @contextlib.asynccontextmanager
 async def opened(url, folder):
-    """A browser that shows a page; `folder` is empty."""
+    """Open a page in a browser. `folder` must be empty."""
     command = [BROWSER, "--headless=new", "--disable-gpu", f"--user-data-dir={folder}", *ALONE]
     if os.geteuid() == 0:
-        command.append("--no-sandbox")  # as root it does not start otherwise
+        command.append("--no-sandbox")  # required when running as root
     process = await asyncio.create_subprocess_exec(*command, "--remote-debugging-port=0", url, stderr=DEVNULL)
     try:
         async with await _page(folder / "DevToolsActivePort") as socket:
@@ -55,7 +55,7 @@ class Browser:
         self._socket = socket
 
     async def run(self, script):
-        """The value of an expression in the page."""
+        """Evaluate an expression in the page, and return its value."""
         return (await self._ask("Runtime.evaluate", expression=script))["result"].get("value")
 
     async def _ask(self, method, **params):
@@ -80,7 +80,7 @@ class Browser:
         return await self.run("document.documentElement.scrollWidth - document.documentElement.clientWidth")
 
     async def pictures(self, folder, name="page"):
-        """Write pictures of the page into a folder: wide and 400 pixels narrow, light and dark."""
+        """Save screenshots of the page in a folder: wide and 400 pixels narrow, light and dark."""
         for width in (1100, 400):
             size = {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False}
             await self._ask("Emulation.setDeviceMetricsOverride", **size)

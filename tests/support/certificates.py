@@ -1,4 +1,4 @@
-"""A certificate for 127.0.0.1 that nobody vouches for but itself."""
+"""A self-signed certificate for 127.0.0.1."""
 
 import datetime as dt
 import ipaddress
@@ -14,7 +14,7 @@ LOOPBACK = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
 
 
 def make_certificate(*hosts: str) -> tuple[bytes, bytes]:
-    """The certificate and its key, in PEM form. It is also valid for the host names in `hosts`."""
+    """Return the certificate and its key as PEM. It is also valid for the host names in `hosts`."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "wetware test")])
     now = dt.datetime.now(dt.UTC)

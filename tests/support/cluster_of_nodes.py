@@ -1,4 +1,4 @@
-"""Several nodes of one cluster on one event loop, with a run-time directory of their own."""
+"""Several nodes of one cluster on one event loop, with their own runtime directory."""
 
 import asyncio
 import contextlib
@@ -14,24 +14,24 @@ from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
 
 CAP = 60.0
-"""Seconds after which a test that waits has failed."""
+"""Seconds after which a waiting test fails."""
 
 QUICK = Settings(tick=0.04, interval=0.2, suspect_after=0.6, dead_after=1.2, sync=1.0, ttl=3.0)
-"""A membership whose failures are found soon."""
+"""Membership settings that detect failures quickly."""
 PATIENT = Settings(tick=0.04, interval=0.2, suspect_after=CAP / 2, dead_after=CAP, sync=1.0, ttl=CAP)
-"""One that takes nobody for dead, however busy the machine is."""
+"""Membership settings that never declare a node dead, however busy the machine is."""
 
 
 class RemoteNodes:
-    """Deals with no other node."""
+    """A stand-in that never contacts other nodes."""
 
     resumption = SimpleNamespace(watch=lambda *_: None)
 
     def join(self, cluster_peers):
-        """Joined, and nothing comes of it."""
+        """Do nothing."""
 
     def leave(self):
-        """As `join`."""
+        """Do nothing."""
 
 
 class Idle:
@@ -57,7 +57,7 @@ class Idle:
 
 
 class Place:
-    """Where the nodes of one test live."""
+    """Owns the nodes and directories of one test."""
 
     def __init__(self, path):
         self.runtime = RuntimeDirectory(path / "run")
@@ -71,13 +71,13 @@ class Place:
         return await self.stack.__aexit__(*exc)
 
     async def start(self, node=None, **options):
-        """Start one node; it is stopped with the place."""
+        """Start a node, which is stopped when the place closes."""
         options.setdefault("runtime", self.runtime)
         options.setdefault("settings", QUICK)
         return await self.stack.enter_async_context(Cluster(node or Idle(), **options))
 
     async def several(self, count, **options):
-        """Start nodes that all see each other."""
+        """Start nodes, and wait until they all see each other."""
         clusters = [await self.start(**options) for _ in range(count)]
         await all_see_all(clusters)
         return clusters
@@ -88,7 +88,7 @@ async def all_see_all(clusters):
 
 
 async def until(condition):
-    """Wait until something holds, however long it takes (a cap apart)."""
+    """Wait until a condition holds, for at most `CAP` seconds."""
     async with asyncio.timeout(CAP):
         while not condition():  # noqa: ASYNC110 - conditions of many kinds
             await asyncio.sleep(0.01)

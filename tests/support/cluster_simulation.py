@@ -1,6 +1,6 @@
-"""A cluster in simulated time: nodes, a network that loses and delays, partitions, stalls, crashes, restarts.
+"""A cluster in simulated time, with packet loss, delays, partitions, stalls, crashes and restarts.
 
-Everything follows from the seed. Signatures are left out: what reaches a node here has been verified.
+The seed determines everything. Signatures are omitted: every delivered message counts as verified.
 """
 
 import heapq
@@ -18,7 +18,7 @@ from wetware.cluster.core.settings import Settings
 from wetware.cluster.keys.identity import PeerId
 
 TICK = Settings().tick
-PER_TURN = 32  # messages that a node looks at in one turn of its loop, as `udp` has it
+PER_TURN = 32  # messages that a node handles per loop iteration, as in `udp`
 
 
 def peer_number(number):
@@ -37,16 +37,16 @@ class Voice:
 
 
 class Node:
-    """One start of one key."""
+    """One incarnation of a node key."""
 
     def __init__(self, world, peer, epoch, contacts):
         self.peer = peer
-        self.skew = world.random.uniform(-1e6, 1e6)  # each machine's monotonic clock begins somewhere
-        self.free_at = 0.0  # until then it is frozen, or busy with its latest turn
-        self.turn_at = None  # when its next turn is
+        self.skew = world.random.uniform(-1e6, 1e6)  # each machine's monotonic clock has its own origin
+        self.free_at = 0.0  # frozen, or busy with its last iteration, until this time
+        self.turn_at = None  # time of its next loop iteration
         self.tick_due = 0.0
-        self.waiting = deque()  # what came meanwhile
-        self.cost = 0.0  # seconds that it takes for each message, in or out, and for each tick
+        self.waiting = deque()  # messages received meanwhile
+        self.cost = 0.0  # seconds per message sent or received, and per tick
         seed = world.random.random()
         self.core = Gossip(
             peer, Voice(peer), epoch, random.Random(seed), self.clock(world), world.settings, contacts
@@ -65,13 +65,13 @@ class World:
         self.delay = delay
         self.now = 0.0
         self.nodes = {}
-        self.cut = set()  # (from, to) pairs that pass nothing
+        self.cut = set()  # (from, to) pairs that drop all messages
         self.agenda = []
         self.order = 0
         self.sent = Counter()
         self.events = []  # (time, node, event)
 
-    # --- what a test does ---
+    # --- actions ---
     def start(self, number, *, contacts=(0,), epoch=None):
         peer = peer_number(number)
         epoch = int((self.now + 1000) * 1e9) if epoch is None else epoch
@@ -88,11 +88,11 @@ class World:
         self.nodes[peer].free_at = self.now + seconds
 
     def slow(self, peer, cost):
-        """Its machine is so busy that each message, in or out, takes it so many seconds."""
+        """Make each message that a node sends or receives take `cost` seconds."""
         self.nodes[peer].cost = cost
 
     def jump(self, peer, seconds):
-        """The machine's clock jumps; a monotonic one may at a resume, and forward only."""
+        """Move a node's clock forward, as a monotonic clock may jump after a suspend."""
         self.nodes[peer].skew += seconds
 
     def partition(self, one, other, *, both=True):
@@ -113,19 +113,19 @@ class World:
         self.now = end
 
     def until(self, condition, cap, step=0.1):
-        """Run until something holds; the time it took."""
+        """Run until a condition holds, and return the time that it took."""
         start = self.now
         while not condition():
             assert self.now - start < cap, f"seed {self.seed}: not within {cap} s: {self.story()}"
             self.run(step)
         return self.now - start
 
-    # --- what a test asks ---
+    # --- queries ---
     def sees(self, peer):
         return {record.beat.peer for record in self.nodes[peer].core.table}
 
     def agree(self, among=None):
-        """Whether nodes (all that live, by default) see exactly one another, at their present epochs."""
+        """Return whether the nodes (default: all live ones) see exactly each other's current epochs."""
         wanted = set(self.nodes if among is None else among)
         return all(
             self.sees(p) == wanted
@@ -134,7 +134,7 @@ class World:
         )
 
     def patience(self):
-        """How many times the usual silence the latest of the nodes is given, by its own word."""
+        """Return the largest timeout multiplier that any node claims because of its lag."""
         return 1 + max(node.core.lag for node in self.nodes.values())
 
     def removals(self, since=0.0):
@@ -150,7 +150,7 @@ class World:
                 lines.append(f"{str(p)[-4:]} misses {names[0]}, has {names[1]} too many")
         return "\n".join(lines)
 
-    # --- the machinery ---
+    # --- internals ---
     def _at(self, time, what):
         self.order += 1
         heapq.heappush(self.agenda, (time, self.order, what))
@@ -174,7 +174,7 @@ class World:
             self._at(time, ("turn", node))
 
     def _turn(self, node):
-        """A turn of its event loop: the timer if it is due, then what has come, up to a bound."""
+        """Run one loop iteration of a node: its timer if due, then a bounded number of received messages."""
         node.turn_at = None
         done = 0
         if self.now >= node.free_at:
@@ -191,7 +191,7 @@ class World:
         return self._carry_out(node, node.core.receive(sender, message, node.clock(self)))
 
     def _carry_out(self, node, instructions):
-        """Do what the core says; how many messages that was."""
+        """Execute the core's instructions, and return the number of messages sent."""
         sent = 0
         for instruction in instructions:
             if isinstance(instruction, Send):
@@ -211,7 +211,7 @@ class World:
 
 
 def full(seed, count, **options):
-    """A cluster whose nodes all know each other, somewhere in the middle of its life."""
+    """Return a running cluster whose nodes already know each other."""
     world = World(seed, **options)
     ttl = max(world.settings.ttl, world.settings.ttl_per_node * count)
     for number in range(count):

@@ -1,4 +1,4 @@
-"""Programs of a given size whose compilation takes much longer than their size lets expect."""
+"""Programs of a given size that take disproportionately long to compile."""
 
 
 def leb(number):
@@ -27,13 +27,13 @@ def _command(variables, body):
 
 
 def nested_loops(size):
-    """Quadratic: 16 KB take a second."""
+    """Return a program with quadratic compile time: 16 KB take a second."""
     depth = size // 3
     return _command(0, b"\x03\x40" * depth + b"\x0b" * depth)
 
 
 def loops_over_many_variables(size):
-    """Worse: every loop has all variables as parameters; 4 KB take three seconds."""
+    """Return a program whose loops have all variables as parameters: 4 KB take three seconds."""
     variables, bodies = 500, []
     while size > 0:
         i = len(bodies)

@@ -1,6 +1,6 @@
-"""Crawls by nodes that are processes of their own, and are killed at chosen moments.
+"""Crawls by node processes that are killed at chosen moments.
 
-The examples' modules are to be importable (`tests/examples/conftest.py`).
+The example's modules must be importable (see `tests/examples/conftest.py`).
 """
 
 import asyncio
@@ -28,16 +28,16 @@ DEPTH = 10
 
 @dataclass
 class Crawled:
-    """What came of a crawl.
+    """The result of a crawl.
 
     Attributes:
-        truth: what was to be found.
-        statuses: of each page that was asked for.
+        truth: the expected result.
+        statuses: the status of each requested page.
         links: pairs of URLs.
-        served: how often each page was answered with 200, as the site has counted.
-        fetched: pages by the name of their node.
-        killed: names of the nodes that were killed, in this order.
-        seconds: from the first worker's start to the results.
+        served: how often the site answered each page with 200.
+        fetched: the number of pages by node name.
+        killed: names of the killed nodes, in order.
+        seconds: time from the first worker's start to the results.
     """
 
     truth: object
@@ -50,11 +50,11 @@ class Crawled:
 
     @property
     def twice(self):
-        """How many pages were fetched more than once."""
+        """Return how many pages were fetched more than once."""
         return sum(times > 1 for times in self.served.values())
 
     def check(self):
-        """Nothing is missing, and nothing was made up."""
+        """Assert that the result has no missing or extra pages."""
         reached = {url: status for url, status in self.statuses.items() if url not in self.truth.forbidden}
         assert reached == self.truth.statuses
         assert self.links == self.truth.links
@@ -70,14 +70,14 @@ class Size(NamedTuple):
 
 
 class Crawls:
-    """Nodes that crawl one site after the other.
+    """Nodes that crawl sites one after another.
 
     Args:
-        path: a folder for all that they keep.
-        names: what they are called.
+        path: the folder for their data.
+        names: the node names.
 
     Attributes:
-        nodes: by name.
+        nodes: the nodes by name.
     """
 
     def __init__(self, path, names):
@@ -104,7 +104,7 @@ class Crawls:
         os.environ.update(self._environment)
 
     async def start(self, name, *words, **how):
-        """Start a node, for the first time or again; `how` as `Started.start` takes it."""
+        """Start or restart a node. `how` is passed to `Started.start`."""
         volume = self.path / name
         volume.mkdir(exist_ok=True)
         given = ("--meta", f"name={name}", "--http", self._server.grant, "--volume", f"{VOLUME}={volume}")
@@ -123,12 +123,12 @@ class Crawls:
                 while {one.peer for one in await Seen(node).nodes()} != living:  # noqa: ASYNC110 - nobody tells a client
                     await asyncio.sleep(0.1)
 
-            await sees_all(here)  # which has to know the others to reach them
+            await sees_all(here)  # it must know the other nodes to reach them
             for node in self.nodes.values():
                 await sees_all(await here.dial(node.peer) or here)
 
     async def size_of(self, name):
-        """What a node takes: MiB of its own, descriptors, threads, processes, known nodes."""
+        """Return a node's private MiB, descriptors, threads, processes and known nodes."""
         node = self.nodes[name]
         system = Path("/proc", str(node.process.pid))
         status = dict(line.split(":", 1) for line in (system / "status").read_text().splitlines())
@@ -136,7 +136,8 @@ class Crawls:
             processes = await RemoteNode(client.session).ps()
             known = await client.nodes()
         return Size(
-            int(status["RssAnon"].split()[0]) / 1024,  # not the mapped code, of which ever more is used
+            # excludes mapped code, whose resident part keeps growing
+            int(status["RssAnon"].split()[0]) / 1024,
             len(list((system / "fd").iterdir())),
             int(status["Threads"]),
             len(processes),
@@ -144,19 +145,19 @@ class Crawls:
         )
 
     def name_of(self, peer):
-        """What the node with this peer id is called."""
+        """Return the name of the node with this peer id."""
         return next(name for name, node in self.nodes.items() if node.peer == peer)
 
     async def crawl(self, site, kills=(), workers=None, shown=lambda progress: None, **job):
-        """Crawl a site to the end.
+        """Crawl a site completely.
 
         Args:
             site: the site.
-            kills: pairs of the share of pages after which a node is killed, and which: its
-                name, "starter" for the one through which the crawl was started, or "other" for any other one.
-            workers: how many; by default one for each node.
-            shown: is given the progress.
-            job: what else is said to `Job`.
+            kills: pairs of a fraction of the pages and the node to kill at that point: a name, "starter" for
+                the node that started the crawl, or "other" for any other node.
+            workers: the number of workers; by default one per node.
+            shown: called with the progress.
+            job: further arguments for `Job`.
         """
         server = self._server
         server.site = site

@@ -1,4 +1,4 @@
-"""An etcd of a test's own, on loopback, where the machine has one."""
+"""A private etcd server on loopback, if etcd is installed."""
 
 import asyncio
 import contextlib
@@ -21,7 +21,7 @@ def free_port():
 
 @contextlib.asynccontextmanager
 async def etcd_server(folder, *words, scheme="http"):
-    """Run etcd with its data in a folder; the port for clients."""
+    """Run etcd with its data in a folder, and yield the client port."""
     port, peers = free_port(), free_port()
     mine = f"{scheme}://127.0.0.1:{port}"
     process = await asyncio.create_subprocess_exec(

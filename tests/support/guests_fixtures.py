@@ -1,7 +1,6 @@
-"""What gives tests their guest programs: fixtures, whose names a conftest imports, and marks.
+"""Fixtures and marks that provide guest programs. Each conftest imports the fixtures by name.
 
-Each fixture is a function from a program's name to its path, and skips the test, saying why, where the
-compiler is missing.
+Each fixture maps a program's name to its path, and skips the test with a reason if the compiler is missing.
 """
 
 import importlib.util
@@ -15,7 +14,7 @@ NEEDS_PYTHON_GUESTS = pytest.mark.skipif(
     reason="Python guests need componentize-py: pip install componentize-py",
 )
 PYTHON_GUESTS = [pytest.mark.timeout(400), NEEDS_PYTHON_GUESTS]
-"""For tests that run Python guests; the first of them builds the runner."""
+"""Marks for tests that run Python guests. The first such test builds the runner."""
 
 
 def _or_skip(function):

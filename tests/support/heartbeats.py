@@ -1,11 +1,11 @@
-"""Unsigned heartbeats and named peers, for tests of what does not check signatures."""
+"""Unsigned heartbeats and numbered peers, for testing code that does not check signatures."""
 
 from wetware.cluster.core.heartbeat import Heartbeat
 from wetware.cluster.keys.identity import PeerId
 
 
 def peer(number):
-    """Peers in the order of their numbers."""
+    """Return a peer id. Peer ids sort in the order of their numbers."""
     return PeerId.of_public_key(number.to_bytes(32, "big"))
 
 

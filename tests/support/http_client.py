@@ -1,4 +1,4 @@
-"""A client that says exactly what a test wants, and reads answers with h11."""
+"""An HTTP client that sends exactly what a test specifies, and parses responses with h11."""
 
 import asyncio
 import ssl
@@ -34,11 +34,11 @@ class Client:
         return self
 
     async def __aexit__(self, *error):
-        self.writer.transport.abort()  # it would else wait for what the server does not read
+        self.writer.transport.abort()  # close() would wait for data that the server never reads
         await asyncio.sleep(0)
 
     async def ask(self, target: str, *, method: str = "GET", body: bytes = b"", headers=()) -> Answer:
-        """A whole request, and its answer."""
+        """Send a complete request, and return its response."""
         await self.send(target, method=method, body=body, headers=headers)
         return await self.answer()
 
@@ -75,7 +75,7 @@ class Client:
 
 
 async def get(url: str, target: str = "/", **how) -> Answer:
-    """One request on a connection of its own."""
+    """Send one request on a new connection."""
     async with Client(url) as client:
         return await client.ask(target, **how)
 

@@ -1,4 +1,4 @@
-"""A node whose processes each have an operating-system process, unless a test says otherwise."""
+"""A node that runs each process in its own OS process, unless a test specifies otherwise."""
 
 import pytest
 
@@ -20,4 +20,4 @@ The quick suite runs every case with "shared". The integration suite runs one ca
 "process", and the nightly suite runs the rest.
 """
 IN_THE_NODE = pytest.mark.parametrize("node", ["shared"], indirect=True)
-"""For a test of what is so in the node's own process alone."""
+"""Marks a test that applies only to processes that share the node's OS process."""

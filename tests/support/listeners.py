@@ -1,4 +1,4 @@
-"""A node's listener on loopback, and ways to come to it."""
+"""A node's listener on loopback, and helpers that connect to it."""
 
 import asyncio
 import contextlib
@@ -20,11 +20,11 @@ def key(number):
 
 
 class Ear(asyncio.BufferedProtocol):
-    """Keeps what a connection brings.
+    """Records what a connection receives.
 
     Attributes:
-        heard: it.
-        ended: whether the other end has said that this was all.
+        heard: the received bytes.
+        ended: whether the peer has sent EOF.
         lost: why the connection was lost.
     """
 
@@ -49,7 +49,7 @@ class Ear(asyncio.BufferedProtocol):
 
 @contextlib.asynccontextmanager
 async def open_door(number=1, *, ring=RING, ns="ww", **options):
-    """A listener of key `number`: the listener, its address, and a queue of those who came in."""
+    """Start a listener with key `number`. Yield it, its address, and a queue of accepted connections."""
     came = asyncio.Queue()
     listener = Listener(Tls(key(number)), 77, ring, ns, came.put_nowait, **options)
     sock = socket.socket()
@@ -69,7 +69,7 @@ async def came_in(queue):
 
 @contextlib.asynccontextmanager
 async def raw(address):
-    """A stranger's connection."""
+    """Open an unauthenticated connection."""
     reader, writer = await asyncio.open_connection(address.host, address.port)
     try:
         yield reader, writer
@@ -80,7 +80,7 @@ async def raw(address):
 
 
 async def rest(reader):
-    """Everything until the end of the connection, however it ends."""
+    """Read until the connection is closed or reset."""
     content = b""
     async with asyncio.timeout(CAP):
         with contextlib.suppress(OSError):
@@ -90,7 +90,7 @@ async def rest(reader):
 
 
 async def until(condition):
-    """Wait until something holds, however long it takes (a cap apart)."""
+    """Wait until a condition holds, with a timeout."""
     async with asyncio.timeout(CAP):
         while not condition():  # noqa: ASYNC110 - conditions of many kinds
             await asyncio.sleep(0.01)

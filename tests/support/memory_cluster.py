@@ -1,4 +1,4 @@
-"""Nodes of one event loop, joined by connections in memory, and clients that log in to them."""
+"""Nodes on one event loop, joined by in-memory connections, and clients that log in to them."""
 
 import asyncio
 import gc
@@ -19,7 +19,7 @@ from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.wire import REVISION
 
 CAP = 60
-"""Seconds after which a test that waits for an event has failed."""
+"""Seconds after which a waiting test fails."""
 
 SLEEP = b"""(module
   (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
@@ -37,12 +37,12 @@ LOST = 0xBFFFFFFF
 
 
 def key_of(name):
-    """The key of a node or an account by this name: the same each time."""
+    """Return the deterministic key of the node or account with this name."""
     return NodeKey(name.encode().ljust(32, b"."))
 
 
 class Listener(Terminal_Server):
-    """Gives a session of the node to whoever asks: who that is was settled before."""
+    """Returns a session without a challenge, because the caller's identity is already known."""
 
     def __init__(self, member, account):
         self.member, self.account = member, account
@@ -62,13 +62,13 @@ class MemberQuestions(Extension):
 
 
 class Member:
-    """A node's place in the cluster: the cluster_peers of its guests.
+    """A node's cluster membership, used as the `cluster_peers` of its guests.
 
     Attributes:
-        denied: accounts that get nothing here.
-        limits: what an account may use here.
-        unreachable: nodes that cannot be dialled from here.
-        questions: the questions here, of which an account sees those to its peer id.
+        denied: accounts that may not log in here.
+        limits: the limits of each account here.
+        unreachable: nodes that cannot be dialed from here.
+        questions: the approval requests here. An account sees those addressed to its peer id.
     """
 
     def __init__(self, cluster, node, name):
@@ -77,7 +77,7 @@ class Member:
         self.limits = AccountLimits()
         self.unreachable = set()
         self.questions = ClusterQuestions(Policy(), lambda: self)
-        self.connections = {}  # those dialled from here: both vats, and this end
+        self.connections = {}  # connections dialed from here: both vats, and this end
 
     def session_for(self, account):
         if account in self.denied:
@@ -88,7 +88,7 @@ class Member:
         session.local.peer = self.node.guests.remote_nodes.name
         return session
 
-    # --- as `ClusterPeers` ---
+    # --- `ClusterPeers` interface ---
     def others(self):
         return [member.me for member in self.cluster.members if member is not self]
 
@@ -104,7 +104,7 @@ class Member:
         return self.connections[peer][2].bootstrap(Peering)
 
     def cut(self, peer):
-        """Lose the connection to a node that was dialled from here."""
+        """Break the connection to a node that was dialed from here."""
         self.connections.pop(peer)[2].kill("the cable was cut")
 
     async def close(self):
@@ -114,7 +114,7 @@ class Member:
 
 
 class Imposter(Process_Server):
-    """Says that it is a process of some node."""
+    """Falsely claims to be a process of some node."""
 
     def __init__(self, node, reference, pid):
         self.said = {"node": node, "reference": reference, "pid": pid}
@@ -152,7 +152,7 @@ class Client:
 
 
 class Cluster:
-    """Nodes and their clients, which end with the block; of one node alone, a node in no cluster."""
+    """Nodes and their clients, closed with the block. A single node is not part of any cluster."""
 
     def __init__(self, count=1):
         self.nodes = [Node(runners=1) for _ in range(count)]
@@ -168,7 +168,7 @@ class Cluster:
         return self
 
     async def client(self, at=0, name="somebody"):
-        """A client that has logged in."""
+        """Return a logged-in client."""
         client = await Client(self.members[at], key_of(name).peer).login()
         self.clients.append(client)
         return client
@@ -183,9 +183,9 @@ class Cluster:
 
 
 async def until(holds):
-    """Wait until something holds of which nobody is told.
+    """Poll until a condition holds.
 
-    Collecting garbage takes long in a process that has run many tests: the loop has as much time between.
+    Garbage collection is slow after many tests, so the loop gets as much time between collections.
     """
     async with asyncio.timeout(CAP):
         while not holds():

@@ -1,4 +1,4 @@
-"""This machine's own numpy and pandas, which the sandbox's are compared with."""
+"""Runs the host's own numpy and pandas, for comparison with those in the sandbox."""
 
 import json
 import os
@@ -7,12 +7,12 @@ import sys
 from pathlib import Path
 
 PACKAGES = ("numpy==2.4.6", "pandas==3.1.2")
-"""The versions that are compared: the sandbox's own pandas, and a numpy that it takes."""
+"""The compared versions: the sandbox's pandas, and a compatible numpy."""
 PLACE = Path(__file__).parents[2] / "build" / "native"
 
 
 def folder():
-    """The folder with the packages, which are installed there once."""
+    """Return the folder with the packages, installing them on first use."""
     place = PLACE / "-".join((*PACKAGES, f"{sys.version_info.minor}"))
     if not place.exists():
         place.parent.mkdir(parents=True, exist_ok=True)
@@ -23,7 +23,7 @@ def folder():
 
 
 def run(source, values):
-    """The variable `found` after the source has run with these variables, which are plain data."""
+    """Run source with these plain-data variables, and return its variable `found`."""
     program = (
         f"import json, sys\nglobals().update(json.load(sys.stdin))\n{source}\n"
         "print(json.dumps(found), file=sys.__stdout__)"

@@ -1,7 +1,7 @@
-"""Hosts of a small network that exists for one test: network namespaces on a bridge, with cables to pull.
+"""A private network for one test: network namespaces on a bridge, with links that can be cut.
 
-The bridge stands in a namespace of its own, so that nothing of the machine's own network is touched. It takes
-the rights to make namespaces (root, or CAP_SYS_ADMIN and CAP_NET_ADMIN) and `ip` of iproute2.
+The bridge has its own namespace, so the machine's network is not touched. This requires `ip` from iproute2
+and the right to create namespaces (root, or CAP_SYS_ADMIN and CAP_NET_ADMIN).
 """
 
 import os
@@ -20,7 +20,7 @@ def ip(*words, check=True):
 
 
 def why_not():
-    """Why no network can be made here; empty where one can."""
+    """Return why a network cannot be created here, or an empty string if it can."""
     if shutil.which("ip") is None:
         return "there is no `ip` (iproute2) on this machine"
     name = f"ww{secrets.token_hex(3)}"
@@ -36,7 +36,7 @@ class Host:
     """One host.
 
     Attributes:
-        prefix: what to put before a command that is to run on it.
+        prefix: the command prefix that runs a command on this host.
         address: its address in the network.
     """
 
@@ -56,38 +56,38 @@ class Host:
         self._inside("link", "set", "eth0", "up")
         network.inside("link", "set", self._port, "master", "bridge")
         network.inside("link", "set", self._port, "up")
-        # multicast needs a way out, which no host of this network has by default
+        # Multicast needs a route, and these hosts have none by default.
         self._inside("route", "add", "default", "dev", "eth0")
 
     def _inside(self, *words):
         ip("-n", self.name, *words)
 
     def unplug(self):
-        """Leave it without any network but its own loopback."""
+        """Remove all networking except loopback."""
         self._inside("link", "set", "eth0", "down")
         self._inside("addr", "flush", "dev", "eth0")
 
     def plug(self):
-        """Give it its address back."""
+        """Restore the host's address."""
         self._inside("link", "set", "eth0", "up")
         self._inside("addr", "add", f"{self.address}/24", "brd", "+", "dev", "eth0")
 
     def have(self, addresses):
-        """Give it these IPv6 addresses, and no other one of any kind."""
+        """Replace all addresses of the host with these IPv6 addresses."""
         self._inside("addr", "flush", "dev", "eth0")
         for address in addresses:
             self._inside("-6", "addr", "add", address, "dev", "eth0", "nodad")
 
     def cut(self):
-        """Pull its cable at the bridge: the host itself sees nothing of it."""
+        """Cut the host's link at the bridge, which the host itself cannot detect."""
         self._network.inside("link", "set", self._port, "down")
 
     def mend(self):
-        """Put it back."""
+        """Restore the link."""
         self._network.inside("link", "set", self._port, "up")
 
     def lossy(self, percent):
-        """Lose that share of what it sends. Raises `OSError` where `tc` cannot."""
+        """Drop this percentage of outgoing packets. Raises `OSError` if `tc` does not support that."""
         done = subprocess.run(
             [
                 *self.prefix,
@@ -121,24 +121,24 @@ class Network:
         try:
             self.inside("link", "add", "bridge", "type", "bridge", "forward_delay", "0")
             self.inside("link", "set", "bridge", "up")
-            # a bridge that listens for who wants which group forgets hosts that have just come
+            # With multicast snooping, the bridge would miss hosts that have just joined.
             self.inside("link", "set", "bridge", "type", "bridge", "mcast_snooping", "0")
         except OSError:
             self.close()
             raise
 
     def inside(self, *words):
-        """`ip` where the bridge is."""
+        """Run `ip` in the bridge's namespace."""
         ip("-n", self.switch, *words)
 
     def add(self, count):
-        """More hosts."""
+        """Add hosts."""
         for _ in range(count):
             self.hosts.append(Host(self, len(self.hosts) + 1))
         return self.hosts[-count:]
 
     def close(self):
-        """Take it all down; whatever runs on a host has to have ended."""
+        """Delete the network. All processes on its hosts must have ended."""
         for host in self.hosts:
             ip("netns", "del", host.name, check=False)
         ip("netns", "del", self.switch, check=False)

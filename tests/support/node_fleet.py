@@ -1,7 +1,7 @@
-"""Nodes as processes of the operating system, told by their logs, and gone with the test.
+"""Nodes as OS processes, observed through their logs and stopped with the test.
 
-Each fleet has a run-time directory and a data directory of its own, so that it meets no other one. Nodes are
-killed by their pids, and waited for: nothing is left behind, however the test ends.
+Each fleet has its own runtime and data directories, so fleets never meet. Nodes are killed by pid and reaped,
+however the test ends.
 """
 
 import json
@@ -23,17 +23,17 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 HELLO, SPIN = EXAMPLES / "hello.wat", EXAMPLES / "spin.wat"
 START = "from wetware.cli.main import main; main()"
 CAP = 60.0
-"""Seconds after which a test that waits for an event has failed."""
+"""Seconds after which a waiting test fails."""
 NOTE = re.compile(
     rb"(?m)^ww: (compiling .*; the result is cached|done in \d+ s"
     rb"|building the interpreter for Python programs.*"
     rb"|waiting for .* to be sent and compiled; each node caches the result)\r?\n"
 )
-"""What `ww` says on stderr where loading a program takes long, as on a busy machine."""
+"""The note that `ww` prints on stderr if loading a program is slow, as on a busy machine."""
 
 
 def environment(folder, **changes):
-    """A plain environment: this source tree, directories of the fleet's own, the tests' cache."""
+    """Return a clean environment with this source tree, the fleet's directories and the tests' cache."""
     foreign = {name for name in os.environ if name.startswith(("WW_", "_WW")) and name != "WW_CACHE"}
     kept = {name: value for name, value in os.environ.items() if name not in foreign}
     return {
@@ -42,19 +42,19 @@ def environment(folder, **changes):
         "NO_COLOR": "1",
         "WW_RUNTIME": str(folder / "run"),
         "WW_DATA": str(folder / "data"),
-        "WW_TIMEOUT": "60s",  # a busy machine is no failure
+        "WW_TIMEOUT": "60s",  # a busy machine must not fail a test
         **changes,
     }
 
 
 def finish(process):
-    """Wait for a command's end: exit code, output, errors."""
+    """Wait for a command, and return its exit code, stdout and stderr."""
     out, errors = process.communicate(timeout=CAP)
     return process.returncode, out.decode(), errors.decode()
 
 
 def until(holds):
-    """Wait until something holds of which nobody tells."""
+    """Poll until a condition holds."""
     end = time.monotonic() + CAP
     while not (found := holds()):
         assert time.monotonic() < end
@@ -66,7 +66,7 @@ class Spawned:
     """A program that writes JSON lines.
 
     Attributes:
-        events: all that it has told so far.
+        events: the events that it has written so far.
     """
 
     def __init__(self, command, env):
@@ -90,7 +90,7 @@ class Spawned:
         self.errors = self.process.stderr.read()
 
     def event(self, name, cap=CAP, **facts):
-        """The next event of this name, and with these facts, that was not asked for yet."""
+        """Return the next unconsumed event with this name and these fields."""
         end = time.monotonic() + cap
         while True:
             while self._seen < len(self.events):
@@ -101,12 +101,12 @@ class Spawned:
             self._take(max(end - time.monotonic(), 0.001), f"{name} {facts}")
 
     def ever(self, name, cap=CAP, **facts):
-        """An event of this name, asked for already or not."""
+        """Return an event with this name, even if it was consumed before."""
         self._seen = 0
         return self.event(name, cap, **facts)
 
     def told(self, name):
-        """All events of this name that have come by now."""
+        """Return all events with this name received so far."""
         while not self._news.empty():
             self._take(0.001, name)
         return [event for event in self.events if event["event"] == name]
@@ -127,18 +127,18 @@ class Spawned:
         self.process.send_signal(number)
 
     def stop(self, number=signal.SIGTERM):
-        """End it in order; its exit code."""
+        """Stop the program gracefully, and return its exit code."""
         self.process.send_signal(number)
         return self.process.wait(timeout=CAP)
 
     def kill(self):
-        """kill -9."""
+        """Kill the program with SIGKILL."""
         self.process.kill()
         self.process.wait(timeout=CAP)
 
     def close(self):
         if self.process.poll() is None:
-            self.process.kill()  # SIGKILL ends what SIGSTOP has frozen, too
+            self.process.kill()  # SIGKILL also ends a process frozen by SIGSTOP
         self.process.wait(timeout=CAP)
         for thread in self._threads:
             thread.join(timeout=CAP)
@@ -161,7 +161,7 @@ class NodeProcess(Spawned):
 
 
 class Fleet:
-    """Nodes of one test, and `ww` as their user runs it."""
+    """The nodes of one test, and the `ww` command of their user."""
 
     def __init__(self, folder, **changes):
         self.folder = folder
@@ -169,28 +169,28 @@ class Fleet:
         self.nodes = []
 
     def start(self, *words, env=None, prefix=()):
-        """One more node. `prefix` is a command that runs another one, such as `ip netns exec NAME`."""
+        """Start a node. `prefix` is a wrapper command, such as `ip netns exec NAME`."""
         command = [*prefix, sys.executable, "-c", START, "start", "--json", *words]
         node = NodeProcess(command, {**self.env, **(env or {})})
         self.nodes.append(node)
         return node
 
     def start_many(self, count, *words):
-        """Several, started together, which see each other."""
+        """Start several nodes together, and wait until they see each other."""
         with ThreadPoolExecutor(4) as pool:
             nodes = list(pool.map(lambda _: self.start(*words), range(count)))
         self.meet(nodes, cap=CAP + 4 * count)
         return nodes
 
     def meet(self, nodes, cap=CAP):
-        """Wait until each of the nodes has told that all others joined."""
+        """Wait until each node has logged that all others joined."""
         for node in nodes:
             for other in nodes:
                 if other is not node:
                     node.ever("joined", cap, peer=other.peer)
 
     def ww(self, *words, stdin=b"", code=None, prefix=(), **changes):
-        """Run `ww` to its end."""
+        """Run `ww` to completion."""
         done = subprocess.run(
             [*prefix, sys.executable, "-c", START, *map(str, words)],
             env={**self.env, **changes},
@@ -205,11 +205,11 @@ class Fleet:
         return done
 
     def ask(self, *words, code=0, **options):
-        """What `ww … --json` answers."""
+        """Return the parsed output of `ww … --json`."""
         return json.loads(self.ww(words[0], "--json", *words[1:], code=code, **options).stdout)
 
     def command(self, *words, prefix=(), **changes):
-        """A `ww` that runs on, such as `ww cluster run`."""
+        """Start a long-running `ww` command, such as `ww cluster run`."""
         return subprocess.Popen(
             [*prefix, sys.executable, "-c", START, *map(str, words)],
             env={**self.env, **changes},

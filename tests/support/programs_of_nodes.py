@@ -1,4 +1,4 @@
-"""Programs of nodes, natively: each with a connection to its host as a guest has it."""
+"""Native stand-ins for guest programs, each connected to its host like a guest."""
 
 import asyncio
 
@@ -11,10 +11,10 @@ from wetware.schema.process_capnp import Process
 
 
 class Program(CapStore_Server):
-    """Stands for a program of a node.
+    """Stands in for a program on a node.
 
     Attributes:
-        kept: the capabilities that it was given, by name; `get` gives them away.
+        kept: the capabilities that it received, by name. `get` returns them.
         process: its process.
     """
 
@@ -40,6 +40,6 @@ class Program(CapStore_Server):
 
 
 async def found(node, program, other_node):
-    """What a program of a node offers, as another node has it for its own."""
+    """Return a program's exported capability, as introduced to another node."""
     process = Process(hook_of(node.guests.capability(program.process)))
     return await other_node.guests.remote_nodes.introduce(process)

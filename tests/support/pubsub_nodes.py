@@ -1,4 +1,4 @@
-"""Nodes of one event loop that publish and subscribe, joined by connections in memory."""
+"""Pub/sub nodes on one event loop, joined by in-memory connections."""
 
 import asyncio
 
@@ -20,7 +20,7 @@ def key_of(number):
 
 
 class Post:
-    """One node's part in pub/sub.
+    """The pub/sub part of one node.
 
     Attributes:
         deaf: nodes that this one cannot reach.
@@ -35,7 +35,7 @@ class Post:
         self.connections = {}
         self.vat = Vat()
 
-    # --- as `RelayPeers` ---
+    # --- `RelayPeers` interface ---
     def others(self):
         return [post.me for post in self.net.posts if post is not self]
 
@@ -51,12 +51,12 @@ class Post:
         return connection.bootstrap(Relay)
 
     def cut(self, peer):
-        """Lose the connection to a node that was made from here."""
+        """Break the connection to a node that was dialed from here."""
         self.connections.pop(peer).kill("the cable was cut")
         self.relays.connection_lost(peer)
 
     def router(self, number=99):
-        """What an account holds, at the other end of a connection."""
+        """Return an account's router, over a connection."""
         vat = Vat(self.pubsub.router(key_of(number).peer))
         connection, _ = self.net.client.connect_memory(vat)
         return connection.bootstrap(Router)
@@ -90,10 +90,10 @@ class Net:
 
 
 class Keeper(Topic_Consumer_Server):
-    """A consumer as the original's clients have one: it keeps what it gets, while it is let.
+    """A consumer like those of the Go implementation's clients. It stores messages unless it is blocked.
 
     Attributes:
-        got: what it has been given.
+        got: the received messages.
     """
 
     def __init__(self, *, fails=False):
@@ -114,7 +114,7 @@ class Keeper(Topic_Consumer_Server):
         raise NotImplementedError
 
     async def has(self, count):
-        """Wait for so many."""
+        """Wait for `count` messages."""
         async with asyncio.timeout(CAP):
             while len(self.got) < count:
                 self.some.clear()
@@ -123,7 +123,7 @@ class Keeper(Topic_Consumer_Server):
 
 
 class Counting(Keeper):
-    """A consumer that wants to know what is missing."""
+    """A consumer that also receives loss notifications."""
 
     async def lost(self, *, count, context):
         self.got.append(count)
@@ -131,7 +131,7 @@ class Counting(Keeper):
 
 
 async def until(holds):
-    """Wait until something holds of which nobody is told."""
+    """Poll until a condition holds."""
     async with asyncio.timeout(CAP):
         while not holds():  # noqa: ASYNC110 - conditions of many kinds
             await asyncio.sleep(0.001)

@@ -1,4 +1,4 @@
-"""A client's connection without a network, a process or a clock: bytes go in, what leaves is kept.
+r"""A client connection without a network, process or clock: bytes are fed in, and the output is recorded.
 
 talk = Talk()
 talk.says(b"GET / HTTP/1.1\r\nhost: a\r\n\r\n")
@@ -14,7 +14,7 @@ __all__ = ["Talk"]
 
 
 class Transport:
-    """What asyncio would give a connection."""
+    """Stands in for an asyncio transport."""
 
     def __init__(self):
         self.content = b""
@@ -58,7 +58,7 @@ class Transport:
 
 
 class Worker:
-    """The process that has all requests."""
+    """Stands in for the process that receives all requests."""
 
     crowded = False
 
@@ -73,11 +73,11 @@ class Worker:
 
 
 class Talk:
-    """One connection of one client, and the site that it has reached.
+    """One client connection, and the site that it is connected to.
 
     Attributes:
-        asked: the requests that a process was given.
-        told: what it was told of each.
+        asked: the requests that were dispatched to a process.
+        told: the records that the process received for them.
     """
 
     scheme = "http"
@@ -115,12 +115,12 @@ class Talk:
 
     @property
     def heard(self):
-        """What has left since this was last looked at."""
+        """Return the output since the previous access."""
         content, self.transport.content = self.transport.content, b""
         return content
 
     def waits(self, seconds):
-        """Time passes, second by second."""
+        """Advance the clock, one second at a time."""
         for _ in range(seconds):
             if self.transport.is_closing() and not self.transport.unread:
                 self.connection.connection_lost(None)
@@ -130,7 +130,7 @@ class Talk:
 
     # --- the program
     def answer(self, body=b"", status=200, headers=b"", *, of=-1):
-        """It answers the request that it was given last."""
+        """Respond to the most recent request."""
         return self.asked[of].said(ANSWER, STATUS.pack(status, len(headers)) + headers + body)
 
     def begin(self, body=b"", status=200, headers=b""):

@@ -1,4 +1,4 @@
-"""An ASGI application without any package, for tests of serving."""
+"""An ASGI application without dependencies, for the serving tests."""
 
 import asyncio
 import faulthandler
@@ -73,7 +73,7 @@ async def answer_stream(scope, _receive, send):
 
 
 async def answer_wait(scope, receive, send):
-    """Waits until the client has gone, or is answered by a request to `/go`."""
+    """Wait until the client disconnects, or until a request to `/go` releases this one."""
     event = state.setdefault("event", asyncio.Event())
     print("waiting", flush=True)
     waiting = asyncio.ensure_future(event.wait())

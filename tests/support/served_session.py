@@ -1,4 +1,4 @@
-"""An ASGI application that uses what its process was granted: a capability, and HTTP by sockets."""
+"""An ASGI application that uses its process's grants: a capability, and HTTP through sockets."""
 
 import asyncio
 import urllib.request

@@ -1,4 +1,4 @@
-"""A cluster's store in virtual time, which takes its time, and whose answers get lost."""
+"""A key-value store in virtual time, with latency and lost responses."""
 
 import asyncio
 
@@ -7,12 +7,12 @@ from wetware.kv.core.keyspace import Keyspace
 
 
 class SimulatedStore:
-    """The engine of all nodes, or of one: `seen_by_one` gives that, which can be cut off.
+    """The shared engine, or one node's view of it from `seen_by_one`, which can be partitioned.
 
     Attributes:
-        written: the keys that were written, in order.
-        leases: the leases that have not ended.
-        cut: whether nobody reaches the store this way.
+        written: the written keys, in order.
+        leases: the active leases.
+        cut: whether the store is unreachable through this view.
         full: whether the disk is full, so that only deletions succeed.
     """
 
@@ -23,7 +23,7 @@ class SimulatedStore:
         self._changed = [asyncio.Event()]
 
     def seen_by_one(self):
-        """The same store, as one node reaches it."""
+        """Return one node's view of the same store."""
         seen = SimulatedStore(self._chance, self._trouble, self.keyspace)
         seen.written, seen._changed = self.written, self._changed
         return seen

@@ -1,4 +1,4 @@
-"""Nodes as processes of their own, found by a client of this one."""
+"""Nodes in separate processes, with a client in the test process."""
 
 import asyncio
 import contextlib
@@ -26,7 +26,7 @@ class Started:
 
     @classmethod
     async def start(cls, path, *words, python=(sys.executable, "-c", START)):
-        """Start one; `python` is what runs `ww`."""
+        """Start a node. `python` is the command that runs `ww`."""
         node = cls()
         node.process = await asyncio.create_subprocess_exec(
             *(*python, "start", "--json", *words),
@@ -52,9 +52,9 @@ class Started:
 
 @contextlib.asynccontextmanager
 async def started(path, *metas, words=(), cap=4 * CAP):
-    """A node for each `key=value`, when all see each other, and a client of the first one.
+    """Start a node for each `key=value`, wait until all see each other, and connect to the first.
 
-    Each is started with `words`, too. All that is done with them has `cap` seconds.
+    `words` are further arguments for each node. The whole block has a timeout of `cap` seconds.
     """
     nodes = []
     async with asyncio.timeout(cap), contextlib.AsyncExitStack() as stack:

@@ -1,4 +1,4 @@
-"""Nodes of one cluster in the process of a test, which keep a store together."""
+"""In-process cluster nodes that replicate a key-value store."""
 
 import asyncio
 import contextlib

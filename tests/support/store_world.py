@@ -1,7 +1,7 @@
-"""Clusters whose nodes keep a store, in virtual time: real code above a simulated network and disks.
+"""Clusters with a key-value store in virtual time: real code over a simulated network and disks.
 
-One seed decides all that happens: which nodes are cut off, crash, stand still or are lost, and what clients
-ask for. The clients write down what they asked and were told.
+One seed determines which nodes are partitioned, crash, stall or are lost, and what clients request. The
+clients record their requests and responses.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ from wetware.schema.store_capnp import Member
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 SILENT = 3.0
-"""Seconds without a heartbeat after which a node is taken for dead."""
+"""Seconds without a heartbeat after which a node is declared dead."""
 
 
 class Peer(str):
@@ -40,13 +40,13 @@ class Peer(str):
 
 
 class Disk:
-    """What a host keeps when its process ends: a copy of the store, those before it, and blobs."""
+    """The data that survives a host's process: its store replica, earlier replicas, and blobs."""
 
     def __init__(self):
         self.saved, self.before, self.pins, self.store = None, [], {}, ""
         self.lineages, self.reasons, self.inherited = {}, {}, {}
 
-    # --- as `CopyDirectory`
+    # --- `CopyDirectory` interface
     def identity(self):
         return None if self.saved is None else self.saved[0]
 
@@ -79,7 +79,7 @@ class Disk:
         self.inherited = dict(voters)
 
     def backup(self):
-        """A copy of `store/`, as an operator takes it."""
+        """Return a copy of `store/`, as an operator would take it."""
         if self.saved is None:
             return None, {}
         identity, log = self.saved
@@ -102,7 +102,7 @@ class Disk:
 
 
 class Blobs:
-    """As `NodeBlobs`, its fetcher and its store; a blob is its CID."""
+    """Stands in for `NodeBlobs`, its fetcher and its store. A blob is represented by its CID."""
 
     def __init__(self, host):
         self.host, self.store = host, self
@@ -131,12 +131,12 @@ class Blobs:
 
 
 class Host:
-    """A machine with a node, which runs or does not; as `ClusterPeers` to the node's store."""
+    """A machine whose node is running or stopped. It implements `ClusterPeers` for the node's store."""
 
     def __init__(self, world, name, *, data=True):
         self.world, self.me, self.data = world, Peer(name), data
         self.disk, self.store, self.starts = Disk(), None, 0
-        self.known = {}  # peer -> when it was heard last, and what it said
+        self.known = {}  # peer -> time and content of its last heartbeat
         self.links = {}
         self.frozen = False
 
@@ -165,7 +165,7 @@ class Host:
         )
 
     async def crash(self):
-        """End the process as a kill does: nothing leaves it any more."""
+        """End the process as SIGKILL does, so that it sends nothing more."""
         store, self.store = self.store, None
         for peer in list(self.links):
             self.cut(peer)
@@ -180,7 +180,7 @@ class Host:
         await asyncio.gather(*tasks, return_exceptions=True)
         store._closing.set()
 
-    # --- as `ClusterPeers`
+    # --- `ClusterPeers` interface
     async def peering(self, peer):
         other = self.world.named[peer]
         await asyncio.sleep(self.world.delay())
@@ -199,7 +199,7 @@ class Host:
 
 
 class Wire:
-    """A connection between two nodes: bytes arrive late, in order, and wait while the cable is pulled."""
+    """A connection between two nodes. Bytes arrive delayed and in order, and are held during a partition."""
 
     def __init__(self, world, one, other):
         self.world, self.one, self.other, self.over = world, one, other, False
@@ -216,14 +216,14 @@ class Wire:
         return True
 
     def _arrive(self, to):
-        """Hand on what has come; what was sent first comes first."""
+        """Deliver the data that is due, in order."""
         loop, waiting = asyncio.get_running_loop(), self._under_way[to]
         held = self.one.frozen or self.other.frozen or not self.world.open(self.one, self.other)
         while waiting and not (self.over or held) and waiting[0][0] <= loop.time():
             (self._theirs if to == "theirs" else self._mine).give(waiting.popleft()[1])
         if waiting and not self.over and to not in self._timers:
             self._timers.add(to)
-            at = loop.time() + 0.1 if held else waiting[0][0]  # TCP sends it again
+            at = loop.time() + 0.1 if held else waiting[0][0]  # TCP retransmits
             loop.call_at(at, self._again, to)
 
     def _again(self, to):
@@ -242,10 +242,10 @@ class Wire:
 
 
 class World:
-    """Hosts, their network, and clients that write to some keys.
+    """Hosts, their network, and clients that write to a few keys.
 
     Args:
-        seed: decides everything.
+        seed: determines all random choices.
         count: the number of hosts.
     """
 
@@ -259,7 +259,7 @@ class World:
         self.denied = set()  # peers that the policy does not admit as nodes
 
     async def until(self, holds, seconds=180):
-        """Wait until something holds, and fail where it does not in time."""
+        """Wait until a condition holds, and fail on timeout."""
         loop = asyncio.get_running_loop()
         end = loop.time() + seconds
         while not holds():
@@ -273,13 +273,13 @@ class World:
         return frozenset((one.me, other.me)) not in self.parted
 
     def part(self, some):
-        """Pull the cables between some hosts and the others."""
+        """Partition some hosts from the others."""
         self.parted = {
             frozenset((one.me, other.me)) for one in some for other in self.hosts if other not in some
         }
 
     async def gossip(self):
-        """Tell each host who lives, as heartbeats do; one that is silent is cut off."""
+        """Notify each host of the live hosts, as heartbeats do. Silent hosts are disconnected."""
         while True:
             now = asyncio.get_running_loop().time()
             for host in self.hosts:
@@ -301,7 +301,7 @@ class World:
         self.tasks.append(asyncio.create_task(work))
 
     async def rest(self):
-        """End the clients; raises what one of them has failed with."""
+        """Stop the clients, and raise the error of any that failed."""
         tasks, self.tasks = self.tasks, []
         for task in tasks:
             task.cancel()
@@ -315,7 +315,7 @@ class World:
         return self.chance.choice(up) if up else None
 
     async def client(self, number):
-        """Read and write, at whichever node, and note what was asked and told."""
+        """Read and write through random nodes, and record requests and responses."""
         loop, count = asyncio.get_running_loop(), 0
         while True:
             await asyncio.sleep(self.chance.expovariate(4))
@@ -352,7 +352,7 @@ class World:
                     note(given, None, called, known=False)
 
     async def holder(self):
-        """Take leases, and write with them until they end."""
+        """Acquire leases, and write with them until they expire."""
         while True:
             await asyncio.sleep(self.chance.expovariate(1))
             if (host := self.somewhere()) is None:
@@ -366,7 +366,7 @@ class World:
                 await store.end([number])
 
     async def watcher(self):
-        """Follow all changes, and go on at another node when one is lost."""
+        """Watch all changes, and fail over when a node is lost."""
         since, told = 0, []
         self.watched.append(told)
         while True:
@@ -374,13 +374,13 @@ class World:
             if (host := self.somewhere()) is None:
                 continue
             with contextlib.suppress(WetwareError, TimeoutError):
-                async with asyncio.timeout(10):  # then another node is asked
+                async with asyncio.timeout(10):  # after the timeout, another node is tried
                     while (store := host.store) is not None:
                         events, since = await store.events("", since)
                         told += events
 
     async def sender(self):
-        """Write values that name blobs."""
+        """Write values that reference blobs."""
         for number in range(1000):
             await asyncio.sleep(self.chance.expovariate(0.5))
             if (host := self.somewhere()) is None:
@@ -394,7 +394,7 @@ class World:
 
     # --- faults
     async def trouble(self, seconds):
-        """Have hosts and cables fail for a while; then heal all but one host, which may be lost for good."""
+        """Inject host and network faults for a while. Then heal all but at most one permanently lost host."""
         loop = asyncio.get_running_loop()
         end, chance, lost = loop.time() + seconds, self.chance, None
         while loop.time() < end:
@@ -416,9 +416,7 @@ class World:
                 if host.up and (engine := host.store.own.engine):
                     (engine.node.pause if host.frozen else engine.node.resume)()
             elif what < 0.95:
-                loop._virtual.now += chance.choice(
-                    (1, 30)
-                )  # every clock jumps, as after a sleep of the machine
+                loop._virtual.now += chance.choice((1, 30))  # every clock jumps, as after a suspend
             elif lost is None and len(self.hosts) > 3:
                 lost = host
                 if host.up:
@@ -435,7 +433,7 @@ class World:
 
 
 def simulated(monkeypatch, seed, count, main):
-    """Run `main(world)` for a cluster of `count` hosts, all of which have started; returns the world."""
+    """Run `main(world)` on a started cluster of `count` hosts, and return the world."""
     chance = random.Random(f"of the code {seed}")
     monkeypatch.setattr(store_copy, "CopyDirectory", lambda disk: disk)
     monkeypatch.setattr(running, "random", SimpleNamespace(SystemRandom=lambda: chance))
@@ -455,7 +453,7 @@ def simulated(monkeypatch, seed, count, main):
         except Exception as error:
             raise AssertionError(f"seed {seed}, {count} hosts: {error or type(error).__name__}") from error
         finally:
-            with contextlib.suppress(Exception):  # the first failure tells more
+            with contextlib.suppress(Exception):  # the first failure is more informative
                 await world.rest()
             gossip.cancel()
             for host in world.hosts:

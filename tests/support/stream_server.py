@@ -1,7 +1,7 @@
-"""A server of streams on loopback, for tests, which leaves nothing behind.
+"""A stream server on loopback that closes all its connections.
 
-asyncio's own closes its port, and not its connections: those that are open when the loop ends are warnings,
-which are taken for failures of whatever test runs later.
+asyncio's own server closes its port but not its connections. Those still open when the loop ends cause
+warnings, which would fail an unrelated later test.
 """
 
 import asyncio
@@ -10,9 +10,9 @@ import contextlib
 
 @contextlib.asynccontextmanager
 async def stream_server(talk, **options):
-    """Have `talk(reader, writer)` serve each connection, which is closed after that; yields the port.
+    """Serve each connection with `talk(reader, writer)`, then close it. Yields the port.
 
-    `options` are those of `asyncio.start_server`.
+    `options` are passed to `asyncio.start_server`.
     """
     serving = {}
 
@@ -34,4 +34,4 @@ async def stream_server(talk, **options):
             writer.transport.abort()
         if serving:
             await asyncio.wait(serving)
-            await asyncio.sleep(0)  # for TLS, which tells its transport of the end in a turn of its own
+            await asyncio.sleep(0)  # TLS closes its transport in a later loop iteration

@@ -1,14 +1,16 @@
-"""Replays what a supervisor is told, and what it decides.
+"""Replays a supervisor's events and decisions.
 
-A transcript is a paragraph of `#` lines, then blocks: commands, `----`, one line for what comes of each. The
-commands:
+A transcript starts with a paragraph of `#` lines. Each following block has commands, `----`, and one line of
+output per command. The commands are:
 
-    supervise STRATEGY [KIND:]NAME... [intensity=N] [period=S] [first=S] [most=S] [steady=S]
-    begin                   up NAME [NAME...]             they run
-    at T                    the time is T                 down NAME [normal]    it has ended
-    stop                    stop everything
+- `supervise STRATEGY [KIND:]NAME... [intensity=N] [period=S] [first=S] [most=S] [steady=S]`
+- `begin`: start supervising.
+- `up NAME [NAME...]`: these children are running.
+- `down NAME [normal]`: this child has exited.
+- `at T`: set the time to T.
+- `stop`: stop all children.
 
-WW_REWRITE=1 writes the expectations anew.
+WW_REWRITE=1 rewrites the expected output.
 """
 
 from wetware.client.core.supervision import Backoff, Finished, GaveUp, Start, Stop, Supervision
@@ -71,7 +73,7 @@ class Player:
 
 
 def replay(path):
-    """The transcript as it is played now."""
+    """Return the transcript with the output of the current code."""
     player, out = Player(), []
     for block in path.read_text().split("\n\n"):
         lines = block.strip("\n").split("\n")

@@ -1,4 +1,4 @@
-"""Wheels of a few bytes, made by the tests that need them: no index is asked."""
+"""Builds tiny wheels for tests, so that no index is contacted."""
 
 import zipfile
 
@@ -9,7 +9,7 @@ WHEEL = "Wheel-Version: 1.0\nGenerator: tests\nRoot-Is-Purelib: {pure}\nTag: {ta
 def make_wheel(
     folder, name, version="1.0", *, files, tag="py3-none-any", requires=(), date=(2020, 1, 1, 0, 0, 0)
 ):
-    """Write the wheel of a package into a folder; `files` are texts, or bytes, by their names in it."""
+    """Write a wheel into a folder. `files` maps names within the wheel to text or bytes."""
     folder.mkdir(parents=True, exist_ok=True)
     info = f"{name}-{version}.dist-info"
     needs = "".join(f"Requires-Dist: {each}\n" for each in requires)

@@ -1,8 +1,7 @@
-"""Two nodes and what is between them, in steps that come in any order: for the simulation of links.
+"""A simulation of links between two nodes, whose steps can run in any order.
 
-Messages of one connection and direction arrive in order; all else may take any time: a cut connection is
-noticed at either end sooner or later, what waits for an answer goes on some time after it has come, a process
-that is to end does so later.
+Messages on one connection and direction arrive in order. Everything else can be delayed arbitrarily: each
+end's detection of a broken connection, the handling of a response, and the exit of a process.
 """
 
 import random
@@ -21,10 +20,10 @@ class Connection:
     """One connection.
 
     Attributes:
-        queues: what is on its way, by the node that it goes to.
-        lost: which of the nodes have noticed that it is lost.
-        cut: whether it is.
-        calls: by the caller: what goes on with the answer, or with None for its loss.
+        queues: in-flight messages, by destination node.
+        lost: the nodes that have detected the loss.
+        cut: whether the connection is broken.
+        calls: by caller, the callbacks that receive a response, or None if the connection is lost.
     """
 
     queues: dict = field(default_factory=lambda: {"O": deque(), "N": deque()})
@@ -35,7 +34,7 @@ class Connection:
 
 @dataclass(eq=False)
 class Asked:
-    """Somebody has asked for something; when, when it was done in the order of the pair, when he knew."""
+    """A request, with the times at which it was made, applied in the pair's order, and acknowledged."""
 
     pair: tuple
     linked: bool
@@ -47,12 +46,12 @@ class Asked:
 
 
 class TwoNodes:
-    """The two, and everything that may happen next.
+    """Both nodes, and all steps that can happen next.
 
     Attributes:
-        halves: of each node: of each pair, the number of the half and the connection that carries the other.
-        state: of each process: live, ending, ended.
-        fate: of each pair: whether it was linked at last; None where the connection was lost meanwhile.
+        halves: by node and pair, the number of the half and the connection to the other half.
+        state: by process, one of live, ending and ended.
+        fate: by pair, whether it was last linked, or None if the connection was lost meanwhile.
     """
 
     def __init__(self, seed, *, refusals=0.0):
@@ -73,7 +72,7 @@ class TwoNodes:
 
     # --- what may happen next ---
     def next(self):
-        """Do one thing of all that could happen now; whether there was any."""
+        """Run one of the enabled steps. Return False if there is none."""
         things = list(self.later)
         for c in self.connections:
             for node in ("O", "N"):
@@ -103,7 +102,7 @@ class TwoNodes:
                 self.later.append((self._foreign_ended, node, name, number))
         if node == "O":
             for asked in self.asked:
-                if asked.connection is c:  # whoever called is gone, and so is the call
+                if asked.connection is c:  # the caller is gone, and so is its call
                     self.core.withdraw(asked.pair, asked)
 
     # --- messages ---
@@ -126,14 +125,14 @@ class TwoNodes:
             self.later.append((goes_on, answer))
 
     def connection(self, node):
-        """The one over which a node calls the other one; it makes another where that is lost."""
+        """Return the connection on which a node calls the other, and reconnect if it was lost."""
         c = self.current.get(node)
         if c is None or node in c.lost:
             c = self.current[node] = Connection()
             self.connections.append(c)
         return c
 
-    # --- what is asked ---
+    # --- requests ---
     def ask(self, node, pair, *, linked):
         asked = Asked(pair, linked, next(self.clock))
         self.asked.append(asked)
@@ -163,12 +162,12 @@ class TwoNodes:
         self.do(self.core.ask(asked.pair, asked, linked=asked.linked))
 
     def give_up(self, asked):
-        """Whoever asked waits no more."""
+        """Cancel a request."""
         if asked.known is None and asked.done is None:
             asked.known = 0
             self.core.withdraw(asked.pair, asked)
 
-    # --- the shell of the node that decides ---
+    # --- the deciding node ---
     def do(self, instructions):
         lost = set()
         for instruction in instructions:
@@ -229,7 +228,7 @@ class TwoNodes:
 
         self.call(c, "O", goes_on, "undo", pair, number)
 
-    # --- the node that follows ---
+    # --- the following node ---
     def _on_link(self, c, node, call, pair):
         if self._refuses():
             self.send(c, node, "answer", call, None)
@@ -244,7 +243,7 @@ class TwoNodes:
             self._undo("N", pair)
         self.send(c, node, "answer", call)
 
-    # --- halves, and ends ---
+    # --- link halves and exits ---
     def _keep(self, node, pair, number, c):
         self._undo(node, pair)
         self.halves[node][pair] = (number, c)

@@ -1,11 +1,11 @@
-"""An event loop whose time is its own: whoever sleeps is woken at once, in the right order."""
+"""An event loop with virtual time: sleeping tasks are woken immediately, in the correct order."""
 
 import asyncio
 import selectors
 
 
 class _Selector(selectors.SelectSelector):
-    """Moves the clock on in place of waiting."""
+    """Advances the clock instead of waiting."""
 
     def __init__(self):
         super().__init__()
@@ -20,18 +20,18 @@ class _Selector(selectors.SelectSelector):
 
 
 class VirtualTimeLoop(asyncio.SelectorEventLoop):
-    """The loop; nothing in it may wait for sockets or threads."""
+    """The virtual-time loop. Its tasks must not wait for sockets or threads."""
 
     def __init__(self):
         self._virtual = _Selector()
         super().__init__(self._virtual)
 
     def time(self):
-        """Seconds since it was made."""
+        """Return the virtual seconds since the loop was created."""
         return self._virtual.now
 
 
 def run(main):
-    """As `asyncio.run`, in such a loop."""
+    """Run a coroutine like `asyncio.run`, in a virtual-time loop."""
     with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
         return runner.run(main)

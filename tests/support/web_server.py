@@ -1,10 +1,10 @@
-"""A web server on loopback for tests: it notes what it is asked, and answers what it was told to.
+"""A web server on loopback that records requests and sends configured responses.
 
     async with WebServer({"/": "hello", "/gone": (404, {}, b"")}) as server:
         ...
 
-An answer is text or bytes, (status, headers, body), or a coroutine function of the request that gives one of
-these; a body may be an asynchronous iterator of bytes.
+A response is text, bytes, (status, headers, body), or a coroutine function that takes the request and returns
+one of these. A body may be an asynchronous iterator of bytes.
 """
 
 import contextlib
@@ -100,7 +100,7 @@ class WebServer:
 
 
 def certificate(tmp_path, *names):
-    """TLS for a server of these names, and for clients that trust it."""
+    """Return TLS contexts for a server with these names, and for clients that trust it."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, names[0])])
     now = dt.datetime.now(dt.UTC)

@@ -1,4 +1,4 @@
-"""Compilers for the child process to be tested with; they are named there as `stub_compilers:NAME`."""
+"""Stub compilers for testing the child process, which loads them as `stub_compilers:NAME`."""
 
 import os
 import signal
@@ -26,7 +26,7 @@ def refuse_without_reason(bytecode):
 
 
 def wait_forever(bytecode):
-    """Says that it runs by creating the file that the bytecode names."""
+    """Signal that it is running by creating the file named in the bytecode, then block."""
     Path(bytecode.decode()).write_text(str(os.getpid()))
     while True:
         time.sleep(60)
@@ -37,7 +37,7 @@ def who(bytecode):
 
 
 def leave(bytecode):
-    """Ends as if all were well, without a reply."""
+    """Exit successfully without a reply."""
     os._exit(0)
 
 
@@ -79,5 +79,5 @@ def chatter(bytecode):
 
 
 def where(bytecode):
-    """The directories that modules come from, and the priority."""
+    """Return the import path and the scheduling priority."""
     return repr((sys.path, os.nice(0), str(Path.cwd()))).encode()

@@ -45,7 +45,7 @@ def test_least_recently_used_is_evicted():
     cache = BytecodeCache(max_count=3)
     a, b, c = (cache.put(x) for x in (b"a", b"b", b"c"))
     cache.get(a)
-    cache.has(b)  # asking is no use
+    cache.has(b)  # `has` does not count as a use
     d = cache.put(b"d")
     assert [cache.has(x) for x in (a, b, c, d)] == [True, False, True, True]
 
@@ -67,12 +67,12 @@ def test_pinned_program_is_never_evicted():
     with pytest.raises(LimitError, match="held by running processes") as error:
         cache.put(b"c" * 7)
     assert (error.value.limit, error.value.used, error.value.allowed) == ("bytecode-bytes", 11, 10)
-    assert cache.has(b)  # the refusal dropped nothing
+    assert cache.has(b)  # the refusal evicted nothing
     c = cache.put(b"c" * 6)
     assert [cache.has(x) for x in (a, b, c)] == [True, False, True]
     cache.unpin(a)
     cache.put(b"d" * 4)
-    assert cache.has(a)  # still pinned once, so `c` went
+    assert cache.has(a)  # still pinned once, so `c` was evicted
     cache.unpin(a)
     cache.put(b"e" * 10)
     assert not cache.has(a)
@@ -84,7 +84,7 @@ def test_put_fails_when_all_entries_are_pinned():
     with pytest.raises(LimitError, match="all 1 places") as error:
         cache.put(b"b")
     assert error.value.limit == "bytecode-count"
-    assert cache.put(b"a", pin=True) == a  # it is here already
+    assert cache.put(b"a", pin=True) == a  # it is already cached
 
 
 def test_a_program_larger_than_the_cache_is_refused():
@@ -118,7 +118,7 @@ PROGRAMS = [bytes([65 + n]) * size for n, size in enumerate((1, 1, 2, 3, 3, 4, 5
 
 
 class CacheAgainstModel(RuleBasedStateMachine):
-    """The model is a list in order of use, scanned from its old end; the cache keeps two tables."""
+    """The model is a list in LRU order, scanned from its oldest end. The cache uses two tables."""
 
     def __init__(self):
         super().__init__()

@@ -25,7 +25,7 @@ async def node(tmp_path):
 
 
 def children():
-    """The processes that this one has started and that live."""
+    """Return the live children of this process."""
     found = set()
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -37,7 +37,7 @@ def children():
 
 
 async def compiling_now(before):
-    """Wait for a child that works."""
+    """Wait for a child that is compiling."""
     async with asyncio.timeout(60):
         while not children() - before:  # noqa: ASYNC110 - another process tells no one
             await asyncio.sleep(0.01)
@@ -86,7 +86,7 @@ async def test_compile_bomb_hits_the_memory_limit(node, monkeypatch):
 
 
 async def test_compilation_stops_when_its_last_waiter_cancels(node):
-    """Of two that wait for one program the first goes, then the second, and with it the compilation."""
+    """Two loads wait for one program, and are cancelled in turn."""
     before = children()
     waiting = [asyncio.create_task(node.load(BOMB)) for _ in range(2)]
     child = await compiling_now(before)
@@ -127,7 +127,7 @@ async def test_closing_the_node_stops_compilation():
 
 
 async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
-    """A thread that compiles uses the engine, which must not be closed under it."""
+    """A compiling thread uses the engine, which must not be closed meanwhile."""
     done = []
     compile_here = compiler_module.Compiler._compile_here
 
@@ -150,7 +150,7 @@ async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
 
 @pytest.mark.parametrize("bomb", [nested_loops, loops_over_many_variables])
 async def test_only_tiny_programs_compile_in_process(node, bomb, monkeypatch):
-    """The border is the code's size: what is above goes to a child, whatever it is."""
+    """The threshold is the code size. Anything larger compiles in a child process."""
     asked = []
 
     async def compile_(_self, bytecode, *_, **__):

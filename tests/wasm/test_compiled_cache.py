@@ -92,14 +92,14 @@ def test_a_damaged_entry_is_removed_with_a_warning(cache, caplog, damage):
 
 
 def test_swapped_entry_is_refused(cache):
-    """Whoever exchanged two good entries would run one program under the name of another."""
+    """Swapping two valid entries would run one program under another's CID."""
     one, two = cache.store(key(1), CODE), cache.store(key(2), CODE[::-1])
     two.replace(one)
     assert cache.find(key(1)) is None
 
 
 def test_entry_with_another_secret_is_refused(cache, tmp_path):
-    """Somebody who knows everything but the secret."""
+    """The attacker knows everything but the secret."""
     other = CompiledCache(tmp_path / "other")
     foreign = other.store(key(), b"evil")
     (cache.directory / foreign.name).write_bytes(foreign.read_bytes())
@@ -134,7 +134,7 @@ def test_engine_loads_and_runs_a_cached_entry(cache, c_program, tmp_path):
     wasi.stdout_file = str(tmp_path / "out")
     store.set_wasi(wasi)
     linker.define_wasi()
-    cache.store(name, b"another")  # by renaming: what is mapped stays as it was
+    cache.store(name, b"another")  # replaced by a rename, so the mapped file is unchanged
     cache.find(name).unlink()
     linker.instantiate(store, module).exports(store)["_start"](store)
     assert (tmp_path / "out").read_text() == "hello, cache\n"
@@ -310,7 +310,7 @@ def test_a_directory_below_one_that_others_can_write_is_refused(tmp_path):
     above.chmod(0o777)
     with pytest.raises(UnsafeDirectoryError, match=r"above can be written by others \(mode 777\)"):
         CompiledCache(above / "d")
-    above.chmod(0o1777)  # as /tmp
+    above.chmod(0o1777)  # like /tmp
     CompiledCache(above / "d")
 
 
@@ -367,7 +367,7 @@ def test_overlapping_paths_are_detected(cache, tmp_path):
 
 
 def test_storing_does_not_list_the_directory_each_time(tmp_path, monkeypatch):
-    """What a store takes does not grow with what is there already, neither before the limit nor at it."""
+    """The cost of storing does not grow with the cache's size, either below or at the limit."""
     cache = CompiledCache(tmp_path / "cache", max_bytes=1000 * (100 + TRAILER))
     listed = []
     entries = cache._entries
@@ -379,12 +379,12 @@ def test_storing_does_not_list_the_directory_each_time(tmp_path, monkeypatch):
 
 
 def test_cache_recovers_after_its_directory_is_deleted(tmp_path):
-    """A node that runs on keeps what it compiles, for others too."""
+    """A running node keeps caching what it compiles, and other processes can use it."""
     cache = CompiledCache(tmp_path / "cache")
     shutil.rmtree(cache.directory)
     assert cache.store(key(), b"native code")
     assert CompiledCache(cache.directory).find(key()) == cache.find(key())
     shutil.rmtree(cache.directory)
-    other = CompiledCache(cache.directory)  # it has made a secret of its own
+    other = CompiledCache(cache.directory)  # it has created its own secret
     assert other.store(key(), b"native code")
     assert cache.find(key()) == other.find(key()) is not None

@@ -45,12 +45,12 @@ async def processes():
 
 
 async def whose(output, processes):
-    """The process that compiles now."""
+    """Return the pid of the current compiler process."""
     return int(await run(output, "who", processes=processes))
 
 
 async def until(condition):
-    """Wait for something that another process does; the test's own timeout is the cap."""
+    """Poll until a condition holds. The test's timeout bounds the wait."""
     while not condition():  # noqa: ASYNC110 - nothing here could set an event
         await asyncio.sleep(0.01)
 
@@ -136,7 +136,7 @@ async def test_memory_limit_is_reported(output, compiler):
 
 
 async def test_real_compiler_out_of_memory_is_reported(output):
-    """A real compilation in too small an address space: the engine aborts, and this process lives."""
+    """The address space is too small, so the engine aborts, while this process survives."""
     functions = "".join(f"(func (drop (i32.const {n})))" for n in range(60_000))
     binary = bytes(wasmtime.wat2wasm(f"(module {functions})"))
     with pytest.raises(CompileLimitError, match="bytes of memory"):
@@ -172,7 +172,7 @@ async def test_cancellation_kills_the_compiler(output, tmp_path):
 
 
 async def test_compiler_exits_with_its_parent(output, tmp_path):
-    """The parent is killed, so that it can clean up nothing."""
+    """The parent is killed, so that it cannot clean up."""
     started = tmp_path / "started"
     program = (
         "import asyncio, sys; from pathlib import Path\n"
@@ -231,7 +231,7 @@ async def test_idle_child_exits(output, processes, monkeypatch):
 
 
 async def test_child_is_not_reused_after_a_large_module(output, processes, monkeypatch):
-    """What it took stays with its process."""
+    """The child would otherwise keep the memory that it allocated."""
     monkeypatch.setattr(compiling, "MAX_REUSE_MODULE_BYTES", 10)
     first = await whose(output, processes)
     await run(output, "reverse", b"x" * 11, processes=processes)
@@ -239,7 +239,7 @@ async def test_child_is_not_reused_after_a_large_module(output, processes, monke
 
 
 async def test_limits_reset_for_each_module(output, processes):
-    """The CPU that one module took is not counted against the next, and no limit stays behind."""
+    """One module's CPU time does not count against the next, and no rlimit persists."""
     for _ in range(3):
         await run(output, "compute_a_little", processes=processes, cpu_seconds=1)
     found = await run(output, "limits", processes=processes, memory_bytes=0)
@@ -248,7 +248,7 @@ async def test_limits_reset_for_each_module(output, processes):
 
 
 async def test_concurrency_is_limited_per_allowance(output, processes, tmp_path):
-    """One allowance is exhausted; what has another one is compiled all the same."""
+    """When one allowance is exhausted, modules under another still compile."""
     started = [tmp_path / "one", tmp_path / "two"]
     tasks = [
         asyncio.create_task(
@@ -267,7 +267,7 @@ async def test_concurrency_is_limited_per_allowance(output, processes, tmp_path)
 
 
 async def test_child_does_not_import_from_the_current_directory(output, tmp_path, monkeypatch):
-    """Whoever runs a program in a directory of somebody else must not run that directory's Python."""
+    """Running a program in an untrusted directory must not run that directory's Python code."""
     hostile = tmp_path / "hostile"
     (hostile / "wetware").mkdir(parents=True)
     (hostile / "wetware" / "__init__.py").write_text("raise SystemExit('hijacked')")
@@ -278,7 +278,7 @@ async def test_child_does_not_import_from_the_current_directory(output, tmp_path
 
 
 async def test_untrusted_modules_compile_at_low_priority(output):
-    """One after the other: a process that waits is taken for a module of the same kind alone."""
+    """An idle child is reused only for modules of the same priority."""
     processes = CompileProcesses()
     try:
         found = [
@@ -303,7 +303,7 @@ def test_compiler_message_is_one_line():
 
 @pytest.mark.parametrize("turns", [*range(0, 12, 2), 50])
 async def test_cancelling_at_any_moment_leaves_nothing(output, turns):
-    """While the child is being started, too; once, or again and again."""
+    """This includes cancellation while the child is starting, both once and repeatedly."""
     processes = CompileProcesses()
     task = asyncio.create_task(run(output, "compute_forever", processes=processes))
     for _ in range(turns):
@@ -313,4 +313,4 @@ async def test_cancelling_at_any_moment_leaves_nothing(output, turns):
         await asyncio.sleep(0)
     assert task.cancelled()
     await processes.close()
-    gc.collect()  # what is lost says so when it is collected
+    gc.collect()  # leaked resources warn when they are collected

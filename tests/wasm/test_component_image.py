@@ -14,7 +14,7 @@ def component(*modules):
 
 
 def test_data_segments_become_memory_content():
-    """Each segment lies at its place, the later one above the earlier one; all else is as it was."""
+    """Each segment is placed at its offset, later ones overwrite earlier ones, and the rest is unchanged."""
     function = '(func (export "f") (result i32) (i32.load (i32.const 8)))'
     data = '(data (i32.const 8) "hello") (data (i32.const 65530) "end") (data (i32.const 9) "EL")'
     found = without_data(
@@ -45,7 +45,7 @@ def test_unsupported_data_layout_is_left_in_place(modules):
 
 
 def test_module_size_is_reencoded_correctly():
-    """The size of a module is written anew, in as many bytes as it takes."""
+    """The size is re-encoded in as many bytes as it needs."""
     code = " ".join(["(func (nop))"] * 200)
     found = without_data(component(f'(memory 1) {code} (data (i32.const 0) "{"x" * 20000}")'))
     assert found is not None

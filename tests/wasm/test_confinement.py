@@ -88,7 +88,8 @@ def test_filter_jumps_stay_in_bounds(machine, files):
     program = filter_program(machine, 1, files=files)
     code = [program[at : at + 8] for at in range(0, len(program), 8)]
     for place, instruction in enumerate(code):
-        assert place + 1 + max(instruction[2:4]) < len(code) or instruction[0] == 6  # a return goes nowhere
+        # a return has no jump target
+        assert place + 1 + max(instruction[2:4]) < len(code) or instruction[0] == 6
 
 
 ENDLESS = """
@@ -104,7 +105,7 @@ while True:
 
 
 def test_cpu_rlimit_signal_is_reported_as_the_cpu_limit():
-    """Should his node not have done it. What is told then is the limit, and no crash."""
+    """This is the fallback if the node does not stop the worker. It must not be reported as a crash."""
     child = subprocess.run([sys.executable, "-c", ENDLESS], check=False)
     assert child.returncode == -signal.SIGXCPU
     assert _crash(child.returncode, Limits(cpu=0)) == Limit("cpu", None, 0)
@@ -126,6 +127,6 @@ except InternalError as error:
 
 
 def test_multithreaded_process_cannot_be_confined():
-    """They would go on to open every file of the node's user."""
+    """Other threads could still open every file of the node's user."""
     child = subprocess.run([sys.executable, "-c", THREADED], stdout=subprocess.PIPE, text=True, check=True)
     assert "a worker has 2 threads" in child.stdout

@@ -27,7 +27,7 @@ def cookies(content):
 
 @pytest.mark.parametrize("length", [24, 60, 100, 4096, 10**6])
 def test_chunked_reads_return_every_entry(length):
-    """As C libraries do: go on from the last entry that came whole."""
+    """Like C libraries, the reader continues from the last complete entry."""
     whole, listings, cookie, seen = raw(300), Listings(), 0, []
     listings.keep(3, Listing(0, whole, complete=True))
     while True:
@@ -84,7 +84,7 @@ def test_component_lists_every_file(tmp_path, monkeypatch, window):
     seen = set()
     while (entry := found.next()) is not None:
         seen.add(entry[1])
-        if window == listing.WINDOW:  # removing what is read hides nothing
+        if window == listing.WINDOW:  # deleting entries while reading skips none
             files.change("path_unlink_file", files.roots[0], entry[1])
     assert seen == names
     files.release()

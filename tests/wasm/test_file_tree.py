@@ -10,7 +10,7 @@ CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
 
 
 class Memory:
-    """So many bytes may be held."""
+    """A memory budget with a fixed limit."""
 
     def __init__(self, room=1 << 20):
         self.room = room
@@ -124,7 +124,7 @@ def test_write_beyond_capacity_is_short_or_refused(tree, memory):
     refused("insufficient-space", tree.write, number, b"1", 1 << 40)
     refused("insufficient-space", tree.set_size, number, 1001)
     assert tree.write(number, bytes(100), 900) == 100
-    write(tree, "tmp/a", bytes(2000))  # which only memory bounds
+    write(tree, "tmp/a", bytes(2000))  # limited only by memory
     memory.room = memory.held
     refused("insufficient-space", write, tree, "tmp/b", b"")
     tree.set_size(number, 100)

@@ -8,7 +8,7 @@ BUSY_LOOK = WORK_TO_PAUSE_RATIO * PAUSE_SECONDS
 
 
 class Time:
-    """A loop, a clock and a thread's work, moved by hand."""
+    """A manually stepped loop, clock and thread CPU time."""
 
     def __init__(self, **options):
         self.now = self.worked = 0
@@ -28,7 +28,7 @@ class Time:
         self.due.append((seconds, callback))
 
     def passes(self, share):
-        """The time until the next look, of which the loop worked so much."""
+        """Advance to the next check, with the loop busy for this share of the time."""
         [(seconds, callback)] = self.due
         self.due.clear()
         self.now += int(seconds * 1e9)

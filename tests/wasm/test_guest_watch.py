@@ -10,7 +10,7 @@ from wetware.wasm.isolation.guest_watch import Signals
 
 
 class Guest:
-    """What the watch sees of a fiber; counts its signals."""
+    """Stands in for a watched fiber, and counts its signals."""
 
     def __init__(self):
         self.signals, self.unread, self.gathered = 0, None, None

@@ -38,7 +38,7 @@ def held(memory):
 
 
 def write(memory, rng, count):
-    """Write here and there, to the image and to what has grown behind it."""
+    """Write at random offsets, in the image and in the grown region after it."""
     for _ in range(count):
         at = rng.randrange(memory.size - 8)
         ctypes.memmove(memory.address + at, rng.randbytes(8), 8)
@@ -47,7 +47,7 @@ def write(memory, rng, count):
 @pytest.mark.parametrize("resident", [ROOM, 8 * PAGE, PAGE])
 @pytest.mark.parametrize("seed", range(4))
 def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, resident, seed):
-    """However much of it was written to; also where no more than a part is kept in memory."""
+    """This holds for any amount written, even if only part of the memory stays resident."""
     monkeypatch.setattr(written_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(seed)
     memory = _Memory(image, ROOM)
@@ -65,7 +65,7 @@ def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, r
 
 @pytest.mark.parametrize("resident", [ROOM, 2 * PAGE])
 def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident):
-    """It is as that memory was, for new mappings and for used ones; the first image stays as it was."""
+    """This holds for new and reused mappings, and the first image is unchanged."""
     monkeypatch.setattr(written_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(2)
     first = _Memory(image, ROOM)
@@ -90,7 +90,6 @@ def test_growth_beyond_the_reservation_fails(image):
 
 
 def test_images_match_their_copies_in_any_order(pages, image):
-    """Each image is as the memory was when it was copied."""
     rng = random.Random(3)
     memory = _Memory(image, ROOM)
     copies = []

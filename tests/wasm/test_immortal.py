@@ -32,7 +32,7 @@ def test_noted_objects_become_immortal():
 
 
 def test_unexpected_instruction_leaves_memory_unchanged():
-    """Nothing is changed: the places are those of another Python."""
+    """The offsets belong to a different Python build."""
     memory = bytearray(b"\1\0\0\0" * 100) + noted([16], [8])
     before = bytes(memory)
     assert make_immortal(memory) == 0

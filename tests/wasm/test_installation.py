@@ -40,5 +40,5 @@ def test_import_after_package_replacement_is_refused(tmp_path, how):
         timeout=100,
         check=False,
     )
-    assert done.stderr.count("start this node again") == 1  # the log has it once
+    assert done.stderr.count("start this node again") == 1  # logged once
     assert done.stdout.count("start this node again") == 2

@@ -6,7 +6,7 @@ from wetware.wasm.isolation.streams import NodeInput
 
 
 class QuickLink:
-    """Has received the answer before its sending of the question returns."""
+    """Delivers the reply before the call that sends the request returns."""
 
     def __init__(self, content):
         self.content = content

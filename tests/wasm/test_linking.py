@@ -32,7 +32,7 @@ def compiles(found):
 
 
 def test_exception_handlers_are_rewritten_to_plain_blocks():
-    """Blocks keep their depth, parts that catch go, and what throws ends the program."""
+    """Blocks keep their depth, catch clauses are removed, and a throw ends the program."""
     text = """(import "env" "__cpp_exception" (tag $e (param i32)))
       (func (export "f") (param i32) (result i32)
         block $out (result i32)
@@ -66,7 +66,7 @@ def words(*numbers):
     ("flags", "given", "adapted"), [(4, 1, 1), (4, 2, 0), (8, 3, 1), (0x84, 2, 0), (0x93, 1, 0)]
 )
 def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted):
-    """A `PyMethodDef` at 16: its name at 0, the function, flags, no text."""
+    """A `PyMethodDef` at 16 has its name at 0, a function, flags, and no docstring."""
     store = "(i32.store (i32.add (global.get 0) (i32.const {})) (i32.add (global.get {}) (i32.const 0)))"
     text = f"""{BASES} {MEMORY} (data (global.get 0) "name{words(0, 0, 0, 0, 0, flags, 0)}")
       (func $method (param {"i32 " * given}) (result i32) (i32.const 7)) (elem (global.get 1) func $method)
@@ -79,7 +79,7 @@ def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted
 
 
 def test_start_function_no_longer_clears_memory():
-    """The start function of a library keeps its addresses, and no longer clears variables."""
+    """A library's start function still sets its addresses, but does not clear variables."""
     text = f"""{BASES} {MEMORY} (global $own (mut i32) (i32.const 0)) (start $start) (func $start
       (global.set $own (i32.add (global.get 0) (i32.const 8)))
       (memory.fill (global.get 0) (i32.const 0) (i32.const 16)) (i64.store (global.get 0) (i64.const 0)))"""
@@ -117,7 +117,7 @@ def test_unsupported_modules_are_refused(text, says):
 
 
 def test_corrupted_library_raises_a_library_error():
-    """Wherever a library ends too early or has a wrong byte, the answer is an error of ours or a module."""
+    """For any truncation or wrong byte, linking either succeeds or raises a library error."""
     text = f"""{BASES} {MEMORY} (data (global.get 0) "data") (start $f) (func $f (export "PyInit_fast"))
       (elem (global.get 1) func $f) (func (export "__wasm_apply_data_relocs")
         (i32.store (global.get 0) (i32.add (global.get 1) (i32.const 0))))"""
@@ -137,7 +137,7 @@ def test_corrupted_library_raises_a_library_error():
 
 
 def test_only_large_modules_become_separate_units():
-    """A module of places changes with each program; one with code is the same for all, and is taken out."""
+    """A module of addresses differs per program. A code module is shared, so it is extracted."""
     places = " ".join(
         f'(global (export "place {number:030}") i32 (i32.const {number}))' for number in range(900)
     )

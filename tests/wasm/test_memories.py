@@ -21,7 +21,7 @@ from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE, Mem
 WASM_PAGE = 65536
 BEYOND = Trapped("out-of-bounds memory access")
 
-# what it reads is computed, so that no compiler can know it; 2 pages, of which one was grown
+# The address is computed, so the compiler cannot know it. There are 2 pages, one of them grown.
 READS = """(module (memory (export "memory") 1) (global $at (mut i32) (i32.const {at}))
   (func (export "_start")
     (if (i32.ne (memory.grow (i32.const 1)) (i32.const 1)) (then unreachable))
@@ -49,7 +49,7 @@ def reading(at, offset, width):
 
 @pytest.fixture(scope="module")
 def inside():
-    """The last bytes that are its own: a program that reads them ends well."""
+    """Return reads of the last in-bounds bytes, which must succeed."""
     return reading(WASM_PAGE - 4, WASM_PAGE, "")
 
 
@@ -65,7 +65,7 @@ def test_pooled_memories_are_limited_in_number():
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_out_of_bounds_read_traps(inside, isolation):
-    """In a node, and in a worker, whose code has no bounds checks."""
+    """Covers a node, and a worker whose code has no bounds checks."""
     async with Node(runners=1, cache=False) as node:
         process = await node.spawn(inside, isolation=isolation)
         assert await process.monitor() == Exited(0)
@@ -75,7 +75,7 @@ async def test_out_of_bounds_read_traps(inside, isolation):
 
 
 def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
-    """Its code has no bounds checks, either. 134 is the exit code of a trap; a crash has a signal's."""
+    """Its code has no bounds checks either. A trap exits with 134, and a crash with a signal."""
     ran = []
     for number, source in enumerate([inside, *(reading(*place) for place in PLACES)]):
         path = tmp_path / f"{number}.wat"
@@ -137,7 +137,7 @@ def test_out_of_bounds_read_traps_with_a_memory_image(tmp_path, monkeypatch):
 
 
 def mapped(begin, end):
-    """What may be done between two addresses, in their order."""
+    """Return the access permissions between two addresses, in order."""
     found = []
     for line in Path("/proc/self/maps").read_text().splitlines():
         place, what = line.split()[:2]
@@ -179,7 +179,7 @@ def test_memory_keeps_its_content_when_moved(sizes):
 @pytest.mark.parametrize("reserved", [0, 4 << 30])
 @pytest.mark.parametrize("pages", [1, 40])
 def test_reused_memory_is_reset(pages, reserved):
-    """Whatever was written to it, however it had grown; for code without bounds checks, behind it, too."""
+    """This holds after any writes and growth, including the guard region of unchecked code."""
     size = pages * WASM_PAGE
     memories = Memories()
     for grown in (0, 1, 700):
@@ -201,7 +201,7 @@ def test_reused_memory_is_reset(pages, reserved):
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_several_memories_share_one_limit(isolation):
-    """Each may come to what the others leave."""
+    """Each can grow into what the others leave."""
     source = b"""(module (memory $a 1) (memory $b 1) (func (export "_start")
       (if (i32.ne (memory.grow $a (i32.const 10)) (i32.const 1)) (then unreachable))
       (if (i32.ne (memory.grow $b (i32.const 4)) (i32.const 1)) (then unreachable))

@@ -33,7 +33,7 @@ LIMITS = st.integers(0, 16 * MB)
 
 
 def grown(tables, cap):
-    """A second, simple-minded count of what the engine lets all tables grow to."""
+    """Independently compute the total size that the engine lets all tables grow to."""
     total = 0
     for table in tables:
         room = cap if table.maximum is None else min(cap, table.maximum)

@@ -41,13 +41,13 @@ def wat(text):
 
 
 def word(value_type):
-    return str(value_type).replace("anyref", "externref")  # the wrapper's word for the same
+    return str(value_type).replace("anyref", "externref")  # the Python binding's name for the same type
 
 
 def describe(kind):
-    """What the engine's own reader says about an import or export, in our words."""
+    """Convert the engine's description of an import or export to our form."""
     match kind:
-        case wasmtime.FuncType():  # the wrapper ends the process when it is asked for a type that it lacks
+        case wasmtime.FuncType():  # the binding aborts the process on a type that it lacks
             return FuncType(tuple(map(word, kind.params)), tuple(map(word, kind.results)))
         case wasmtime.MemoryType():
             return (kind.limits.min, kind.limits.max, kind.is_64)
@@ -206,7 +206,7 @@ def test_newer_proposals_are_parsed(engine, shape):
 
 
 def test_vector_type_is_parsed():
-    """The engine's wrapper ends the whole process here (`wasm_valtype_kind`): our own word is needed."""
+    """The engine's binding aborts the process here (`wasm_valtype_kind`), so it cannot be the reference."""
     info = read_module(wat('(module (import "a" "f" (func (param v128) (result (ref func)))))'))
     assert info.imports[0].type == FuncType(("v128",), ("(ref func)",))
 
@@ -293,7 +293,7 @@ def test_invalid_bytes_are_refused_with_a_reason(binary):
     text = str(error.value)
     assert not text.endswith(".")
     assert text[0].islower()
-    assert ";" in text or ":" in text  # what happened, and what to do
+    assert ";" in text or ":" in text  # the problem and the remedy
 
 
 def test_errors_belong_to_the_right_families():
@@ -338,7 +338,7 @@ def test_any_buffer_type_is_parsed_without_copying(tmp_path, c_program):
 
 
 def test_a_module_of_200_mb_is_read_without_a_copy(tmp_path):
-    """The file is sparse and mapped: what is not looked at is never even read from the disk."""
+    """The file is sparse and mapped, so skipped parts are never read from disk."""
     size = 200 * 1024 * 1024
     section = b"\0" + bytes([*(((size >> shift) & 0x7F) | 0x80 for shift in (0, 7, 14, 21)), 0]) + b"\1x"
     path = tmp_path / "big.wasm"

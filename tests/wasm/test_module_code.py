@@ -15,7 +15,7 @@ KEY = code_key(Cid.of(b"program"), Cid.of(b"interpreter"))
 
 
 class Process:
-    """A process that asks for code, as the engine's threads do it."""
+    """A process that requests code as the engine's threads do."""
 
     def __init__(self):
         self.woken = asyncio.Event()
@@ -35,7 +35,7 @@ class Process:
 
 
 class Compiler:
-    """Compiles by writing capitals."""
+    """A fake compiler that uppercases the source."""
 
     def __init__(self):
         self.started = []
@@ -80,7 +80,7 @@ def cache(tmp_path):
 
 @pytest.fixture
 def open_code(cache, compiler):
-    """The code of the program, as a node that has just started has it."""
+    """Open the program's code cache, as a newly started node would."""
     return lambda key=KEY: ModuleCode(cache, key, compiler.start, set(), FILES)
 
 

@@ -119,7 +119,7 @@ def test_growth_finder_tolerates_mutated_code(seed):
 
 
 def test_mutation_accepted_by_the_engine_parses_identically():
-    """Where the engine accepts a mutated module, we accept it too, and tell the same imports and exports."""
+    """We accept every mutation that the engine accepts, with the same imports and exports."""
     config = wasmtime.Config()
     config.wasm_gc = config.wasm_function_references = config.wasm_exceptions = True
     config.wasm_custom_page_sizes = config.shared_memory = True

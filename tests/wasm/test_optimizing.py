@@ -22,7 +22,7 @@ def modules(component):
 
 @pytest.fixture
 def tool(tmp_path, monkeypatch):
-    """A `wasm-opt` that does what it is told."""
+    """Provide a scripted `wasm-opt`."""
 
     def make(does):
         (tmp_path / "wasm-opt").write_text(f"#!/bin/sh\n{does}\n")

@@ -24,7 +24,7 @@ SAY = """(data (i32.const 32) "early\\0a") (data (i32.const 64) "later\\0a")
 
 SPEAKS = f"""(module {WRITE} {MEMORY} {SAY} {MAIN}
     (func $init (call $say (i32.const 32) (i32.const 6))) (start $init))"""
-# opens "file" in the first directory and copies what is in it to stdout
+# Opens "file" in the first directory, and copies it to stdout.
 OPENS = f"""(module {WRITE} {OPEN} {READ} {EXIT} {MEMORY} {SAY} {MAIN} (data (i32.const 128) "file")
     (func $init (local $errno i32)
       (local.set $errno (call $open (i32.const 3) (i32.const 0) (i32.const 128) (i32.const 4)

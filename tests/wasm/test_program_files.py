@@ -18,7 +18,7 @@ def exiting(code):
 
 
 async def test_file_rewritten_within_one_clock_tick_is_reloaded(tmp_path):
-    """Of the same size, in place, in one tick of the file system's clock: nothing but its content changes."""
+    """The file is rewritten in place with the same size, so only its content changes."""
     path = tmp_path / "program.wat"
     async with Node(runners=1, cache=False) as node:
         for round_ in range(200):
@@ -45,7 +45,7 @@ async def test_unchanged_old_file_is_not_reread(tmp_path, monkeypatch):
 
 
 async def test_file_with_a_backdated_mtime_is_reloaded(tmp_path, monkeypatch):
-    """As `cp -p` and archives do."""
+    """`cp -p` and archive tools do this."""
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
     os.utime(path, (1, 1))
@@ -75,7 +75,7 @@ async def test_unreadable_file_raises_unreadable_error(tmp_path, monkeypatch):
     read_bytes = Path.read_bytes
 
     def refuse(path):
-        if path == denied:  # the permissions of files do not bind everybody who runs tests
+        if path == denied:  # file permissions do not apply to root
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
         return read_bytes(path)
 

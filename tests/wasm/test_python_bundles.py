@@ -21,7 +21,7 @@ TINY = {"tiny/__init__.py": "def answer(): return 42\n", "tiny/data.txt": "data"
 
 @pytest.fixture
 def app(tmp_path):
-    """A folder with a program; `app(**files)` adds files to it."""
+    """Provide a program folder. `app(**files)` adds files to it."""
     folder = tmp_path / "app"
     folder.mkdir()
     (folder / "__main__.py").write_text("import tiny; print(tiny.answer())")
@@ -180,7 +180,7 @@ def test_program_must_not_shadow_a_package(tmp_path):
             merge({"__main__.py": b"", own: b""}, [tiny])
 
 
-# --- what is declared ---
+# --- declared dependencies ---
 @pytest.mark.parametrize(
     ("files", "source", "requirements"),
     [
@@ -276,7 +276,7 @@ def test_requirements_and_dependencies_come_from_local_wheels(app, tmp_path):
 
 @pytest.mark.parametrize("named", ["requirements.txt", "pyproject.toml"])
 def test_markers_are_evaluated_for_the_guest(app, tmp_path, named):
-    """Those of the program's own requirements, and those of the packages on the way."""
+    """This covers the program's own requirements and those of its dependencies."""
     links = tmp_path / "links"
     host, guest = f"sys_platform == '{sys.platform}'", "sys_platform == 'wasi'"
     needs = [f"hosts; {host}", f"guests; {guest} and python_version >= '3.14'", "never; extra == 'more'"]
@@ -330,7 +330,8 @@ def test_missing_pip_is_reported(app, tmp_path, monkeypatch):
 
 
 def test_unreachable_index_is_reported(app, monkeypatch):
-    monkeypatch.setenv("PIP_INDEX_URL", "http://127.0.0.1:9/simple")  # the port of discard: nobody listens
+    # the discard port, on which nothing listens
+    monkeypatch.setenv("PIP_INDEX_URL", "http://127.0.0.1:9/simple")
     with pytest.raises(BrokenError, match=r"out of reach.*wheels/"):
         build(app({"requirements.txt": "tiny"}))
 
@@ -348,7 +349,7 @@ def test_archive_runs_in_standard_python(app, tmp_path):
 
 @pytest.fixture
 def accelerated(app):
-    """A program whose packages need MarkupSafe, of which there is a wheel for a machine alone."""
+    """Provide a program that depends on MarkupSafe, which has only a native wheel."""
     folder = app({"requirements.txt": "jinja"})
     make_wheel(folder / "wheels", "jinja", files={"jinja.py": ""}, requires=["markupsafe>=2"])
     files = {"markupsafe/__init__.py": "", "markupsafe/fast.so": b"machine code"}
@@ -357,7 +358,7 @@ def accelerated(app):
 
 
 def test_optional_native_speedups_are_omitted(accelerated):
-    """Nothing of the package is run, and the program is the same each time."""
+    """No code of the package is run, and the build is reproducible."""
     said = []
     built = build(accelerated, say=said.append)
     names = set(unbundle(built.content))

@@ -78,7 +78,7 @@ def test_downgrade_due_to_a_native_dependency_is_reported():
 
 
 def test_native_packages_are_identified():
-    """Not the one whose old versions were, and whose latest needs another one that is."""
+    """A package does not count if only its old versions were native, even if a dependency is."""
     output = PipOutput([].append)
     output.read("  Downloading shapes-2.0-py3-none-any.whl (1 kB)")
     for name, version in (("shapes", "1.9"), ("shapes_core", "2.0"), ("maths", "3.0")):

@@ -59,7 +59,7 @@ async def test_other_exit_reasons_are_unchanged(node, source, reason):
 
 
 async def test_permitted_growth_works_for_all_table_types(node):
-    """Of tables of several types and widths; each function finds what it has put there."""
+    """Each function reads back what it stored, in tables of several types and index widths."""
     source = b"""(module (type $f (func)) (table $a 1 externref)
         (table $b 1 (ref null $f)) (table $c i64 1 funcref)
         (elem declare func $g) (func $g (type $f))

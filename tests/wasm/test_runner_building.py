@@ -15,7 +15,7 @@ CAP = 60
 
 @pytest.fixture
 def builder(tmp_path, monkeypatch):
-    """A builder that writes its process id down and then waits, or does what else it is told."""
+    """Provide a builder that records its pid, and then blocks or runs a given script."""
 
     def make(what="exec sleep 1000"):
         path = tmp_path / "builder"
@@ -39,7 +39,7 @@ def gone(pid):
 
 @pytest.mark.parametrize("turns", [*range(8), 30, 100])
 async def test_cancelling_at_any_moment_leaves_nothing(builder, turns):
-    """While the child is being started, too; again and again."""
+    """This includes repeated cancellation while the child is starting."""
     folder = builder()
     task = asyncio.create_task(runner._run_builder(folder, folder / "out"))
     for _ in range(turns):
@@ -49,7 +49,7 @@ async def test_cancelling_at_any_moment_leaves_nothing(builder, turns):
             task.cancel()
             await asyncio.sleep(0)
     assert task.cancelled()
-    gc.collect()  # what is lost says so when it is collected
+    gc.collect()  # leaked resources warn when they are collected
     if (folder / "pid").exists():
         assert gone(int((folder / "pid").read_text()))
 

@@ -10,7 +10,7 @@ from wetware.wasm.streams.shared_output import SharedOutput
 
 @pytest.fixture
 def pipe():
-    """A pipe that nobody reads yet: its two ends."""
+    """Provide both ends of a pipe that is not being read yet."""
     ends = os.pipe()
     yield ends
     for end in ends:

@@ -11,7 +11,7 @@ from wetware.wasm.signal_mask import SignalMask
 
 
 class Handler:
-    """Notes for each signal how many frames of the mask stood between it and the program."""
+    """Records, for each signal, how many mask wrappers were on the stack."""
 
     def __init__(self):
         self.frames = []
@@ -55,7 +55,7 @@ def test_many_nodes_wrap_a_handler_once(handler):
 
 
 def test_saved_and_restored_handler_is_wrapped_once(handler):
-    """As what limits the time of something does: it saves the handler, and puts it back."""
+    """Timeout utilities save the handler, replace it, and restore it."""
     mask = SignalMask.acquire("node")
     for _ in range(12):
         saved = signal.signal(signal.SIGUSR1, lambda *_: None)
@@ -78,7 +78,7 @@ def test_handler_restored_after_the_last_node_still_runs(handler):
 
 
 def test_mask_can_be_released_on_another_thread(handler):
-    """As a runner does when the loop was closed before its node; only the main thread sets handlers."""
+    """A runner does this if the loop closed before its node. Only the main thread can set handlers."""
     mask = SignalMask.acquire("node")
     thread = threading.Thread(target=mask.release, args=["node"])
     thread.start()

@@ -13,7 +13,7 @@ INVALID = False, "invalid-argument"
 
 
 class Network:
-    """Connects as it is told."""
+    """A network with a scripted connect result."""
 
     def __init__(self, problem="", *, ready=True):
         self.problem = problem
@@ -31,7 +31,7 @@ class Network:
 
 
 class Socket:
-    """A socket, whose methods are called by their names in the document."""
+    """A socket whose methods are called by their WIT names."""
 
     def __init__(self, network=None, family="ipv4"):
         self.caller = SimpleNamespace(network=network or Network())

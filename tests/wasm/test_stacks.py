@@ -22,7 +22,7 @@ def new(made):
 def test_stacks_are_reused_and_the_pool_is_bounded():
     made = Stacks(FIBER_STACK)
     first = new(made)
-    ctypes.memset(first - FIBER_STACK, 1, FIBER_STACK)  # all of it can be written
+    ctypes.memset(first - FIBER_STACK, 1, FIBER_STACK)  # the whole stack is writable
     made._end(first)
     assert new(made) == first
     others = [new(made) for _ in range(MAX_POOLED_STACKS + 3)]
@@ -68,7 +68,7 @@ asyncio.run(main())
 
 
 def test_host_fault_in_a_guard_page_is_a_segfault():
-    """The engine takes a guest's faults for traps; any other one means what the system says."""
+    """The engine turns a guest's faults into traps. Any other fault keeps its default behavior."""
     done = subprocess.run([sys.executable, "-c", FAULT], stdout=subprocess.PIPE, check=False)
     assert (done.stdout, done.returncode) == (b"trapped: integer division by zero\n", -signal.SIGSEGV)
 

@@ -11,11 +11,11 @@ from wetware.wasm.loading import unrolling
 from wetware.wasm.loading.unrolling import MAX_BODY_BYTES, SMALL_MODULE_BYTES, unroll
 
 FUNCTIONS = 12
-"""Generated functions of one module."""
+"""The number of generated functions per module."""
 
 
 class Generated:
-    """The text of a random function with loops of every shape; all of them end, since they use up fuel."""
+    """Generates a random function with loops of every shape. Each loop consumes fuel, so all terminate."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)

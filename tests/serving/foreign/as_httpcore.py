@@ -1,4 +1,4 @@
-"""A pytest plugin: our connection to a web server in the place of httpcore's, for httpcore's own tests."""
+"""A pytest plugin that substitutes our HTTP client connection for httpcore's, in httpcore's own tests."""
 
 import contextlib
 import types
@@ -12,7 +12,7 @@ from wetware.services.http.core.urls import parse_url
 
 
 class Transport:
-    """Takes what is written; httpcore's streams do no more."""
+    """Accepts written bytes, which is all that httpcore's mock streams do."""
 
     def write(self, content):
         pass

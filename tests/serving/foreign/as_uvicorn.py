@@ -1,6 +1,6 @@
-"""A pytest plugin: our server in the place of uvicorn's protocol of `httptools`, for uvicorn's own tests.
+"""A pytest plugin that substitutes our server for uvicorn's `httptools` protocol, in uvicorn's own tests.
 
-Both ends are joined in one interpreter: the node's connection, and the inside of a program that serves.
+It joins both ends in one interpreter: the node's connection, and the guest side of a serving program.
 """
 
 import asyncio
@@ -8,7 +8,7 @@ import sys
 import types
 from collections import deque
 
-sys.modules["wit_world"] = types.ModuleType("wit_world")  # what guests have of their host
+sys.modules["wit_world"] = types.ModuleType("wit_world")  # stubs the host interface of guests
 sys.modules["wit_world.imports"] = types.ModuleType("wit_world.imports")
 sys.modules["wit_world"].imports = sys.modules["wit_world.imports"]
 sys.modules["wit_world.imports"].host = types.SimpleNamespace()
@@ -24,7 +24,7 @@ from wetware.serving.worker import Worker  # noqa: E402
 
 
 class Program(server._Server):
-    """A program that serves, whose requests are begun by whoever tests it."""
+    """A serving program whose requests the test starts."""
 
     def __init__(self, application, state, begin):
         super().__init__(application)
@@ -39,7 +39,7 @@ class Program(server._Server):
 
 
 class Records(deque):
-    """What the program says, which leaves in the loop's next turn."""
+    """The program's output records, which are sent in the next loop iteration."""
 
     def __init__(self, leave):
         super().__init__()
@@ -51,7 +51,7 @@ class Records(deque):
 
 
 class Transport:
-    """What uvicorn's tests give a protocol, with what ours asks for besides."""
+    """Adapts the transport of uvicorn's tests, adding the methods that our connection needs."""
 
     def __init__(self, given):
         self._given = given
@@ -73,7 +73,7 @@ class Transport:
 
 
 class Protocol(asyncio.Protocol):
-    """Our server, as uvicorn makes its protocols; also the site, the channel, and the tests' loop."""
+    """Our server as a uvicorn protocol. It also acts as the site, the channel, and the tests' loop."""
 
     scheme = "http"
     draining = False
@@ -117,7 +117,7 @@ class Protocol(asyncio.Protocol):
             self._works.append(work)
         else:
             task = asyncio.ensure_future(work)
-            self._server_state.tasks.add(task)  # which uvicorn waits for at its end
+            self._server_state.tasks.add(task)  # uvicorn awaits these at shutdown
             task.add_done_callback(self._server_state.tasks.discard)
 
     async def run_one(self):
