@@ -61,7 +61,7 @@ def test_cpu_affinity_is_restored():
 
 
 def test_packaged_guests_match_their_sources():
-    assert guests_are_current(), "python -m wetware.bench.languages makes them anew"
+    assert guests_are_current(), "rebuild them with python -m wetware.bench.languages"
 
 
 SMALL = {"counting": 1000, "sieve": 1000, "matrix": 12, "nbody": 50, "json": 1, "sha256": 3}

@@ -179,7 +179,7 @@ class TestUnions:
     def test_match_statement_works_on_member_patterns(self):
         match reread(e.Shape.new(name="n", square=2.0)):
             case e.Shape(circle=_):
-                pytest.fail("it is no circle")
+                pytest.fail("it is not a circle")
             case e.Shape(square=side, name=name):
                 assert (side, name) == (2.0, "n")
 

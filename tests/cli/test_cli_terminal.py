@@ -24,7 +24,7 @@ def shown(*pieces, encoding="utf-8"):
         "two\nlines\r\n",
         "a\ttab, and a bar: 10 %\r20 %\b",
         "größer, 大きい, 🐍",
-        "a [31m that is no escape",
+        "a [31m that is not an escape",
     ],
 )
 def test_ordinary_text_is_left_alone(text):

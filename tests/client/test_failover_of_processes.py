@@ -136,7 +136,7 @@ async def test_spawn_fails_when_no_node_is_reachable_or_matches():
 
 
 async def test_invalid_program_is_not_retried_on_other_nodes():
-    nodes = Nodes(a=RemoteError("it is no program"), b=None)
-    with pytest.raises(RemoteError, match="no program"):
+    nodes = Nodes(a=RemoteError("invalid program"), b=None)
+    with pytest.raises(RemoteError, match="invalid program"):
         await Roaming(nodes, b"")()
     assert nodes.asked == ["a"]

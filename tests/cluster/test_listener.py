@@ -80,7 +80,7 @@ async def test_valid_hello_without_tls_is_not_admitted():
             challenge = await reader.readexactly(CHALLENGE_BYTES)
             nonce = secrets.token_bytes(24)
             writer.write(hello(RING, "ww", challenge, bytes(24), End(BERT.peer, 1), nonce))
-            writer.write(b"this is no TLS" * 100)
+            writer.write(b"this is not TLS" * 100)
             await rest(reader)
         assert came.empty()
 

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from versions import LATEST_FIRST, PATIENCE, ROOT, NodeProcess, checkout_or_skip, environment, ww
+from versions import LATEST_FIRST, ROOT, TIMEOUT_SECONDS, NodeProcess, checkout_or_skip, environment, ww
 
 from wetware import connect
 from wetware.capnp.rpc.vat import Vat
@@ -119,7 +119,7 @@ def test_links_and_topics_work_across_versions(trees, cluster, user):
         env=users[user],
         capture_output=True,
         text=True,
-        timeout=2 * PATIENCE,
+        timeout=2 * TIMEOUT_SECONDS,
         check=False,
     )
     assert done.returncode == 0, done.stderr
@@ -161,7 +161,7 @@ def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path)
 async def all_vote(folder, address):
     """Wait until three nodes have a non-empty replica of the store, and then until they are voters."""
     async with (
-        asyncio.timeout(PATIENCE),
+        asyncio.timeout(TIMEOUT_SECONDS),
         connect([address], runtime=RuntimeDirectory(folder / "run")) as client,
     ):
         while True:
@@ -212,7 +212,9 @@ async def test_raft_members_replicate_across_versions(trees, tmp_path, more):
                 number: stack.enter_context(member(trees[version], tmp_path, number))
                 for number, version in versions.items()
             }
-            client = RaftClient([lambda number=number: find(number) for number in versions], timeout=PATIENCE)
+            client = RaftClient(
+                [lambda number=number: find(number) for number in versions], timeout=TIMEOUT_SECONDS
+            )
             for turn in range(4):
                 await client.put(b"turn %d" % turn, b"%d" % turn)
                 lost = await leader()

@@ -5,14 +5,14 @@ import subprocess
 import sys
 
 import pytest
-from versions import PATIENCE, ROOT, START, environment
+from versions import ROOT, START, TIMEOUT_SECONDS, environment
 
 HELLO, SPIN = ROOT / "examples" / "hello.wat", ROOT / "examples" / "spin.wat"
 PROGRAMS = {
     "own.wat": """(module (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
         (memory (export "memory") 1) (func (export "_start") (call $exit (i32.const 42))))""",
     "trap.wat": '(module (memory (export "memory") 1) (func (export "_start") unreachable))',
-    "no.wasm": "this is no program",
+    "no.wasm": "this is not a program",
 }
 
 
@@ -36,7 +36,9 @@ def test_exit_codes_are_unchanged(tmp_path, code, words):
         (tmp_path / name).write_text(text)
     command = [sys.executable, "-P", "-c", START, *map(str, words)]
     env = environment(ROOT, tmp_path)
-    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, timeout=PATIENCE, check=False)
+    done = subprocess.run(
+        command, cwd=tmp_path, env=env, capture_output=True, timeout=TIMEOUT_SECONDS, check=False
+    )
     assert done.returncode == code, done.stderr.decode()
 
 
@@ -59,4 +61,4 @@ def test_signal_exit_codes_are_unchanged(tmp_path, sent, code):
     with process:
         assert process.stdout.readline() == b"runs\n"
         process.send_signal(getattr(signal, sent))
-        assert process.wait(PATIENCE) == code
+        assert process.wait(TIMEOUT_SECONDS) == code

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 import pytest
-from versions import LATEST_FIRST, PATIENCE, ROOT, START, checkout_or_skip, environment, ww
+from versions import LATEST_FIRST, ROOT, START, TIMEOUT_SECONDS, checkout_or_skip, environment, ww
 
 pytestmark = pytest.mark.slow
 RUNNABLE = re.compile(r"^```(python|sh) run\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -42,7 +42,7 @@ def run(before, tmp_path):
             env={**env, "PATH": f"{tools}:{env['PATH']}"},
             capture_output=True,
             text=True,
-            timeout=20 * PATIENCE,
+            timeout=20 * TIMEOUT_SECONDS,
             check=False,
         )
         if any(sign in done.stderr for sign in OFFLINE):

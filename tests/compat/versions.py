@@ -36,7 +36,7 @@ ROOT = Path(__file__).parents[2]
 PROGRAMS = Path(__file__).parent / "programs"
 LOOPBACK = ["--listen", "127.0.0.1:0", "--no-multicast"]
 START = "from wetware.cli.main import main; main()"
-PATIENCE = 60.0
+TIMEOUT_SECONDS = 60.0
 """Seconds after which a wait fails."""
 
 
@@ -52,7 +52,7 @@ def checkout(version):
         packed = subprocess.run(
             ["git", "-C", str(ROOT), "archive", "--format=zip", commit],
             capture_output=True,
-            timeout=PATIENCE,
+            timeout=TIMEOUT_SECONDS,
             check=False,
         )
         if packed.returncode:
@@ -80,7 +80,9 @@ def packages(tree):
     if others:
         with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
             command = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", scratch]
-            done = subprocess.run([*command, *others], capture_output=True, timeout=5 * PATIENCE, check=False)
+            done = subprocess.run(
+                [*command, *others], capture_output=True, timeout=5 * TIMEOUT_SECONDS, check=False
+            )
             if done.returncode:
                 raise VersionMissing(f"pip finds no {', '.join(others)}: {done.stderr.decode()[-500:]}")
             shutil.copytree(scratch, folder, dirs_exist_ok=True)
@@ -123,7 +125,7 @@ def environment(tree, folder, **changes):
         "WW_CACHE": os.environ.get("WW_CACHE", str(ROOT / "build" / "cache")),
         "WW_RUNTIME": str(folder / "run"),
         "WW_DATA": str(folder / "home"),
-        "WW_TIMEOUT": f"{PATIENCE:.0f}s",
+        "WW_TIMEOUT": f"{TIMEOUT_SECONDS:.0f}s",
         **changes,
     }
 
@@ -135,7 +137,7 @@ def ww(env, *words, code=0, stdin=b""):
         env=env,
         input=stdin,
         capture_output=True,
-        timeout=10 * PATIENCE,
+        timeout=10 * TIMEOUT_SECONDS,
         check=False,
     )
     said = f"{done.stdout.decode()}{done.stderr.decode()}"
@@ -152,7 +154,7 @@ def run_program(env, name, *arguments):
             cwd=scratch,
             capture_output=True,
             text=True,
-            timeout=10 * PATIENCE,
+            timeout=10 * TIMEOUT_SECONDS,
             check=False,
         )
     assert done.returncode == 0, done.stderr
@@ -166,7 +168,9 @@ def client_of(node, folder):
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
     account = load_key(folder / "home" / "account.key")
-    return connect([node.address], key=account, runtime=RuntimeDirectory(folder / "run"), timeout=PATIENCE)
+    return connect(
+        [node.address], key=account, runtime=RuntimeDirectory(folder / "run"), timeout=TIMEOUT_SECONDS
+    )
 
 
 class NodeProcess:
@@ -209,7 +213,7 @@ class NodeProcess:
                     return found
             seen = len(self.events)
             try:
-                news = self._news.get(timeout=PATIENCE)
+                news = self._news.get(timeout=TIMEOUT_SECONDS)
             except queue.Empty:
                 news = None
             assert news is not None, f"no {name} {facts}: {self.events}\n{self.errors()}"
@@ -223,7 +227,7 @@ class NodeProcess:
     def stop(self):
         """Stop the node gracefully, and return its exit code."""
         self.process.terminate()
-        return self.process.wait(PATIENCE)
+        return self.process.wait(TIMEOUT_SECONDS)
 
     def __exit__(self, *_):
         if self.process.poll() is None:

@@ -70,7 +70,7 @@ def request(url, content=None):
             return got.read().decode()
     except urllib.error.HTTPError as error:
         with error:
-            assert error.code in (404, 503), error.read()  # noqa: PT017 - these two are no failure
+            assert error.code in (404, 503), error.read()  # noqa: PT017 - these two are expected
         return None
 
 

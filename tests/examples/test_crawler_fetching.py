@@ -13,7 +13,7 @@ from wetware.capnp.client import hook_of
 from wetware.schema.http_capnp import Requester
 from wetware.services.http.capability import Http
 
-MOST = 256 << 10
+MAX_BODY_BYTES = 256 << 10
 MIB = 1 << 20
 BUFFERS = 16 * MIB
 """The amount that loopback sockets and the HTTP connection may buffer."""
@@ -46,7 +46,7 @@ async def web():
 @pytest.fixture
 async def fetcher(web):
     made = Http(f"site.test={web.at}")
-    yield Fetcher(Requester(hook_of(made)), seconds=30.0, size=MOST)
+    yield Fetcher(Requester(hook_of(made)), seconds=30.0, size=MAX_BODY_BYTES)
     made.revoke()
     made.released()
 
@@ -61,7 +61,7 @@ async def test_huge_body_is_truncated_without_reading_it_all(web, fetcher):
     page = Nothing(100 * MIB)
     web.answers["/"] = 200, {}, page
     answer = await fetcher.get("http://site.test/")
-    assert (answer.status, len(answer.body)) == (200, MOST)
+    assert (answer.status, len(answer.body)) == (200, MAX_BODY_BYTES)
     await closed(web)
     assert page.sent < BUFFERS
 
@@ -74,7 +74,7 @@ async def test_compression_bomb_uses_bounded_memory(web, fetcher):
         most = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
-    assert (answer.status, len(answer.body)) == (200, MOST)
+    assert (answer.status, len(answer.body)) == (200, MAX_BODY_BYTES)
     assert most < BUFFERS
 
 
@@ -94,8 +94,10 @@ async def test_slow_drip_page_is_abandoned(web):
     page = Nothing(MIB, pause=lambda: asyncio.sleep(0.01))
     web.answers["/"] = 200, {}, page
     made = Http(f"site.test={web.at}")
-    answer = await Fetcher(Requester(hook_of(made)), seconds=0.3, size=MOST).get("http://site.test/")
-    assert len(answer.body) < MOST
+    answer = await Fetcher(Requester(hook_of(made)), seconds=0.3, size=MAX_BODY_BYTES).get(
+        "http://site.test/"
+    )
+    assert len(answer.body) < MAX_BODY_BYTES
     await closed(web)
     assert page.left
     made.revoke()

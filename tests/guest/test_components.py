@@ -352,7 +352,7 @@ def test_closed_stream_permits_no_writes():
             ("closed", None),
         )
         waited_for = STREAMS["[method]output-stream.subscribe"]._attempt(fiber, stream)
-        assert waited_for.ready(fiber), "whoever waits for it would wait for ever"
+        assert waited_for.ready(fiber), "a waiter would block forever"
 
 
 class ClosedOutput:

@@ -14,14 +14,14 @@ from wetware.services.blobs.local_files import scan
 PROGRAM = Path(__file__).parent.parent / "guests" / "py" / "blobs.py"
 
 pytestmark = PYTHON_GUESTS
-PATIENCE = 280.0
+TIMEOUT_SECONDS = 280.0
 """Timeout in seconds. It is long because the interpreter may have to be built first."""
 
 
 async def test_guest_stores_blobs(tmp_path):
     data = write_files(tmp_path / "data", {"a.txt": b"some", "deep/b.txt": b"more"})
     (tmp_path / "large").write_bytes(bytes(range(256)) * 8192)
-    async with asyncio.timeout(PATIENCE), Node(runners=1, blob_dir=tmp_path / "blobs") as node:
+    async with asyncio.timeout(TIMEOUT_SECONDS), Node(runners=1, blob_dir=tmp_path / "blobs") as node:
         process = await node.spawn(
             PROGRAM,
             args=["keep"],

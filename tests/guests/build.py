@@ -23,7 +23,7 @@ CACHE = Path(os.environ.get("WW_TEST_CACHE") or HERE.parent.parent / "build" / "
 
 GO_MODULES = ("tests/guests/go/network", "tests/guests/go/sessions", "examples/go/supervisor")
 C_FLAGS = ("-O2", "-s")
-GO_FLAGS = ("-trimpath", "-ldflags=-s -w")  # as `ww build`: Go builds its library anew for others
+GO_FLAGS = ("-trimpath", "-ldflags=-s -w")  # as in `ww build`: other flags make Go rebuild its library
 BUILD_SECONDS = 300
 OFFLINE = (
     "dial tcp",

@@ -14,7 +14,7 @@ HELLO = (GUESTS / "hello.wat").read_bytes()
 SPIN = (GUESTS / "spin.wat").read_bytes()
 
 
-class Interruption(Exception):  # noqa: N818 - it is no error
+class Interruption(Exception):  # noqa: N818 - it is not an error
     """Raised by a signal handler at an arbitrary point in the program."""
 
 

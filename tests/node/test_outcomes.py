@@ -139,7 +139,7 @@ async def test_c_stack_overflow_traps(node, c_program):
 
 NOTHING_TO_RUN = {
     "empty": (b"", NotRunnableError),
-    "text that is no module": (b"hello", NotRunnableError),
+    "text that is not a module": (b"hello", NotRunnableError),
     "text that ends too soon": (b"(module", NotRunnableError),
     "random bytes": (bytes(range(256)), NotRunnableError),
     "magic only": (b"\0asm", NotRunnableError),

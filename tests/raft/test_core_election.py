@@ -420,7 +420,7 @@ def test_won_pre_vote_starts_the_election():
     assert (node.raw.role, node.raw.term) == (Role.CANDIDATE, 1)
     assert [message.to for message in node.sent(T.VOTE)] == [2, 3]
     node.step(T.PRE_VOTE_RESP, 3, term=1)
-    assert node.raw.role is Role.CANDIDATE, "a late answer to the pre-vote is no vote"
+    assert node.raw.role is Role.CANDIDATE, "a late pre-vote response is not a vote"
     node.step(T.VOTE_RESP, 3)
     assert node.raw.role is Role.LEADER
 

@@ -179,7 +179,7 @@ def test_node_with_unapplied_changes_does_not_campaign():
     node.work()
     assert node.raw.conf_state.voters == (2, 3)
     node.raw.campaign()
-    assert node.raw.role is Role.FOLLOWER, "now it is no member any more"
+    assert node.raw.role is Role.FOLLOWER, "it has been removed"
 
 
 def test_only_committed_unapplied_changes_block_campaigning():

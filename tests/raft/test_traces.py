@@ -31,7 +31,7 @@ def found(prefix):
     if not FOLDER:
         reason = "RAFT_TRACES names no folder with etcd's transcripts"
     elif not Path(FOLDER).is_dir():
-        reason = f"RAFT_TRACES names {FOLDER}, which is no folder"
+        reason = f"RAFT_TRACES names {FOLDER}, which is not a folder"
     else:
         paths = sorted(path for path in Path(FOLDER).rglob("*.txt") if kind_of(path) == prefix)
         if paths:
@@ -158,7 +158,7 @@ def quorum_command(directive):
         return VOTE_NAMES[result]
     if directive.command != "committed":
         raise ValueError(f"line {directive.line}: unknown command {directive.command}")
-    assert "0" not in given, f"line {directive.line}: 0 is no index, _ is none"
+    assert "0" not in given, f"line {directive.line}: 0 is not an index; write _ for a missing one"
     indexes = {voter: int(word) for voter, word in zip(everybody, given, strict=True) if word != "_"}
 
     def index_of(voter):

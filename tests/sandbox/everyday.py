@@ -24,7 +24,7 @@ from pathlib import Path
 
 import pytest
 
-PATIENCE = 120.0
+TIMEOUT_SECONDS = 120.0
 SAME_BYTES = (".txt", ".csv", ".json", ".py", ".bin", "")
 """Files whose content is compared. Other files depend on the time or on library versions."""
 
@@ -89,7 +89,7 @@ def _in_a_folder(snippet, folder, command):
         env=env,
         input=snippet.stdin.encode(),
         capture_output=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT_SECONDS,
         check=False,
     )
     return _outcome(done.stdout.decode(), done.returncode, _changed(folder, snippet)), done.stderr.decode()

@@ -42,7 +42,7 @@ class Body(ByteSource_Server):
 
 
 async def until(happened):
-    while not happened():  # noqa: ASYNC110 - what is waited for is no event of ours
+    while not happened():  # noqa: ASYNC110 - there is no event to wait for
         await asyncio.sleep(0)
 
 
