@@ -16,8 +16,10 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
+from wetware import Cluster as NodeCluster
 from wetware import Node
 from wetware.capnp.client import hook_of
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
@@ -116,3 +118,36 @@ class TestInside:
             ("snippet", False),
         ]
         assert (first_call.parent, second_call.parent) == (first.context, second.context)
+
+    @pytest.mark.slow
+    async def test_attempts_and_turns_are_linked_to_their_submission(self, spans, tmp_path):
+        async with (
+            Node(data=tmp_path / "data") as node,
+            NodeCluster(node, runtime=RuntimeDirectory(tmp_path / "run")),
+        ):
+            jobs = await node.jobs("mail")
+            await jobs.use("1 / 0", max_attempts=2)
+            with trace.get_tracer("shop").start_as_current_span("request") as request:
+                await jobs.add(["ada"])
+                await node.functions.start("async def f(): await sleep(3)", name="f")
+            assert [result.begun async for result in jobs.results()] == [2]
+            assert (await node.functions.wait("f")).ok
+            assert await jobs.retry() == 1
+            assert [result.begun async for result in jobs.results()] == [2]
+
+        def named(name):
+            return [each for each in spans() if each.name == name]
+
+        (added, retried), (started,) = named("send mail"), named("send functions")
+        assert added.parent == started.parent == request.get_span_context()
+        attempts, turns = named("process mail"), named("process functions")
+        links = [added.context.span_id] * 2 + [retried.context.span_id] * 2
+        assert [each.links[0].context.span_id for each in attempts] == links
+        assert [(each.attributes["wetware.attempt"], each.status.is_ok) for each in attempts[:2]] == [
+            (1, False),
+            (2, False),
+        ]
+        assert {(each.links[0].context.span_id, each.status.is_ok) for each in turns} == {
+            (started.context.span_id, True)
+        }
+        assert {each.parent.span_id for each in named("run")} == {each.context.span_id for each in attempts}

@@ -62,6 +62,7 @@ from wetware.work.jobs import JobResult
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
 from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
+from wetware.work.trace_links import submission
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -205,7 +206,9 @@ class Functions:
         digest = blake2b(content, digest_size=32).digest()
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION, GIVEN, ENDED)}
         put = {f"{FUNCTION}{name}": task.content(), f"{GIVEN}{name}": content, f"{DIGEST}{name}": digest}
-        outcome = await self._ask(partial(Store.commit, expect=absent, put=put, blobs=blobs_in(given.spec)))
+        with submission(FUNCTIONS, ATTEMPTS, [name]) as links:
+            write = partial(Store.commit, expect=absent, put=put | links, blobs=blobs_in(given.spec))
+            outcome = await self._ask(write)
         if outcome or any(item.value == content for item in outcome.found):
             return name
         stored = await self._ask(lambda store: store.get(f"{DIGEST}{name}"))

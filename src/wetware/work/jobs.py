@@ -69,6 +69,7 @@ from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack
 from wetware.work.stored_spec import blobs_in, seconds_of, stored_spec
+from wetware.work.trace_links import submission
 
 if TYPE_CHECKING:
     import datetime as dt
@@ -283,15 +284,18 @@ class Jobs(QueueRecords):
         put, blobs = {f"{JOB}{key}": job.content()}, [cid for cid in (job.large, job.files) if cid]
         if blobs:  # the job's own record is rewritten at each claim, which would release its blobs
             put[f"{ITEM_BLOB}{key}"] = blobs[0].encode()
-        return bool(
-            await self._ask(partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs))
-        )
+        with submission(self.name, RUNS, [key]) as links:
+            put, delete = put | links, [each for each in delete if each not in links]
+            return bool(
+                await self._ask(partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs))
+            )
 
     async def _add(self, contents: dict[str, bytes]) -> int:
         while contents:
             absent = {f"{kind}{key}": 0 for key in contents for kind in (JOB, DONE)}
             puts = {f"{JOB}{key}": content for key, content in contents.items()}
-            outcome = await self._ask(partial(Store.commit, expect=absent, put=puts))
+            with submission(self.name, RUNS, contents) as links:
+                outcome = await self._ask(partial(Store.commit, expect=absent, put=puts | links))
             if outcome:
                 break
             known = {item.key.partition("/")[2] for item in outcome.found}

@@ -158,11 +158,13 @@ class Runs(Record):
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
         priority, files: those of the job, for `retry`.
+        trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
     """
 
     attempts: list[Any] = field(default_factory=list)
     priority: int = 0
     files: str = ""
+    trace: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,10 +30,11 @@ MAX_ERROR_LENGTH: Final = 500
 def read_stored(item: Item | None) -> Runs:
     """Return the well-formed attempts in a record. An account can write anything into its records."""
     try:
-        attempts = [] if item is None else Runs.read(item.value).attempts
+        runs = Runs() if item is None else Runs.read(item.value)
     except LocalError:
-        attempts = []
-    return Runs([a for a in attempts if isinstance(a, list) and len(a) == 5 and isinstance(a[0], int)])
+        runs = Runs()
+    attempts = [a for a in runs.attempts if isinstance(a, list) and len(a) == 5 and isinstance(a[0], int)]
+    return Runs(attempts, trace=runs.trace)
 
 
 def with_lost(runs: Runs) -> Runs:

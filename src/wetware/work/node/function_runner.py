@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from wetware.errors import NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS
 from wetware.process.reasons import Limit, Trapped
+from wetware.sandbox import tracing
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.functions import (
     ANSWER,
@@ -213,7 +214,8 @@ class FunctionRunner(TaskRunner[Function]):
 
     async def prepare_claim(self, place: Place, task: Function) -> Claim:
         key = str(place._replace(kind=ATTEMPTS))
-        runs = with_lost(read_stored(await self.worker.read(key) if task.turn or task.begun else None))
+        needed = task.turn or task.begun or tracing.is_enabled()  # a new record has only the trace link
+        runs = with_lost(read_stored(await self.worker.read(key) if needed else None))
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
         claim = await super().prepare_claim(place, task)
         claim.put[key] = with_started(runs, number, self.worker.name, time.time()).content()

@@ -49,10 +49,12 @@ from wetware.work.node.account_node import AccountNode
 from wetware.work.node.attempts import error_text, last_node, read_stored, with_ended, with_lost, without_last
 from wetware.work.node.names import probe_capacity, resolved
 from wetware.work.results import MAX_OUTPUT_BYTES, pack_whole
+from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.sandbox.tracing import Traced
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.node.function_runner import FunctionRunner
     from wetware.work.node.names import AccountSession
@@ -124,6 +126,7 @@ class Turn:
         self._given = Given()
         self._state = State()
         self._runs = Runs()
+        self._traced: Traced | None = None
         self._attempts_key = str(place._replace(kind=ATTEMPTS))
         self._last_wait = task.waits
         self._cancel_by = math.inf  # finite once the cancellation was delivered
@@ -131,6 +134,14 @@ class Turn:
     async def run(self) -> None:
         """Run the turn. Raises `WetwareError` if the function has failed and no result was written."""
         await self._read()
+        with task_span(self._place, self._runs) as traced:
+            self._traced = traced
+            try:
+                await self._run_turn()
+            finally:
+                self._traced = None  # `end` may still be called, after the span has ended
+
+    async def _run_turn(self) -> None:
         if not self._task.turn and self._runner.is_cancelled(self._place, self._task):
             await self.end(Killed())
             return
@@ -447,6 +458,8 @@ class Turn:
         gone = [str(place._replace(kind=kind)) for kind in (FUNCTION, GIVEN, STATE)]
         gone.append(f"{place.queue}{CANCEL}{place.key}/{self._task.start_id}")
         error = "" if whole.ok else error_text(reason, "" if result is None else result.stderr)
+        if self._traced is not None:
+            self._traced.ended(reason, ok=whole.ok)
         runs = with_lost(self._runs) if free else with_ended(self._runs, error, time.time())
         # `results` expects the attempts to precede the result.
         put = {self._attempts_key: runs.content()}

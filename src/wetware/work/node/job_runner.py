@@ -19,6 +19,7 @@ from wetware.base import plain_data
 from wetware.base.backoff import exponential
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import NodeLost, Shutdown, Trapped
+from wetware.sandbox import tracing
 from wetware.sandbox.function_source import ITEM
 from wetware.sandbox.run import run
 from wetware.services.blobs.client import blobs_of
@@ -55,6 +56,7 @@ from wetware.work.node.attempts import (
 from wetware.work.node.names import content_of, probe_capacity, resolved
 from wetware.work.node.task_runner import Claim, TaskRunner
 from wetware.work.results import Packed, pack, pack_whole
+from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -135,9 +137,10 @@ class JobRunner(TaskRunner[Job]):
 
     async def _stored_runs(self, place: Place, task: Job) -> Runs:
         """Return the previous attempts of a job."""
-        found = await self.worker.read(str(place._replace(kind=RUNS))) if task.begun else None
-        attempts = [each for each in read_stored(found).attempts if each[0] <= task.begun]
-        return with_lost(Runs(attempts, task.priority, task.files))
+        needed = task.begun or tracing.is_enabled()  # before the first attempt, it has only the trace link
+        stored = read_stored(await self.worker.read(str(place._replace(kind=RUNS))) if needed else None)
+        attempts = [each for each in stored.attempts if each[0] <= task.begun]
+        return with_lost(Runs(attempts, task.priority, task.files, stored.trace))
 
     async def prepare_claim(self, place: Place, task: Job) -> Claim:
         runs, claim = await self._stored_runs(place, task), await super().prepare_claim(place, task)
@@ -183,8 +186,11 @@ class JobRunner(TaskRunner[Job]):
             await self._fail(place, version, task, with_ended(runs, str(full), time.time()), full)
             return
         try:
-            node, use, item = await self._prepare(place, task, use)
-            result = await _run(node, use, item)
+            with task_span(place, runs) as traced:
+                node, use, item = await self._prepare(place, task, use)
+                result = await _run(node, use, item)
+                if traced is not None:
+                    traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job
             return
         except Exception as error:  # noqa: BLE001 - or the job would count as running for ever

@@ -1,0 +1,36 @@
+"""Links the spans of jobs and functions to the span that submitted them.
+
+The link is stored with the attempts, because older nodes would skip a job whose record had a new field.
+Nothing extra is written or read unless tracing is on.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from wetware.sandbox.tracing import traced_send, traced_task
+from wetware.work.core.records import Runs
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+    from contextlib import AbstractContextManager
+
+    from wetware.sandbox.tracing import Traced
+    from wetware.work.core.records import Place
+
+__all__ = ["submission", "task_span"]
+
+
+@contextmanager
+def submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[dict[str, bytes]]:
+    """Trace the write that adds work, and yield the `Runs` records, under `kind`, to write with it."""
+    with traced_send(queue, len(keys)) as traceparent:
+        link = Runs(trace=traceparent).content() if traceparent else b""
+        yield {f"{kind}{key}": link for key in keys} if link else {}
+
+
+def task_span(place: Place, runs: Runs) -> AbstractContextManager[Traced | None]:
+    """Return the span of the attempt or turn that is the last one in `runs`."""
+    number = runs.attempts[-1][0] if runs.attempts else 1
+    return traced_task(place.name, runs.trace, {"messaging.message.id": place.key, "wetware.attempt": number})
