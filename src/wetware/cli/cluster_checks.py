@@ -28,11 +28,7 @@ async def _store(health: ClusterHealth) -> Outcome:
     status = await health.store()
     if problems := health.store_problems(status):
         return "wrong", "; ".join(each["detail"] for each in problems), "ww kv status"
-    return (
-        "ok",
-        "in etcd, which `etcdctl endpoint health` checks" if status.store == "etcd" else "no problems",
-        "",
-    )
+    return "ok", "no problems", ""
 
 
 async def _clocks(health: ClusterHealth) -> Outcome:

@@ -73,13 +73,13 @@ export async function node(route) {
 
 export async function store() {
   const { store, members, problems } = await request("/store");
-  const ifReachable = (cell) => (row) => row.reachable && cell(row);
+  const ifReachable = (cell) => (row) => row.reachable && row.peer && cell(row); // a member of etcd has only an address
   return [
     heading([], "Key-value store"),
     problemList(problems),
     members.some((row) => row.member && !row.reachable) && muted("Restart an unreachable node with its data directory. If the data is lost, start a new node with ", code("--data"), ", or use ", code("ww kv remove"), "."),
-    table(members, (row) => row.peer + row.member, {
-      Node: (row) => (row.reachable ? link(row.name, ["node", row.peer]) : row.name),
+    table(members, (row) => row.peer + row.member + row.name, {
+      Node: (row) => (row.reachable && row.peer ? link(row.name, ["node", row.peer]) : row.name),
       Role: (row) => row.role,
       State: (row) => (row.reachable ? badge("ready", "reachable") : badge("unreachable")),
       "#Lag": ifReachable((row) => number(row.lag)),
