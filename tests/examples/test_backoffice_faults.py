@@ -36,7 +36,7 @@ SYMPTOMS = {
 ALERTS = [*SYMPTOMS, "WetwareStoreVoterLost"]
 CAUSES = {
     "crash_loop": ("Last exit", "KeyError: 'DATABASE_URL'"),
-    "failed_jobs": ("Traceback", "ZeroDivisionError", "Attempts", "tea,2"),
+    "failed_jobs": ("Traceback", "ZeroDivisionError", "Attempts", "price = 5 / 0"),
     "blocked": ("Why it cannot start", "memory limit of 512"),
     "store": ("Role", "voter chen is unreachable"),
 }
