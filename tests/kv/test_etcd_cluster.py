@@ -149,6 +149,7 @@ async def test_expired_tokens_and_a_watch_far_behind(tmp_path):
         assert all(size % 3 == 0 for size in sizes)  # of whole transactions
 
 
+@pytest.mark.timeout(1200)  # it runs ten test files, each test with its own timeout
 async def test_suites_of_the_store_and_of_work_pass_on_etcd(tmp_path):
     async with etcd_cluster(tmp_path) as etcd:
         process = await asyncio.create_subprocess_exec(
