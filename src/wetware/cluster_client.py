@@ -11,12 +11,12 @@ Invariants:
 1. When the connection is lost, the client immediately searches for another node, for at most `timeout`. If it
    finds none, the next request starts a new search.
 2. Only requests made through `repeat` are retried, because the caller declares them idempotent. Any other
-   call in flight raises `OutcomeUnknownError` (test_a_call_under_way_may_have_happened). The client stops
+   call in flight raises `OutcomeUnknownError` (test_in_flight_call_raises_outcome_unknown). The client stops
    sending requests to a node that is shutting down, but receives its pending responses.
 3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
    `REFRESH_INTERVAL_SECONDS`.
 4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT`, it is dialled
-   through the connected node from then on (test_a_way_of_its_own).
+   through the connected node from then on (test_client_connects_directly_and_falls_back_to_relaying).
 
 Tests: `tests/client/test_reconnecting.py`.
 """

@@ -5,14 +5,14 @@ Each worker has a copy, and applies the same reports in the same order (`StateMa
 Rules that hold here:
 
 1. A host is one worker's at a time: the first whose claim is committed. So nobody needs to agree on a host's
-   delay, its robots.txt, or a single page (test_the_first_claim_counts).
+   delay, its robots.txt, or a single page (test_first_claim_of_a_host_wins).
 2. A claim is a lease: it ends when its owner is reported dead, or has said nothing for `LEASE` ticks. What
-   it had not reported is then anybody's (test_what_a_dead_worker_had_returns).
-3. A page has one result: the first that is committed (test_a_page_has_one_result).
+   it had not reported is then anybody's (test_hosts_of_a_dead_worker_are_released).
+3. A page has one result: the first that is committed (test_first_result_for_a_page_wins).
 4. A page is fetched if some path of `depth` links leads to it, in whatever order the paths are found
-   (test_the_order_does_not_matter).
+   (test_crawled_pages_are_independent_of_fetch_order).
 5. The crawl has ended when no page waits: a report brings a page's result and its links at once
-   (test_the_end).
+   (test_crawl_ends_when_no_pages_are_left).
 6. Time is counted in ticks, which are reports, too: no clock is compared with another one.
 
 The named tests are in `tests/examples/test_crawler_frontier.py`.

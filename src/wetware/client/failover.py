@@ -9,10 +9,11 @@ Invariants:
 
 1. Each start re-reads the cluster view and picks the least loaded matching node. Processes that were or are
    being started through the same `Seen` count as load that the node has not published yet
-   (test_many_are_spread, test_simultaneous_starts_are_spread).
-2. A node that lost the previous process, or did not respond, is tried last (test_restarted_on_another_node).
+   (test_sequential_starts_are_spread_evenly, test_simultaneous_starts_are_spread).
+2. A node that lost the previous process, or did not respond, is tried last
+   (test_process_restarts_on_another_node_when_its_node_is_killed).
 3. Nodes that have the volumes of `dirs` and most of their files are preferred
-   (test_it_goes_where_its_files_are).
+   (test_process_is_placed_on_the_node_that_has_its_files).
 4. A lost process may still be running on an unreachable node, until that node notices that its client is gone
    (`client_session.py`). Until then there may be two instances.
 """

@@ -4,9 +4,9 @@ Invariants:
 
 1. `update` registers it on each node that lacks it because the node has joined, restarted or lost it. A node
    that already has it costs one request.
-2. An unresponsive node does not delay the others (test_a_silent_node_delays_no_other).
+2. An unresponsive node does not delay the others (test_unresponsive_node_does_not_delay_the_others).
 3. Another provider's live capability is replaced only on request, and only once per node, so two providers of
-   one name do not keep replacing each other (test_two_providers_of_one_name).
+   one name do not keep replacing each other (test_second_provider_of_a_name_waits_for_the_first_to_leave).
 4. `withdraw` deletes only this provider's entries, not any that have replaced them.
 
 The named tests are in `tests/client/test_provider.py`.

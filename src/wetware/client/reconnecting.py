@@ -9,7 +9,7 @@ Invariants:
 1. A client reaches all nodes through one. If that node is lost, the process is looked up through another one
    and the request is retried. Only idempotent requests are offered here.
 2. Pids are reused after a node restarts, so a process counts as the same only if its spawn time matches
-   (test_a_number_that_is_used_again_is_another_process).
+   (test_reused_pid_is_not_mistaken_for_the_old_process).
 3. A process is lost only when its own node cannot be reached from another one either.
 
 The named tests are in `tests/client/test_reconnecting.py`.

@@ -9,9 +9,9 @@ Invariants:
 
 1. A request that the node can answer immediately times out after `timeout` seconds. Waiting for a process to
    exit has no timeout. Fetching and compiling a program may take any time, as long as the node responds to
-   other requests (test_a_program_that_is_being_compiled_is_waited_for).
+   other requests (test_spawn_waits_for_a_slow_compilation).
 2. A program is referred to by its CID. Its bytes are sent only if the node lacks them
-   (test_a_program_travels_once).
+   (test_uploaded_program_can_be_spawned_by_cid).
 3. A process is killed when its last capability is released, unless it is detached (`client_session.py`).
 
 Tests: `tests/client/test_remote.py`.

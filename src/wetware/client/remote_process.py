@@ -3,8 +3,8 @@
 Invariants:
 
 1. A lost connection counts as an exit: `monitor` and `wait` report `NodeLost`. All other methods raise
-   `BrokenError` (test_a_lost_node_is_an_end).
-2. Concurrent waiters share one request to the node (test_many_wait_once).
+   `BrokenError` (test_lost_node_ends_waits_with_node_lost).
+2. Concurrent waiters share one request to the node (test_concurrent_waiters_share_one_monitor).
 
 Tests: `tests/client/test_remote.py`.
 """

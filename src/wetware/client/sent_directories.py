@@ -9,7 +9,7 @@ Invariants:
 
 1. Programs get read-only access. Only data that their node lacks is sent.
 2. Of several nodes, the first one gets it from here, and the others from that one, or from each other
-   (`sending_once.py`; test_sent_once).
+   (`sending_once.py`; test_each_byte_is_uploaded_once_for_three_nodes).
 3. It stays there while programs use it, and after that as long as there is space.
 
 The named tests are in `tests/client/test_sent_directories.py`.

@@ -12,11 +12,11 @@
 Invariants:
 
 1. When its block ends, for whatever reason, every child is stopped, the last one first
-   (test_leaving_stops_everything).
+   (test_exit_stops_children_in_reverse_order).
 2. A child is anything that can be waited for and killed: a `Process`, a `RemoteProcess`, or another
-   `Supervisor`, which runs as long as it is a child (test_a_supervisor_below_a_supervisor).
+   `Supervisor`, which runs as long as it is a child (test_supervisors_can_be_nested).
 3. A normal exit is exit code 0 or, for a supervisor, finishing all its work. A failed start and a lost node
-   count as abnormal exits (test_a_child_whose_node_is_lost).
+   count as abnormal exits (test_child_on_a_lost_node_restarts_elsewhere).
 4. All decisions are made in `core/supervision.py`.
 
 The named tests are in `tests/client/test_supervisor.py`.

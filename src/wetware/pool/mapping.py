@@ -3,9 +3,9 @@
 Invariants:
 
 1. The number of items that are in progress or unread is bounded, so a slow consumer applies backpressure to
-   the input (test_items_wait_for_their_reader).
+   the input (test_slow_reader_applies_backpressure).
 2. If the consumer stops, or the work for an item raises, the other runs are cancelled
-   (test_a_reader_that_stops).
+   (test_failure_cancels_pending_runs).
 
 The named tests are in `tests/pool/test_mapping.py`.
 """

@@ -5,7 +5,7 @@ Invariants:
 1. Bytes are forwarded unchanged, with backpressure in both directions.
 2. If the application is lost before its response starts, the client gets a 502. The request is never retried,
    because it may have been processed. A response that has already started is aborted, so it cannot be
-   mistaken for a complete one (test_a_lost_request).
+   mistaken for a complete one (test_lost_request_gets_502).
 3. A connection waits up to `CONNECT_SECONDS` seconds for the application, and then gets a 503.
 
 The named test is in `tests/pool/test_pool_relay.py`.

@@ -3,9 +3,9 @@
 Invariants:
 
 1. The address stays valid until the site is closed. Requests wait while no replica is ready
-   (test_a_site_keeps_its_address).
+   (test_site_keeps_its_address_when_the_serving_node_dies).
 2. A failure of the first start is raised to the caller. Later failures are retried indefinitely with backoff
-   (test_a_program_that_cannot_start).
+   (test_startup_failure_is_raised_with_its_output).
 3. All replicas end when the site is closed or the calling program exits.
 
 The named tests are in `tests/pool/test_pool_site.py`.

@@ -7,7 +7,7 @@ Invariants:
 
 1. A process counts against its own budget, its parent's budgets, and those of the process that requested the
    spawn (which may have chosen a different parent). A nested budget can therefore only tighten the limits
-   (test_a_budget_within_a_budget).
+   (test_nested_budget_is_bounded_by_the_outer_one).
 2. A process counts from its spawn until its resources are released.
 3. The cost of an event grows with the number of enclosing budgets, not with the number of processes.
 4. The table counts processes. The executor counts memory and CPU time with the functions in this module, and

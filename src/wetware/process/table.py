@@ -4,7 +4,7 @@ Invariants:
 
 1. There is no I/O, clock, randomness or callback: `handle` returns instructions without carrying them out. An
    instruction's outcome arrives as a later stimulus, so nothing recurses, however deep a tree or long a chain
-   of links is (test_a_deep_tree, test_a_long_chain_of_links).
+   of links is (test_kill_propagates_down_a_deep_tree, test_kill_propagates_along_a_long_link_chain).
 2. Every exit follows the same steps, whatever its cause: `Stop` (confirmed by `Stopped`) -> the reason is
    recorded -> `Release` (confirmed by `Released`) -> the process leaves the table and the tree -> its waits
    are answered, then its monitors -> its linked processes are ended -> its children are ended. A fiber that

@@ -3,15 +3,15 @@
 Invariants:
 
 1. Volumes are configured when the node starts. A holder never learns the host path, and can access the files
-   only through programs (test_a_program_keeps_files).
+   only through programs (test_files_persist_between_programs).
 2. A directory has one writer or many readers. While a process can write to it, no other process gets it, its
    ancestors or its descendants, even if the process's holder has lost contact with it
-   (test_one_writer_or_many_readers). A running node locks its volumes against other nodes
+   (test_volume_allows_one_writer_or_many_readers). A running node locks its volumes against other nodes
    (test_a_volume_belongs_to_one_node).
 3. Symbolic links are not followed when resolving a directory in a volume, because programs can create them
-   (test_links_lead_nowhere).
+   (test_symlinks_are_not_followed).
 4. A volume cannot contain anything that the node relies on, such as keys or compiled code
-   (test_what_can_be_no_volume).
+   (test_unsafe_or_non_directory_path_is_rejected).
 
 The named tests are in `tests/services/test_volumes.py`.
 """

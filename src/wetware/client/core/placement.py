@@ -6,13 +6,14 @@
 
 Invariants:
 
-1. The choice is deterministic: ties are broken by peer id (test_the_same_choice_each_time).
+1. The choice is deterministic: ties are broken by peer id (test_placement_is_deterministic).
 2. A published load is a few seconds old, so a caller that places many programs must count its own placements.
-   `spread` does so, and `placed` passes in earlier ones (test_spread_counts_what_was_placed).
+   `spread` does so, and `placed` passes in earlier ones (test_spread_counts_earlier_placements).
 3. Data that would have to be sent to a node counts as load, up to `DISTANCE` if the node has none of it
-   (test_where_the_data_lies).
-4. A node that publishes no load is assumed to have the average load (test_unknown_loads).
-5. If no node matches, the error names the condition that eliminated the last candidate (test_no_node_fits).
+   (test_placement_prefers_nodes_that_have_the_data).
+4. A node that publishes no load is assumed to have the average load (test_unknown_load_counts_as_average).
+5. If no node matches, the error names the condition that eliminated the last candidate
+   (test_no_matching_node_raises).
 
 The named tests are in `tests/client/test_placement.py`.
 """

@@ -30,7 +30,8 @@ Invariants:
 6. Every `Start` is followed by one `started` or one `ended`, and every `started` by one `ended`. A `Stop` may
    be issued while a child is starting; the child is then ended as soon as it has started.
 7. The last instruction is a single `Finished` or `GaveUp`, issued once no child is running.
-8. An event takes O(log n) time for n children, unless it affects all of them (test_many_children).
+8. An event takes O(log n) time for n children, unless it affects all of them
+   (test_cost_is_linear_in_the_number_of_children).
 
 The names in parentheses are transcripts in `tests/client/transcripts/`. Source:
 https://www.erlang.org/doc/system/sup_princ.html.

@@ -12,13 +12,14 @@ Invariants:
 
 1. A message is accepted only if it carries the receiver's current session, a random number chosen at each
    start. Datagrams recorded before a restart, or sent to another node, are ignored
-   (test_what_was_said_to_an_earlier_start).
+   (test_datagram_for_an_earlier_incarnation_is_not_delivered).
 2. Within a sender's session, each counter is accepted once, and only inside a sliding window, so replays are
-   dropped (test_replays). This needs no synchronized clocks.
+   dropped (test_replayed_datagram_is_dropped_but_reordering_is_allowed). This needs no synchronized clocks.
 3. A greeting to any session, or a message to an old session, is answered with a greeting and changes nothing:
-   the sender must retry with the session that it received (test_first_contact). Replies are no larger than
-   the greetings that they answer and are rate-limited by `Budget`s, which prevents amplification attacks.
-4. `Datagrams.receive` never raises, whatever the input (test_any_bytes).
+   the sender must retry with the session that it received
+   (test_greeting_is_stateless_and_its_reply_establishes_a_session). Replies are no larger than the greetings
+   that they answer and are rate-limited by `Budget`s, which prevents amplification attacks.
+4. `Datagrams.receive` never raises, whatever the input (test_corrupted_datagrams_are_dropped).
 5. All state that peers can cause to grow is bounded.
 6. No I/O, no clock, no randomness: time and random bytes are passed in.
 

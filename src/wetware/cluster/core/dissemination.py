@@ -4,8 +4,9 @@ Invariants:
 
 1. A change (a node joined, changed or died) is forwarded immediately, for `URGENT_ROUNDS` rounds. A routine
    heartbeat is batched with others and forwarded once. It is not replaced by a newer one, which nodes that
-   already have it would spread again (test_mere_heartbeats_are_gathered).
-2. A heartbeat is never forwarded twice, nor after a newer one of the same node (test_nothing_twice).
+   already have it would spread again (test_plain_heartbeats_are_batched).
+2. A heartbeat is never forwarded twice, nor after a newer one of the same node
+   (test_heartbeat_is_not_forwarded_twice).
 3. The queue is bounded: it has one entry per node in the table or the tombstones.
 
 The named tests are in `tests/cluster/test_dissemination.py`. Source: Demers et al.: Epidemic algorithms for

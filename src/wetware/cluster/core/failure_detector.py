@@ -7,10 +7,10 @@ Invariants:
 
 1. Time is passed in, and counts only while this node was able to receive (`local_health.py`).
 2. Suspicion is local, and only triggers indirect probes. Death is reported once, and only after suspicion
-   (test_silence).
+   (test_silent_node_is_suspected_then_declared_dead).
 3. A delayed heartbeat counts from when it was sent, and never moves the last-heard time backwards
-   (test_late_news).
-4. A node that reports lag gets proportionally longer timeouts (test_one_that_runs_late).
+   (test_old_heartbeat_delays_death_without_clearing_suspicion).
+4. A node that reports lag gets proportionally longer timeouts (test_lagging_node_gets_longer_timeouts).
 
 The named tests are in `tests/cluster/test_failure_detector.py`.
 """

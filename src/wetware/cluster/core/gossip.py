@@ -18,16 +18,17 @@ Invariants:
 2. The only proof of life is a higher-versioned heartbeat signed by the node itself. Other nodes can only make
    it suspected, or dead until it is heard again.
 3. A dead node rejoins with a heartbeat that is newer than its obituary and is either recent or from a newer
-   boot epoch, so stale rumours cannot revive it (test_late_rumours_revive_nobody).
+   boot epoch, so stale rumours cannot revive it (test_stale_heartbeat_does_not_revive_a_dead_node).
 4. An observer that hears fewer than half of the nodes that it watches assumes that it is the one that is
    partitioned: it removes them from its own table, but spreads no obituaries. If it hears no node at all, it
-   removes them all (test_one_way_cut_off).
-5. A node that sees a newer epoch of its own key moves to an even newer one (test_clock_behind_at_restart).
+   removes them all (test_one_way_partition_removes_only_the_cut_off_node).
+5. A node that sees a newer epoch of its own key moves to an even newer one
+   (test_restart_with_a_clock_set_back_gets_a_higher_epoch).
 6. All state that peers can cause to grow is bounded: the table, the tombstones, the relay queues and each
    message.
 7. A lagging node counts only the time in which it could receive, sends heartbeats less often, and publishes
    its lag so that others extend their timeouts. An overloaded cluster therefore slows down without losing
-   members (test_overload_removes_nobody).
+   members (test_overload_removes_no_member).
 8. Sending and forwarding heartbeats follows the machine's clock, because other nodes rely on the timing.
    Everything else follows this node's own, possibly slower, clock.
 

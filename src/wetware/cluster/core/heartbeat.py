@@ -5,12 +5,14 @@ The wire format is `cluster.capnp:Heartbeat`, packed, in a signed envelope.
 Invariants:
 
 1. A heartbeat's version is (boot epoch, sequence number). The epoch increases with each start of a node, and
-   the sequence number with each heartbeat. The higher version is the newer (test_versions).
+   the sequence number with each heartbeat. The higher version is the newer
+   (test_versions_order_by_epoch_then_sequence).
 2. The content must be bounded and printable, because every node stores host names and `meta` entries and
-   shows them on terminals (test_what_a_heartbeat_may_hold).
+   shows them on terminals (test_invalid_or_oversized_fields_are_rejected).
 3. A time to live of 0 means the Go middleware's default of 10 s. Other values are clamped to between
    `MIN_TTL` and `MAX_TTL`, and the lag to `MAX_LAG`, so that no node stays in a table forever.
-4. Each heartbeat is built from scratch, so its size does not grow over time (test_beats_do_not_grow).
+4. Each heartbeat is built from scratch, so its size does not grow over time
+   (test_heartbeat_size_does_not_grow_with_the_sequence_number).
 
 The named tests are in `tests/cluster/test_heartbeat.py`.
 """

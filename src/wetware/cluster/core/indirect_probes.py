@@ -2,10 +2,12 @@
 
 Invariants:
 
-1. A suspect is probed repeatedly, for as long as it is suspected (test_suspects_are_asked_again).
+1. A suspect is probed repeatedly, for as long as it is suspected
+   (test_suspects_are_probed_again_after_the_interval).
 2. A node that requested an indirect probe is notified once, as soon as the subject is heard
-   (test_who_waits_is_told_once).
-3. Pending requests are bounded, in total and per subject, and they expire (test_what_waits_is_bounded).
+   (test_requester_is_notified_once).
+3. Pending requests are bounded, in total and per subject, and they expire
+   (test_pending_requests_are_bounded).
 
 The named tests are in `tests/cluster/test_indirect_probes.py`. Source: Das, Gupta, Motivala: SWIM (2002).
 """

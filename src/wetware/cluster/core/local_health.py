@@ -4,12 +4,13 @@ Invariants:
 
 1. Time is passed in. `Clock` converts the machine's time into the time in which this node could receive: a
    stall or clock jump counts as one short step. A node that was frozen therefore reads its queued messages
-   first, instead of declaring all others dead (test_a_stall_of_ones_own_is_no_silence).
+   first, instead of declaring all others dead (test_clock_discounts_own_stalls_and_backward_jumps).
 2. A lagging node's clock runs proportionally slower, and at the slowest rate while messages are unread. No
    node is declared dead because of unread messages, and a flood slows failure detection without stopping it
-   (test_slow_time).
+   (test_clock_runs_slower_under_lag).
 3. A single stall does not count as lag. A node that is repeatedly late publishes its lag and gets
-   proportionally longer timeouts, up to `MAX_LAG` (test_lag_is_a_habit, test_lag_passes).
+   proportionally longer timeouts, up to `MAX_LAG` (test_only_repeated_lateness_counts_as_lag,
+   test_lag_decays_after_a_window_of_timely_ticks).
 
 The named tests are in `tests/cluster/test_local_health.py`. Source: Dadgar, Phillips, Currey: Lifeguard:
 local health awareness for more accurate failure detection (2018). Unlike in Lifeguard, a node also reports

@@ -5,7 +5,7 @@ Invariants:
 1. No version is used twice: the sequence number only increases, and skips past that of any obituary of this
    node.
 2. A newer epoch of the same key comes from an earlier run whose clock was ahead, so this run moves to an even
-   newer one (test_clock_behind_at_restart).
+   newer one (test_restart_with_a_clock_set_back_gets_a_higher_epoch).
 
 The named test is in `tests/cluster/test_cluster_simulation.py`.
 """

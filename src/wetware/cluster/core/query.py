@@ -3,13 +3,16 @@
 Invariants:
 
 1. Results are ordered by the selector's index (the peer id for `all`), with ties broken by peer id. Reversing
-   gives exactly the opposite order (test_reverse).
+   gives exactly the opposite order (test_reverse_inverts_the_order).
 2. `match` selects the nodes with a key or key prefix. `from` starts at the first key that is not below the
    value (if reversed: not above it, including keys with that prefix). `to` ends after the last key that
-   matches or precedes it. Both ends are inclusive, and include all nodes with equal keys (test_ranges).
-3. `to` must use the same index as the selector (test_to_of_another_index).
-4. `limit` counts nodes per query and must be positive. All constraints apply together (test_limits).
-5. A node is returned once, even if several of its `meta` entries match (test_a_node_is_given_once).
+   matches or precedes it. Both ends are inclusive, and include all nodes with equal keys
+   (test_from_and_to_select_inclusive_ranges).
+3. `to` must use the same index as the selector (test_range_end_on_another_index_is_rejected).
+4. `limit` counts nodes per query and must be positive. All constraints apply together
+   (test_smallest_limit_applies_and_limits_are_reusable).
+5. A node is returned once, even if several of its `meta` entries match
+   (test_node_with_several_matches_is_returned_once).
 6. A query finds its start by binary search and then scans, so `limit` bounds the work.
 
 The named tests are in `tests/cluster/test_query.py`. `test_cluster_models.py` compares queries with a naive

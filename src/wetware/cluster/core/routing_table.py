@@ -5,13 +5,15 @@ Invariants:
 1. There is no I/O or clock: monotonic time in seconds is passed in. If it goes backwards, the table's time
    stands still (test_time_does_not_run_backwards).
 2. The heartbeat with the higher version wins: boot epoch first, then sequence number. A restart with the same
-   key takes effect immediately, and late or duplicate heartbeats are ignored (test_upsert_rules).
+   key takes effect immediately, and late or duplicate heartbeats are ignored
+   (test_upsert_keeps_the_newest_version).
 3. A record expires if no newer heartbeat arrives within its time to live, counted from when the last one was
-   heard (test_refreshed_in_time).
+   heard (test_refreshed_record_never_expires).
 4. The table holds at most `max_records` nodes. When it is full, a new node raises `TableFullError`, but known
-   nodes are still updated (test_bounded).
+   nodes are still updated (test_full_table_rejects_new_records).
 5. Snapshots are immutable and copy-on-write. Indices are built on demand, and are kept until a node joins,
-   leaves or changes its metadata (test_snapshots_do_not_change, test_indices_survive_beats).
+   leaves or changes its metadata (test_snapshots_are_immutable,
+   test_index_is_reused_while_members_are_unchanged).
 
 The named tests are in `tests/cluster/test_routing_table.py`. `test_cluster_models.py` compares the table with
 a naive reference model.

@@ -3,7 +3,7 @@
 Invariants:
 
 1. Their number is bounded; the oldest is evicted first
-   (`tests/cluster/test_gossip.py::test_bounded_table_and_tombs`).
+   (`tests/cluster/test_gossip.py::test_table_and_tombstones_are_bounded`).
 """
 
 from __future__ import annotations

@@ -5,13 +5,13 @@ A sealed message is: version (1), key id (4), nonce (24), ChaCha20-Poly1305 ciph
 Invariants:
 
 1. Without the key, a sealed message reveals only its length and key id. Modified, truncated or foreign
-   messages cannot be opened (test_sealed_bytes_open_with_the_key_alone).
-2. A message sealed for one purpose cannot be opened for another (test_a_seal_is_for_a_purpose).
+   messages cannot be opened (test_sealed_bytes_open_only_with_the_key).
+2. A message sealed for one purpose cannot be opened for another (test_seal_is_bound_to_its_purpose).
 3. Each message is encrypted with its own key, derived from the cluster key and a random 192-bit nonce, so
-   there is no counter that a restart could reset (test_equal_content_differs_sealed).
+   there is no counter that a restart could reset (test_different_nonces_give_different_ciphertexts).
 4. A key ring seals with its first key and opens with any of them. To rotate keys, add the new key on every
-   node, then move it to the front, then remove the old one (test_rotation).
-5. Only `show` reveals the secret (test_the_key_hides_itself).
+   node, then move it to the front, then remove the old one (test_rings_interoperate_at_each_rotation_step).
+5. Only `show` reveals the secret (test_key_is_hidden_from_repr_pickle_and_copy).
 6. There is no clock or randomness: the nonce is passed in.
 
 The named tests are in `tests/cluster/test_cluster_key.py`. Sources: RFC 8439 (ChaCha20-Poly1305); RFC 5869

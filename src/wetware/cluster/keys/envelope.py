@@ -10,9 +10,10 @@ Protobuf, each field once and in this order:
 Invariants:
 
 1. The domain is signed but not sent. The caller supplies the expected one, so an envelope made for another
-   use fails verification (test_an_envelope_opens_for_its_use_alone).
+   use fails verification (test_envelope_for_another_domain_or_type_is_rejected).
 2. Parsing is strict: an envelope has exactly one encoding, with no unknown fields or trailing data. Equal
-   content from one signer therefore has equal bytes, apart from the signature (test_one_encoding).
+   content from one signer therefore has equal bytes, apart from the signature
+   (test_noncanonical_encodings_are_rejected).
 3. Sizes are checked before any signature is. For any input, opening returns an `Opened` or raises an
    `EnvelopeError` (`tests/cluster/test_cluster_fuzz.py`).
 

@@ -4,9 +4,9 @@ Invariants:
 
 1. Like every secret file (`base/secret_files.py`), it has mode 0600 and is in a directory of mode 0700 from
    the moment it exists; a key that others could read, or a directory that others could write to, is refused
-   (test_an_open_key_is_refused).
+   (test_key_accessible_to_others_is_rejected).
 2. The file is written atomically and never overwritten: if two nodes start at once, both use the first one's
-   key (test_two_first_starts_share_one_key).
+   key (test_concurrent_first_starts_share_one_key).
 
 The named tests are in `tests/cluster/test_identity.py`.
 """

@@ -6,7 +6,7 @@ Invariants:
    parsing (`tests/cluster/test_cluster_fuzz.py`).
 2. A signature is verified only if the signed content would change something, and verified heartbeats are
    cached (`Checked`). Entries that fail verification are dropped and counted
-   (test_what_is_not_signed_is_left_out).
+   (test_forged_entries_are_dropped_and_counted).
 3. The layer below authenticates the sender. If it knows the sender (a channel), that is compared with the
    sender in the message. If it cannot (a sealed datagram), the message is trusted.
 """

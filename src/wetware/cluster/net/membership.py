@@ -7,7 +7,8 @@ Invariants:
 2. A member's address is the source of its latest fresh datagram, or else the one in its heartbeat
    (`ww.addr`). Up to `_HELD` messages to a peer with an unknown session wait for the reply to a greeting.
 3. Waking up costs more than the work that follows. An idle node therefore reads datagrams only once per tick.
-   During activity, and briefly afterwards, it reads them immediately (test_a_quiet_node_sleeps).
+   During activity, and briefly afterwards, it reads them immediately
+   (test_idle_node_is_not_woken_by_datagrams).
 4. A subscriber's exception is logged, and does not stop the protocol.
 
 The tests are in `tests/cluster/test_membership.py`.

@@ -11,7 +11,7 @@ Invariants:
 1. The directory has mode 0700 and belongs to this user, or it is not used (`base/private_directory.py`).
 2. An entry is created atomically by rename, and removed when the node stops. A running node holds a lock on
    its entry, which the operating system releases however the node exits. An unlocked entry is stale: it is
-   never returned, and is cleaned up (test_stale_entries).
+   never returned, and is cleaned up (test_entry_of_a_killed_node_is_removed).
 3. An entry's content is validated and bounded as untrusted input.
 4. Cleaners of /tmp remove files that have not been read for days. Running nodes restore their entries
    (`Registration.refresh`), and the key (`RuntimeDirectory.key`).

@@ -5,7 +5,7 @@ Invariants:
 1. A handshake names the peer that it expects, and fails with any other: the check runs inside the handshake,
    so no data from a wrong peer reaches the application (test_the_wrong_peer_is_refused).
 2. Only TLS 1.3 is used, without session tickets, so every connection proves its keys
-   (test_what_is_negotiated).
+   (test_tls_13_and_alpn_are_negotiated_without_tickets).
 3. The private key goes to OpenSSL through memory on Linux, and otherwise through a file of mode 0600 that is
    removed immediately.
 

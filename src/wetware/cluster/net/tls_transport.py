@@ -7,11 +7,12 @@ for all connections of a loop.
 Invariants:
 
 1. No data is delivered before the handshake is complete, which includes the check of the peer (`tls.py`).
-2. Data that arrives before a protocol is set is buffered, up to a limit (test_what_comes_early_waits).
+2. Data that arrives before a protocol is set is buffered, up to a limit
+   (test_data_received_before_set_protocol_is_buffered).
 3. The closing end sends everything that was written, followed by EOF. It keeps reading and discarding input,
    because closing with unread data would reset the connection and lose data in flight
-   (test_the_last_bytes_arrive).
-4. An error in the stream ends the connection (test_a_changed_byte_ends_the_connection).
+   (test_data_written_before_eof_is_delivered).
+4. An error in the stream ends the connection (test_tampered_byte_closes_the_connection).
 
 The named tests are in `tests/cluster/test_tls_transport.py`.
 """

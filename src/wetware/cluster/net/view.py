@@ -3,11 +3,11 @@
 Invariants:
 
 1. Each call sees one state of the table from its beginning to its end; `snapshot` gives a view of which all
-   calls see the same state (test_snapshot).
-2. An invalid query is rejected before anything is sent (test_a_wrong_query_sends_nothing).
+   calls see the same state (test_snapshot_view_ignores_later_changes).
+2. An invalid query is rejected before anything is sent (test_invalid_query_fails_without_sending_records).
 3. `iter` applies backpressure with a window of streaming calls, and a handler's failure ends the call with
-   that failure (test_a_failing_handler_ends_the_call).
-4. Reversing twice restores the order (test_reverse).
+   that failure (test_failing_handler_fails_the_call).
+4. Reversing twice restores the order (test_reversed_view_inverts_the_order).
 5. A `to` or a selector without its index, or with one that is unknown, is an error: nothing is guessed.
 
 The named tests are in `tests/cluster/test_view.py`.

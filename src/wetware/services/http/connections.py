@@ -7,7 +7,7 @@ Invariants:
 3. The number of connections is limited, and further requests wait in order. An idle connection is closed when
    another host needs its slot.
 4. The system's certificates are loaded on first use of TLS, in a thread, because that would block the event
-   loop for 30 ms (test_certificates_are_read_for_tls_alone).
+   loop for 30 ms (test_certificates_load_lazily_off_the_loop_thread).
 """
 
 from __future__ import annotations

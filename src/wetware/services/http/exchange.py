@@ -2,11 +2,13 @@
 
 Invariants:
 
-1. `permit` checks every request before it is sent, including each redirect (test_redirects_are_checked).
-2. The response size limit applies to the decompressed body (test_a_bomb_is_stopped).
+1. `permit` checks every request before it is sent, including each redirect
+   (test_redirect_targets_are_checked).
+2. The response size limit applies to the decompressed body (test_decompression_bomb_hits_the_limit).
 3. The server is read no faster than the program consumes the response: `ByteBuffer` applies backpressure.
 4. A finished exchange is not part of a reference cycle. Its stored error has no traceback, whose frames would
-   keep the buffers alive until the next garbage collection (test_what_ended_early_is_freed_at_once).
+   keep the buffers alive until the next garbage collection
+   (test_aborted_response_buffers_are_freed_without_gc).
 
 The named tests are in `tests/services/test_http.py`.
 """

@@ -3,7 +3,7 @@
 Invariants:
 
 1. A name is resolved once per connection, and only the checked addresses are used. This prevents DNS
-   rebinding (test_a_name_that_changes_its_address).
+   rebinding (test_dns_rebinding_is_refused).
 2. If the grant gives the address, there is no DNS lookup.
 3. The resolve and connect functions are injectable, so tests do not touch the network.
 

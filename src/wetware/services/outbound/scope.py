@@ -3,9 +3,9 @@
 Invariants:
 
 1. A narrowed scope permits only destinations that both its own list and its parent scope permit; routes
-   always come from the root scope (test_narrowed).
+   always come from the root scope (test_narrowed_capability_refuses_other_hosts_and_methods).
 2. Revoking a scope closes the connections of this scope and of all scopes narrowed from it, and no others
-   (test_revoked).
+   (test_revocation_cancels_and_refuses_requests).
 
 The named tests are in `tests/services/test_http.py`.
 """

@@ -6,9 +6,10 @@
 Invariants:
 
 1. Only hosts and ports that the grant names can be reached: see `services/outbound`
-   (test_only_what_was_granted).
-2. Both directions apply backpressure: bytes that are not pulled stay with the sender (test_back_pressure).
-3. Each direction can be closed separately (test_half_close).
+   (test_ungranted_destination_is_refused).
+2. Both directions apply backpressure: bytes that are not pulled stay with the sender
+   (test_slow_server_applies_backpressure).
+3. Each direction can be closed separately (test_half_close_still_allows_reading).
 
 The named tests are in `tests/services/test_tcp.py`.
 """

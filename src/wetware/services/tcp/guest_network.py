@@ -3,7 +3,7 @@
 Invariants:
 
 1. A socket can reach only the hosts that the session's capabilities can reach
-   (test_sockets_reach_what_was_granted).
+   (test_sockets_reach_only_granted_addresses).
 2. A DNS lookup by the process returns a placeholder address from `PLACEHOLDERS`. When the process connects to
    that address, the capability resolves and checks the name.
 3. A connection that the TCP capability denies is proxied through the HTTP capability (`http/proxy.py`).

@@ -3,11 +3,12 @@
 Invariants:
 
 1. Programs cannot set connection-level headers, so `Host` always matches the URL
-   (test_headers_of_the_connection).
+   (test_connection_headers_are_replaced).
 2. A redirect creates a new request, which is checked again. Credentials and cookies are removed if it goes to
-   another origin (test_redirects, test_another_origin_is_told_nothing).
+   another origin (test_redirect_status_determines_method_and_body,
+   test_cross_origin_redirect_drops_credentials).
 3. A secret header replaces the program's header of the same name, and is only sent over TLS or to an address
-   given in the grant (test_secrets).
+   given in the grant (test_secrets_are_sent_only_to_their_origin).
 
 The named tests are in `tests/services/test_http_rules.py`. Redirects follow RFC 9110, section 15.4.
 """

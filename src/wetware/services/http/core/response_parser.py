@@ -3,11 +3,11 @@
 Invariants:
 
 1. At most `HEAD_BYTES` are consumed without completing the headers or yielding body data
-   (test_heads_are_bounded).
+   (test_header_size_is_limited).
 2. A connection is reusable if the response is self-delimiting, is complete, and is not followed by extra data
-   (test_when_a_connection_can_be_used_again).
+   (test_keep_alive_is_detected).
 3. A response that is ended by closing the connection is complete only if it declares no length
-   (test_answers_that_end_with_the_connection).
+   (test_eof_ends_only_a_response_without_framing).
 
 The named tests are in `tests/services/test_http_responses.py`. This follows RFC 9112, sections 6 and 9;
 llhttp parses the syntax.

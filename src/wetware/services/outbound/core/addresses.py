@@ -3,8 +3,9 @@
 Invariants:
 
 1. An address is public if no registry of special addresses lists it; an IPv6 address must also be a global
-   unicast address (test_special_addresses).
-2. An IPv6 address that embeds an IPv4 address is classified as that IPv4 address (test_ipv4_in_ipv6).
+   unicast address (test_special_addresses_are_recognized).
+2. An IPv6 address that embeds an IPv4 address is classified as that IPv4 address
+   (test_embedded_ipv4_address_is_checked).
 
 Sources: the IANA registries of special-purpose IPv4 and IPv6 addresses; RFC 6052 (addresses in NAT64).
 

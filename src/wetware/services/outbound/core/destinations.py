@@ -8,10 +8,10 @@ address. PORT is a number or `*`. ADDRESS overrides DNS resolution.
 Invariants:
 
 1. A host and port that match no entry are refused. If several entries match, the most specific one applies
-   (test_the_most_exact_entry_counts).
+   (test_most_specific_entry_wins).
 2. A non-public address is reachable only if an entry gives it explicitly, as HOST or as ADDRESS. `localhost`
-   always means loopback (test_special_addresses_are_named).
-3. An entry with an address causes no DNS lookup (test_a_named_address_asks_no_resolver).
+   always means loopback (test_special_address_is_allowed_when_granted_explicitly).
+3. An entry with an address causes no DNS lookup (test_pinned_address_skips_the_resolver).
 
 The named tests are in `tests/services/test_outbound_guard.py`.
 """

@@ -3,9 +3,9 @@
 Invariants:
 
 1. A host has one normal form: ASCII, lower case, without a trailing dot. Internationalized names are encoded
-   as browsers encode them (test_names_have_one_form).
+   as browsers encode them (test_host_names_are_normalized).
 2. Non-standard IPv4 notations (`127.1`, `0x7f.1`, `2130706433`) are refused, because resolvers interpret them
-   inconsistently (test_odd_spellings_of_addresses).
+   inconsistently (test_nonstandard_address_notation_is_rejected).
 
 The named tests are in `tests/services/test_outbound_guard.py`.
 """
