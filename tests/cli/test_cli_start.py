@@ -178,7 +178,7 @@ def test_invalid_policy_prevents_startup(ww, env, tmp_path):
     path.write_text("[login]\npolicy = 'perhaps'\n")
     done = ww("start", "--policy", path, env=env)
     assert done.returncode == 1
-    assert b"it is one of allow, only, deny" in done.stderr
+    assert b"use one of allow, only, deny" in done.stderr
 
 
 def test_deny_policy_rejects_logins(start, ww, env, tmp_path):

@@ -475,7 +475,7 @@ async def test_account_limits_cap_process_limits(cluster, here):
     less = await client.spawn(SLEEP, limits=Limits(memory=1 << 18, children=3, cpu=1, descriptors=8))
     assert here.find(less.pid).fiber.limits == replace(most, memory=1 << 18, cpu=1, descriptors=8)
     for more in ({"memory": 1 << 21}, {"children": 4}, {"deadline": 601}, {"cpu": 61}, {"output": 5001}):
-        with pytest.raises(LimitError, match=f"on {next(iter(more))} at most.*policy"):
+        with pytest.raises(LimitError, match=f"the {next(iter(more))} limit .* at most.*policy"):
             await client.spawn(SLEEP, limits=replace(most, **more))
     # Neither the Go implementation's `exec` nor a narrowed executor bypasses the limits.
     await client.prepare(SLEEP)
