@@ -225,6 +225,14 @@ async def test_close_cancels_fetches_and_refuses_new_ones(blob, fetcher):
         await fetcher.fetch(blob.cid)
 
 
+async def test_close_stops_fetch_that_is_still_checking_the_store(blob, fetcher):
+    waiting = asyncio.ensure_future(fetcher.fetch(blob.cid, client(Kept(blob))))
+    await asyncio.sleep(0)
+    await fetcher.close()
+    with pytest.raises(ClosedError):
+        await waiting
+
+
 async def test_empty_file_is_fetched(fetcher, tmp_path):
     (tmp_path / "empty").touch()
     empty = scan(tmp_path / "empty")

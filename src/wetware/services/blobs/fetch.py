@@ -160,6 +160,9 @@ class BlobFetcher:
         *,
         private: bool,
     ) -> None:
+        # `close` may have run while `fetch` was checking the store. Nothing would cancel a new transfer.
+        if self._closed:
+            raise ClosedError("cannot fetch the blob: this node is closing")
         key = cid, viewer
         fetch = self._in_progress.get(key)
         if fetch is None or fetch.task.done():
