@@ -12,13 +12,18 @@ PEER = ephemeral_key().peer
 class Acted:
     """A cluster that replays scripted events of one node. A `meta` is that node's metadata at the time."""
 
-    def __init__(self, *acts):
+    def __init__(self, *acts, present=()):
         self.acts = acts
+        self.me = ephemeral_key().peer
+        self.present = present
         self.membership = self
         self.meta = ()
 
     def record(self, peer):
         return Record(Heartbeat(peer, 1, 1, host="anna", meta=self.meta), 0.0)
+
+    def members(self):
+        return [self.record(peer) for peer in (self.me, *self.present)]
 
     async def events(self):
         for act in self.acts:
@@ -29,10 +34,14 @@ class Acted:
                 yield act
 
 
-async def story(*acts):
+async def story(*acts, present=()):
     lines = []
-    await tell(lambda _event, words, **_facts: lines.append(words), Acted(*acts))
+    await tell(lambda _event, words, **_facts: lines.append(words), Acted(*acts, present=present))
     return [line.removeprefix(f"{PEER} ") for line in lines]
+
+
+async def test_node_that_joined_before_logging_started_is_logged():
+    assert await story(present=[PEER]) == ["joined (anna)"]
 
 
 async def test_membership_events_are_logged_as_text():

@@ -40,11 +40,19 @@ async def tell(
     """
     known: dict[PeerId, tuple[str, tuple[str, ...]]] = {}
     restarts = _Restarts()
+
+    def joined(peer: PeerId) -> None:
+        known[peer] = host, _ = _host_and_meta(cluster, peer)
+        say("joined", f"{peer} joined ({host})", peer=str(peer), host=host)
+
+    # Nodes can join before this task runs, for example while the metrics server starts.
+    for record in cluster.members():
+        if record.beat.peer != cluster.me:
+            joined(record.beat.peer)
     async for event in cluster.events():
         match event:
             case Joined(peer):
-                known[peer] = host, _ = _host_and_meta(cluster, peer)
-                say("joined", f"{peer} joined ({host})", peer=str(peer), host=host)
+                joined(peer)
             case Updated(peer, restarted):
                 before, known[peer] = known.get(peer), _host_and_meta(cluster, peer)
                 if restarted and (often := restarts.count(peer, clock())) >= _RESTART_WARNING_COUNT:
