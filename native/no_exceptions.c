@@ -1,5 +1,5 @@
-/* The exceptions of C++, and the panics of Rust, in modules whose instructions for catching them are left out:
-   each ends the program, and is told on standard error. */
+/* C++ exceptions and Rust panics in modules whose exception handling instructions have been removed.
+   Each one prints a message on standard error, and aborts the program. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* Functions of the C library of Emscripten that the one of the interpreter lacks, for native modules with its tag. */
+/* Functions of Emscripten's libc that the interpreter's libc lacks, for native modules built with Emscripten. */
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -42,7 +42,7 @@ class ComponentInfo:
         imports: the kinds ("function", "instance", "type" …) of the imports, by name.
         exports: the kinds of the exports, by name.
         memories, tables: all memories and tables that the core modules define.
-        instances: the most core instances that the component makes: of modules, and bundles of exports.
+        instances: the maximum number of core instances that it creates, including bundles of exports.
         modules: the number of core modules.
     """
 

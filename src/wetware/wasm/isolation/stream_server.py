@@ -73,7 +73,7 @@ class StreamServer:
 
     Attributes:
         written: the number of bytes that the guest has written.
-        cpu_ns: nanoseconds of processor time that others have spent for the guest.
+        cpu_ns: the CPU time that other processes have spent for the guest, in nanoseconds.
     """
 
     def __init__(

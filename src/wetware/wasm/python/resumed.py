@@ -60,7 +60,7 @@ class _Capture:
     def __call__(self, fiber: Guest) -> None:
         try:
             self._callback(RestedProcess(fiber))
-        except Exception as error:  # noqa: BLE001 - the process goes on, whatever the system refuses
+        except Exception as error:  # noqa: BLE001 - a failed snapshot must not end the process
             self._callback(error)
 
 
