@@ -51,8 +51,8 @@ def test_all_problems_are_reported_together():
 @pytest.mark.parametrize(
     ("content", "kind", "says"),
     [
-        (b"", "not WebAssembly", "empty"),
-        (b"\x7fELF\x02\x01\x01", "not WebAssembly", "native Linux program"),
+        (b"", "no WebAssembly", "empty"),
+        (b"\x7fELF\x02\x01\x01", "no WebAssembly", "native Linux program"),
         (b"\0asm\1\0\0\0\x01", "core module", "ends"),
         (b"\0asm\x0d\0\1\0", "component", "component"),
         (b"(module (func (export", "WebAssembly text", "expected"),

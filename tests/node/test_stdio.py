@@ -121,7 +121,7 @@ def test_missing_host_stdio_is_reported():
         check=True,
     )
     lines = done.stderr.decode().splitlines()
-    assert [line.split(";")[0].split(" to hand")[0] for line in lines] == [
+    assert [line.split(";")[0].split(" to ")[0] for line in lines] == [
         "this program has no stdin",
         "this program has no stdout",
         "[]",
