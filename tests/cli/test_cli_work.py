@@ -54,7 +54,7 @@ def test_work_commands_list_show_and_remove_jobs(fleet):
     assert states == {"good": "done", "bad": "failed"}
     shown = ask(fleet, "logs", "sums", "bad")
     assert (shown["stdout"], "ZeroDivisionError" in shown["stderr"]) == ("seen 0\n", True)
-    assert b"no result of 'other'" in fleet.ww("work", "logs", "sums", "other", code=127).stderr
+    assert b"no result for 'other'" in fleet.ww("work", "logs", "sums", "other", code=127).stderr
     assert b"other" in fleet.ww("work", "rm", "sums", "good", "other", code=127).stderr
     fleet.ww("work", "rm", "sums", "--all", code=0)
     assert ask(fleet, "ls")["queues"] == {}

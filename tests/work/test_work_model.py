@@ -355,6 +355,6 @@ class Work(RuleBasedStateMachine):
     "examples", [2, pytest.param(10, marks=pytest.mark.slow), pytest.param(300, marks=pytest.mark.nightly)]
 )
 def test_odd_calls_match_a_model_and_stop_no_other_work(examples):
-    run_state_machine_as_test(
-        Work, settings=settings(max_examples=examples, stateful_step_count=30, deadline=None)
-    )
+    fixed = examples <= 10  # only the nightly run explores new examples
+    options = settings(max_examples=examples, stateful_step_count=30, deadline=None, derandomize=fixed)
+    run_state_machine_as_test(Work, settings=options)
